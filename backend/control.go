@@ -216,9 +216,8 @@ func (s *controlSession) declare(knowsProgress bool) {
 	s.knowsProgress = knowsProgress
 }
 
-// holdfastBy implements HOLDFAST BY founding [FORCE] command [argument ...], with which a sentinel
-// sends a command. The founding argument identifies the sentinel's Raft log; it changes whenever the
-// sentinels bootstrap a new log.
+// holdfastBy implements HOLDFAST BY founding [FORCE] command [argument ...], with which a sentinel sends a command. The
+// node checks the founding by the rules of member.Founding.
 func (s *controlSession) holdfastBy(args []string) {
 	founding, force, args := protocol.CutFounding(args)
 	name := strings.ToLower(args[0])

@@ -24,9 +24,9 @@
 // a group starts without a role. The sentinels assign one over the control port, which responds even
 // while the engine lock is held. If no sentinel leader contacts the node, it introduces itself.
 //
-// Before a node changes its role, it writes the new epoch (the number of the master's term) to disk.
-// docs/internals/safety.md explains why the order of the steps preserves acknowledged writes, and
-// docs/internals/protocol.md specifies the commands, frames, records and files.
+// Before a node changes its role, it writes the new epoch to disk. docs/internals/safety.md explains why the order of
+// the steps preserves acknowledged writes, and docs/internals/protocol.md specifies the commands, frames, records and
+// files.
 //
 // # Subsystems
 //
@@ -55,13 +55,14 @@
 //   - An epoch is the term of one master. A sealed node has promised to reject older epochs.
 //   - A link is a proxy connection whose requests are numbered. A frame is a message to the proxy between
 //     replies.
+//   - Package protocol defines incarnation, lease and founding.
 //
 // # Limits
 //
 //   - Pub/Sub messages, invalidations, MONITOR, INFO and DEBUG do not wait for confirmation, so a failover
 //     may undo what they report.
-//   - With write-acks 0, replies are sent immediately, as in Redis. In a group, a lease (a time-limited
-//     permission from the sentinels) then limits how long a replaced master keeps serving.
+//   - With write-acks 0, replies are sent immediately, as in Redis. In a group, a lease then limits how long a replaced
+//     master keeps serving.
 //   - With appendfsync everysec or no, a power failure loses the last writes unless a replica has them.
 //   - The node refuses requests that need more memory than is available. It does not check every small
 //     allocation, so the kernel can still kill the process.

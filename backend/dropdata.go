@@ -24,8 +24,8 @@ import (
 //  2. That master confirms that the replica's acknowledgements no longer count toward write-acks, and
 //     that another replica has a complete copy (REPLCONF SPARE). An operator can waive this rule
 //     (HOLDFAST DROPDATA).
-//  3. Before it drops anything, the replica takes a new incarnation (the ID of its copy of the data), so
-//     that the group no longer relies on it for the writes that it acknowledged earlier.
+//  3. Before it drops anything, the replica takes a new incarnation, so that the group no longer relies on it for the
+//     writes that it acknowledged earlier.
 
 // dropInstead prepares to drop the replica's current data, to make room for the master's snapshot, and
 // then to request the snapshot again. noRoom is the reason why the snapshot could not be stored on
@@ -95,10 +95,9 @@ func (r *resync) askSpare(ctx context.Context) error {
 	return nil
 }
 
-// replconfSpare implements REPLCONF SPARE run-id incarnation offset, with which a replica asks whether
-// it may drop its data. run-id is this node's run ID, and incarnation identifies the replica's copy of
-// the data. The reply is OK if writes do not depend on that replica and another replica has everything
-// up to offset; otherwise it is the reason for refusing.
+// replconfSpare implements REPLCONF SPARE run-id incarnation offset, with which a replica asks whether it may drop its
+// data. run-id is this node's run ID, and incarnation is the replica's own. The reply is OK if writes do not depend on
+// that replica and another replica has everything up to offset; otherwise it is the reason for refusing.
 func replconfSpare(s *session, x *commands.Ctx) {
 	n, asker := s.node, string(x.Args[3])
 	offset, err := strconv.ParseUint(string(x.Args[4]), 10, 64)

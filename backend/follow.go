@@ -94,9 +94,8 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	return nil
 }
 
-// isNewerThan reports whether this node is managed by sentinels and has data from a later epoch (term
-// of a master) than master m. In that case m has been replaced by a failover, and must not overwrite
-// this node's data.
+// isNewerThan reports whether this node is managed by sentinels and has data from a later epoch than master m. In that
+// case m has been replaced by a failover, and must not overwrite this node's data.
 func (n *Node) isNewerThan(m repl.Master) bool {
 	had, _ := n.Fitness.Dropped()
 	return n.SharedRole.Load().Managed && m.Native && m.Epoch < max(had.Epoch, n.Stream.History().DataEpoch())

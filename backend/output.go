@@ -176,9 +176,8 @@ func (c *current) replyLimit() int64 {
 	return 0
 }
 
-// Buffer limits are meant for single clients, but one proxy connection (a link) may carry thousands of
-// clients. The proxy enforces the limits for each of them. The node never closes a link because of one
-// request or reply:
+// Buffer limits are meant for single clients, but one proxy link may carry thousands of clients. The proxy enforces the
+// limits for each of them. The node never closes a link because of one request or reply:
 //
 //  1. A request over proto-max-bulk-len or client-query-buffer-limit is skipped and gets an error.
 //  2. Replies are bounded by backpressure: the node executes nothing from a link while more than

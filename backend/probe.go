@@ -12,10 +12,9 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// probe implements HOLDFAST PROBE, the sentinels' health check, and returns the node's state. A probe
-// from the sentinel leader may also renew the master's lease (its time-limited permission to serve),
-// and tell it that the sentinels have committed a new set of replicas whose acknowledgements count.
-// probe waits for the engine lock only when a promoted master can start serving.
+// probe implements HOLDFAST PROBE, the sentinels' health check, and returns the node's state. A probe from the sentinel
+// leader may also renew the master's lease, and tell it that the sentinels have committed a new set of replicas whose
+// acknowledgements count. probe waits for the engine lock only when a promoted master can start serving.
 func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	st := n.SharedRole.Load()
 	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
@@ -101,10 +100,9 @@ func linkWord(s repl.LinkStatus) string {
 	return protocol.LinkDown
 }
 
-// sealForReleased returns an error if the node must not be promoted, because it is loading or needs a
-// full resync. A sentinel of an older release (without CapProgress) gets this error in reply to SEAL,
-// the first step of a failover, because it considers every node that answers SEAL a candidate for
-// promotion.
+// sealForReleased returns an error if the node must not be promoted, because it is loading or needs a full resync. A
+// sentinel of an older release (without CapProgress) gets this error in reply to SEAL, because it considers every node
+// that answers SEAL a candidate for promotion.
 func sealForReleased(reply protocol.SealReply) error {
 	switch {
 	case reply.Recovering:

@@ -227,9 +227,8 @@ func (r *resync) loadFromDisk(spool *snapshot.Spool) error {
 	return nil
 }
 
-// failLoad handles a load that failed after the old data was freed. The node now has neither the old
-// nor the new data, so it takes a new incarnation (the ID of its copy of the data). failLoad returns
-// err.
+// failLoad handles a load that failed after the old data was freed. The node now has neither the old nor the new data,
+// so it takes a new incarnation. failLoad returns err.
 func (r *resync) failLoad(err error) error {
 	n := r.n
 	if n.Tasks.Canceled() { // the node is stopping, and the next start loads the old files
@@ -274,9 +273,8 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	return old, nil
 }
 
-// finish frees the old store and resumes the append-only file after a full resync. This work is slow.
-// It is kept out of resync.install so that it does not delay SEAL, the request with which a sentinel
-// begins a failover.
+// finish frees the old store and resumes the append-only file after a full resync. This work is slow. It is kept out of
+// resync.install so that it does not delay SEAL, and thus a failover.
 func (r *resync) finish(old *store.Store) {
 	n := r.n
 	old.Close()

@@ -101,10 +101,9 @@ func (g *ackGate) HighestConfirmed() uint64 {
 	return max(g.Confirm.Confirmed(), g.Confirm.Reached())
 }
 
-// confirmed returns the offset up to which replies may be sent: enough replicas have acknowledged the
-// stream up to there and, with appendfsync always, it is on this node's disk. A master that requires
-// no acknowledgements may need a lease (a time-limited permission from the sentinels) instead; the
-// result is then 0 once the lease has expired. It is safe for concurrent use.
+// confirmed returns the offset up to which replies may be sent: enough replicas have acknowledged the stream up to
+// there and, with appendfsync always, it is on this node's disk. A master that requires no acknowledgements may need a
+// lease instead; the result is then 0 once the lease has expired. It is safe for concurrent use.
 func (g *ackGate) confirmed() uint64 {
 	confirmed := g.confirmedNow()
 	if g.dropping.Load() > 0 { // delayed replies are being discarded; checked after reading the offset, because g.dropping is raised before the offset can refer to a new replication history
@@ -160,8 +159,8 @@ func (g *ackGate) ResetKeyOffsets() {
 //  2. A write that has changed nothing counts as a read.
 //  3. Only a serving master answers. Replicas, nodes that have given up their role for a failover, and
 //     masters that are handing over their role refuse, and the proxy looks for the current master.
-//  4. If no replica has to acknowledge writes, the master's lease (its time-limited permission from the
-//     sentinels) is the proof instead of the record. Without a lease the node does not reply.
+//  4. If no replica has to acknowledge writes, the master's lease is the proof instead of the record. Without a lease
+//     the node does not reply.
 
 // needsReadIndex reports whether the command's reply reveals stored data. For a linearizable read, the
 // node must then confirm that it is still the master, because a newer master may have changed that
@@ -190,7 +189,7 @@ func (g *ackGate) readIndexFor(b *batch) uint64 {
 // stream, which is published at the end of the batch or by the caller. The engine lock is held.
 func (g *ackGate) readIndex() uint64 {
 	if !g.Unit.Leads || g.Confirm.Confirmed() == repl.Everything {
-		return 1 // no acknowledgement to wait for: offset 1 always counts as confirmed, unless the master's lease (permission to serve) has expired
+		return 1 // no acknowledgement to wait for: offset 1 always counts as confirmed, unless the master's lease has expired
 	}
 	if g.Stream.Published() == g.Stream.Offset() {
 		g.Unit.Record(func() bool { g.Stream.Ping(); return true })
@@ -206,9 +205,8 @@ type lease struct {
 	over bool
 }
 
-// grantLease extends this master's lease, its time-limited permission to serve, as granted in a probe
-// from the sentinel leader. The length counts from the moment when this node issued the nonce. A
-// length of 0 means no expiry.
+// grantLease extends this master's lease, as granted in a probe from the sentinel leader. The length counts from the
+// moment when this node issued the nonce. A length of 0 means no expiry.
 func (n *Node) grantLease(nonce string, length time.Duration) {
 	now, until := ackgate.Now(), int64(ackgate.Endless)
 	if length > 0 {
@@ -219,7 +217,7 @@ func (n *Node) grantLease(nonce string, length time.Duration) {
 		until = ackgate.EndOf(issued, length)
 	}
 	if n.gate.lease.Extend(until, now, n.Uptime()) {
-		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's permission to serve
+		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's lease
 	}
 }
 
@@ -228,9 +226,8 @@ func (g *ackGate) EndLease() { g.lease.End() }
 
 func (l *lease) valid() bool { return l.Valid(ackgate.Now()) }
 
-// checkLease runs before each batch of requests. If the master needs a lease (a time-limited
-// permission from the sentinels), it makes the node stop serving when the lease has expired, and
-// resume when it is renewed. The engine lock is held.
+// checkLease runs before each batch of requests. If the master needs a lease, it makes the node stop serving when the
+// lease has expired, and resume when it is renewed. The engine lock is held.
 func (n *Node) checkLease() {
 	lapsed := n.Confirm.NeedsLease() && n.gate.lease.Over(n.timing.clock)
 	if lapsed == n.gate.lease.over {
@@ -245,8 +242,8 @@ func (n *Node) checkLease() {
 	}
 }
 
-// leaseLeft returns the milliseconds left on the master's lease, its time-limited permission from the
-// sentinels to serve. It returns -1 if the master needs no lease or the lease never expires.
+// leaseLeft returns the milliseconds left on the master's lease. It returns -1 if the master needs no lease or the
+// lease never expires.
 func (g *ackGate) leaseLeft() int64 {
 	until := g.lease.Until()
 	if !g.Confirm.NeedsLease() || until == ackgate.Endless {

@@ -62,9 +62,8 @@ func (l *loop) send(m *monitored, a *failover.Answers, c failover.Call) {
 	m.nodes[c.Addr].probe.Send(c.Request, callToken{by: a, call: c})
 }
 
-// verify confirms with raft that this sentinel is still the leader, before it grants the master a
-// lease (a time-limited permission to serve). The check fails if a majority of the sentinels does not
-// respond.
+// verify confirms with raft that this sentinel is still the leader, before it grants the master a lease. The check
+// fails if a majority of the sentinels does not respond.
 func (l *loop) verify(a *failover.Answers, lease failover.Lease) {
 	l.start(func(context.Context) {
 		err := l.raft.Verify()

@@ -45,8 +45,7 @@ func (l *loop) judge(state *group.State, now time.Time) {
 	}
 }
 
-// masterEpoch returns the group's epoch, the number that identifies the current master's tenure, if
-// the node at addr is the serving master. Otherwise it returns 0.
+// masterEpoch returns the group's epoch if the node at addr is the serving master. Otherwise it returns 0.
 func masterEpoch(g *group.Group, addr string) uint64 {
 	if addr == g.Master.Addr && g.Serving() {
 		return g.Epoch

@@ -68,9 +68,8 @@ func (ld leader) AddGroup(m conf.Monitor) error {
 	return ld.Commit("", create)
 }
 
-// RemoveGroup implements api.Leader for SENTINEL REMOVE. A master may depend on a lease, a
-// time-limited permission to serve that the sentinels renew. That master first gets a lease that never
-// expires, so that it keeps serving when the sentinels stop monitoring it.
+// RemoveGroup implements api.Leader for SENTINEL REMOVE. A master may depend on a lease that the sentinels renew. That
+// master first gets a lease that never expires, so that it keeps serving when the sentinels stop monitoring it.
 func (ld leader) RemoveGroup(name string) error {
 	state := ld.loop.machine.State()
 	if state.Level < group.LevelMembers {
@@ -97,8 +96,7 @@ func (ld leader) Transfer(id string) error {
 	return ld.loop.raft.Transfer(id)
 }
 
-// free grants the master of the named group a lease (permission to serve) that never expires, and
-// waits until the master has received it.
+// free grants the master of the named group a lease that never expires, and waits until the master has received it.
 func (ld leader) free(name string) error {
 	if err := ld.Commit(name, &group.Free{}); err != nil {
 		return err

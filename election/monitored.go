@@ -201,9 +201,8 @@ const (
 	maxWait = 5 * time.Second
 )
 
-// probeNodes makes the leader's probes send HOLDFAST PROBE instead of PING, which tells each node the
-// group's committed state. If the master needs a lease (a time-limited permission to serve), its PROBE
-// grants one.
+// probeNodes makes the leader's probes send HOLDFAST PROBE instead of PING, which tells each node the group's committed
+// state. If the master needs a lease, its PROBE grants one.
 func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	lease, leased := m.answers.Grant(g)
 	for addr, w := range m.nodes {

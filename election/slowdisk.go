@@ -14,10 +14,10 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// shortcuts holds the state of two optimizations that speed up a failover while raft commits are slow.
-// With them, a failover needs only three commits in sequence: one starts a new epoch (master's term),
-// one names the new master, and one names the replicas that must acknowledge its writes. Each extra
-// commit would add two fsyncs to the outage. Neither optimization affects data safety:
+// shortcuts holds the state of two optimizations that speed up a failover while raft commits are slow. With them, a
+// failover needs only three commits in sequence: one starts a new epoch, one names the new master, and one names the
+// replicas that must acknowledge its writes. Each extra commit would add two fsyncs to the outage. Neither optimization
+// affects data safety:
 //
 //  1. A sentinel's verdict on whether the master is down counts as soon as it is proposed to raft, so
 //     that it is committed together with the new epoch.

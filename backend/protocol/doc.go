@@ -23,4 +23,18 @@
 //     capability in their reply to HELLO (HelloReply.Can).
 //
 // The package does no I/O and decides nothing.
+//
+// # Terms
+//
+// The node, the sentinel and the proxy all use these words of the protocol:
+//
+//   - An epoch is the term of one master. Its number rises with each change of master.
+//   - SEAL is the first request of a failover. The node promises to acknowledge no more writes of older epochs, and
+//     reports how much data it has.
+//   - An incarnation is the ID of a node's copy of the data. It changes whenever the node may have lost writes.
+//   - The holders are the replicas whose acknowledgements count. They are listed by incarnation.
+//   - A lease is the sentinels' permission for a master to serve for a limited time. The master needs one only while
+//     no replica has to acknowledge writes.
+//   - A founding is the random ID of the sentinels' raft log. It changes when they bootstrap a new log.
+//   - A link is a proxy's connection to a node, on which the node numbers the requests.
 package protocol

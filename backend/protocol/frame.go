@@ -7,8 +7,8 @@ import (
 	"holdfast/backend/resp"
 )
 
-// Position identifies a point in a group's write history by epoch (the number of a master's term) and
-// byte offset in the replication stream. Positions are compared by epoch first.
+// Position identifies a point in a group's write history by epoch and byte offset in the replication stream. Positions
+// are compared by epoch first.
 type Position struct{ Epoch, Offset uint64 }
 
 // Before reports whether p comes before q in the history.

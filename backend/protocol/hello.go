@@ -19,7 +19,7 @@ const (
 	CapSentinels = "sentinels" // the node remembers the sentinel addresses sent with SENTINELS
 	CapShared    = "shared"    // the node tells a proxy when a slow script blocks a shared connection (see LinkArgs, SlowScript)
 	CapWatch     = "watch"     // the node reports long-running requests (see WatchArgs)
-	CapRename    = "rename"    // SEAL can give the node's copy of the data a new ID (see Request.Rename)
+	CapRename    = "rename"    // SEAL can give the node a new incarnation (see Request.Rename)
 	CapProgress  = "progress"  // the component reports progress and partial failures, and checks that its peers are in its group
 	CapNodes     = "nodes"     // the node keeps DNS results cached for the addresses sent with NODES
 	CapLastID    = "lastid"    // the node reports the last ID of a stream (see LastIDArgs)

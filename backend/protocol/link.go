@@ -74,8 +74,7 @@ func AloneArgs() []string { return []string{"HOLDFAST", "ALONE"} }
 // what "$" means in XREAD. The master must support CapLastID.
 func LastIDArgs(key string) []string { return []string{"HOLDFAST", "LASTID", key} }
 
-// EpochArgs returns the request that asks a node for its replication offset and its epoch, a number
-// that increases with each new master.
+// EpochArgs returns the request that asks a node for its replication offset and its epoch.
 func EpochArgs() []string { return []string{"HOLDFAST", "EPOCH"} }
 
 // AppendEpochReply appends the reply to HOLDFAST EPOCH.
@@ -91,9 +90,8 @@ func ParseEpochReply(v resp.Value) (at Position, ok bool) {
 	return Position{uint64(v.Elems[0].Int), uint64(v.Elems[1].Int)}, true
 }
 
-// LinkPos is the HOLDFAST LINKPOS request. After a proxy has lost a connection (link) to the master,
-// it asks which of the requests in flight on that connection took effect. The node closes the old
-// connection if it is still open.
+// LinkPos is the HOLDFAST LINKPOS request. After a proxy has lost a link to the master, it asks which of the requests
+// in flight on that connection took effect. The node closes the old connection if it is still open.
 type LinkPos struct {
 	ID    string
 	After uint64   // number of the last answered request; the query covers later ones

@@ -10,13 +10,12 @@ import (
 	"holdfast/backend/resp"
 )
 
-// SealReply is a node's reply to SEAL, the failover request that makes it stop acknowledging writes
-// from older masters. It holds the node's identity and replication position. To find the node with the
+// SealReply is a node's reply to SEAL. It holds the node's identity and replication position. To find the node with the
 // newest data, compare DataEpoch first and then Offset.
 type SealReply struct {
 	RunID       string // run ID of the process
-	Incarnation string // ID of the node's copy of the data; it changes whenever the node may have lost data
-	Promised    uint64 // highest epoch (failover number) that the node has accepted; it rejects requests with a lower epoch
+	Incarnation string // changes whenever the node may have lost data
+	Promised    uint64 // highest epoch that the node has accepted; it rejects requests with a lower epoch
 	DataEpoch   uint64
 	Offset      int64
 
@@ -57,7 +56,7 @@ const (
 	LinkNone = "none" // the node has no master
 )
 
-// ProbeReply is a node's reply to HOLDFAST PROBE, the sentinels' periodic health check.
+// ProbeReply is a node's reply to HOLDFAST PROBE.
 type ProbeReply struct {
 	SealReply
 	Group      string
@@ -158,8 +157,7 @@ func (w *fieldWriter) fitness(s SealReply) {
 	}
 }
 
-// ParseSealReply decodes a node's reply to HOLDFAST SEAL, the failover request that makes it stop
-// acknowledging the old master's writes.
+// ParseSealReply decodes a node's reply to HOLDFAST SEAL.
 func ParseSealReply(v resp.Value) (SealReply, error) {
 	r := readFields("SEAL", v)
 	return r.sealReply(), r.err

@@ -38,8 +38,8 @@ func RefusalOf(err error) Refusal {
 // that the node has accepted.
 const stalePrefix = string(Stale) + " promised epoch is "
 
-// StaleText returns the error reply to a request whose epoch (the number of a master's term) is
-// outdated. The argument is the highest epoch that the node has accepted.
+// StaleText returns the error reply to a request whose epoch is outdated. The argument is the highest epoch that the
+// node has accepted.
 func StaleText(promised uint64) string { return stalePrefix + decimal(promised) }
 
 // PromisedIn extracts the highest epoch that a node has accepted from its STALE error reply. It

@@ -53,13 +53,13 @@ type Request struct {
 	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
 	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
 
-	Rename bool // for SEAL: the node must choose a new ID for its copy of the data, because another node has the same ID (needs CapRename)
+	Rename bool // for SEAL: the node must choose a new incarnation, because another node has the same one (needs CapRename)
 
 	RunID string // for PROMOTE: the run ID of the node process that is to become master
 
 	HoldersVersion uint64   // version number of the set of replicas that must acknowledge writes. PROBE carries the newest agreed version; PROMOTE and HOLDERS carry the version to adopt
 	N              int      // for PROMOTE and HOLDERS: how many of Members must acknowledge a write
-	Members        []string // for PROMOTE and HOLDERS: the replicas whose acknowledgements count, each named by the ID of its copy of the data
+	Members        []string // for PROMOTE and HOLDERS: the replicas whose acknowledgements count, each named by its incarnation
 
 	Host, Port string // for FOLLOW: the address of the master to replicate from
 
@@ -195,8 +195,8 @@ func ParseRequest(args []string) (r Request, err error) {
 	return r, err
 }
 
-// CutFounding parses the optional prefix "BY <founding> [FORCE]" of the arguments after HOLDFAST,
-// where founding is the ID of the sending sentinels' raft log. request holds the remaining arguments.
+// CutFounding parses the optional prefix "BY <founding> [FORCE]" of the arguments after HOLDFAST. request holds the
+// remaining arguments.
 func CutFounding(args []string) (founding string, force bool, request []string) {
 	if len(args) < 3 || !strings.EqualFold(args[0], "BY") {
 		return "", false, args

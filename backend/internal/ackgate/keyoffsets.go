@@ -10,9 +10,9 @@ import "hash/crc32"
 // depends on the key (its value, its absence or a type error) waits until that offset is confirmed,
 // that is, acknowledged by enough replicas to survive a failover. The rules:
 //
-//  1. A reply waits until the last changes of all keys that it depends on are confirmed (acknowledged
-//     by enough replicas). Keys are hashed into the slots array, which holds one offset per slot. After
-//     a collision a reply may also wait for another key's change, but it is never sent too early.
+//  1. A reply waits until the last changes of all keys that it depends on are confirmed. Keys are hashed into the slots
+//     array, which holds one offset per slot. After a collision a reply may also wait for another key's change, but it
+//     is never sent too early.
 //  2. A change gets its offset when the command or transaction that makes it ends.
 //  3. While writes need no confirmation, the slots are not updated. Each change only raises the floor
 //     field, a lower bound for the offsets of all keys. Confirmation may become necessary at any time,
@@ -49,7 +49,7 @@ func slotOf(db int, key []byte) uint16 {
 	return uint16((crc32.Checksum(key, castagnoli) + uint32(db)*spread) % slots)
 }
 
-// Touch records that the current unit (command or transaction) changes a key.
+// Touch records that the current unit changes a key.
 func (k *KeyOffsets) Touch(db int, key []byte) {
 	if !k.tracks || k.n == len(k.touched) {
 		k.all = true

@@ -22,7 +22,7 @@ import (
 //  3. The node does not serve a batch of requests that begins after the lease has expired. That check
 //     (Over) is cheap because it reuses the batch's timestamp. The decisive check (Valid) reads the
 //     clock again just before replies are sent, including replies that were held back.
-//  4. A lease is valid for only one epoch, that is, one term of this node as master.
+//  4. A lease is valid for only one epoch.
 //
 // All methods but Now and NewNonce take the time as an argument. They are safe for concurrent use.
 type Lease struct {
@@ -30,8 +30,8 @@ type Lease struct {
 	uptime atomic.Int64 // when the lease expires, in ns since the node started
 }
 
-// For safety, the master treats its lease (its permission to serve) as expired earlier than the
-// sentinels do. It subtracts the larger of these two margins.
+// For safety, the master treats its lease as expired earlier than the sentinels do. It subtracts the larger of these
+// two margins.
 const (
 	leaseMargin = 20 * time.Millisecond
 	leaseDrift  = 20 // divisor: the margin for clock drift is 1/20 of the lease's duration
@@ -50,9 +50,8 @@ func Now() int64 {
 	return t.Nano()
 }
 
-// EndOf returns when a master's lease (its permission to serve) of the given length expires, less a
-// safety margin. The lease starts at the time "issued" (CLOCK_BOOTTIME, ns), when this node created
-// the nonce that the sentinels quote in their grant.
+// EndOf returns when a master's lease of the given length expires, less a safety margin. The lease starts at the time
+// "issued" (CLOCK_BOOTTIME, ns), when this node created the nonce that the sentinels quote in their grant.
 func EndOf(issued int64, length time.Duration) int64 {
 	return issued + int64(length-max(leaseMargin, length/leaseDrift))
 }

@@ -17,8 +17,7 @@
 // with it. No durable state changes until the manifest is renamed. A Log that cannot write skips the
 // commands that the snapshot contains (Log.Cover).
 //
-// At startup, Dir.Load reads the files in order into a Sink. A unit (one command, or MULTI…EXEC) is
-// applied completely or not at all.
+// At startup, Dir.Load reads the files in order into a Sink. A unit is applied completely or not at all.
 //
 // # Replication position
 //

@@ -39,7 +39,7 @@ const SnapshotBuffer = 256 << 10
 type Place struct {
 	ID     string
 	Offset uint64
-	Epoch  uint64 // epoch that the data belongs to; each new master starts a higher epoch
+	Epoch  uint64 // epoch that the data belongs to
 	For    Readers
 }
 

@@ -18,7 +18,7 @@ import (
 // node discards because its new master does not have those writes.
 type DiscardedRange struct {
 	ID       string // replication ID
-	Epoch    uint64 // epoch (master's term) at offset To; earlier writes in the range may belong to earlier epochs
+	Epoch    uint64 // epoch at offset To; earlier writes in the range may belong to earlier epochs
 	From, To uint64 // replication offsets
 	Master   string // the master that does not have the writes: its address and, if known, its epoch
 	// Missing is a message for the operator that explains why some discarded writes cannot be saved,

@@ -119,10 +119,9 @@ func xinfoStream(c *Ctx) {
 	c.edge(&s, true)
 }
 
-// streamFacts replies with the seven pairs that both forms of XINFO STREAM start with. Holdfast's
-// streams have no radix tree, so radix-tree-keys reports the number of stream nodes (chunks of
-// entries), and radix-tree-nodes the number of blocks in the index of those nodes, plus one for its
-// root.
+// streamFacts replies with the seven pairs that both forms of XINFO STREAM start with. Holdfast's streams have no radix
+// tree, so radix-tree-keys reports the number of stream nodes, and radix-tree-nodes the number of blocks in the index
+// of those nodes, plus one for its root.
 func (c *Ctx) streamFacts(s *types.Stream) {
 	info := s.Info()
 	nodes, index := s.Nodes()

@@ -66,10 +66,9 @@ func (f *State) SetRecoverable(at *protocol.Position) { f.recoverable.Store(at) 
 // the data will have.
 func (f *State) Recovering() bool { return f.recoverable.Load() != nil }
 
-// ObeysWhileLoading reports whether the node accepts the sentinel command c while it loads data. The
-// data's replication position must be known. SEAL (stop acknowledging earlier masters) is then always
-// accepted. FOLLOW (replicate from a given master) is accepted only during a full resync, and the new
-// replication connection waits for the load to finish.
+// ObeysWhileLoading reports whether the node accepts the sentinel command c while it loads data. The data's replication
+// position must be known. SEAL is then always accepted. FOLLOW (replicate from a given master) is accepted only during
+// a full resync, and the new replication connection waits for the load to finish.
 func (f *State) ObeysWhileLoading(c protocol.Command) bool {
 	return f.Recovering() && (c == protocol.Seal || c == protocol.Follow && !f.Fit())
 }

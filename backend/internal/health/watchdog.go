@@ -17,10 +17,9 @@ import (
 //  1. In its replies to the sentinels' health checks (PROBE), the node reports a script that has run for
 //     longer than busy-script-limit, and whether the script has written data.
 //  2. The sentinel leader tells the node to kill the script (HOLDFAST ENDSCRIPT).
-//  3. A script that has written cannot be killed, because its changes are partly applied. If the node is
-//     the master, the leader promotes another node. The blocked node refuses the failover's request to stop
-//     acknowledging writes (SEAL), so that the failover does not wait for it. It keeps its data until there
-//     is a new master: if the other nodes fail, the script may still finish.
+//  3. A script that has written cannot be killed, because its changes are partly applied. If the node is the master,
+//     the leader promotes another node. The blocked node refuses SEAL, so that the failover does not wait for it. It
+//     keeps its data until there is a new master: if the other nodes fail, the script may still finish.
 //  4. When the node is told to follow the new master, or to end the script in a later epoch, it abandons
 //     the script and its in-memory data, and restarts from its files within the same process
 //     (backend.ErrStartAnew). The script's changes have reached neither a file nor a replica.
@@ -81,10 +80,9 @@ func (w *Watchdog) Runaway() (what script.Running, found bool) {
 	return what, true
 }
 
-// EndScript implements HOLDFAST ENDSCRIPT, with which the sentinels kill a script. It affects only a
-// script that has exceeded busy-script-limit, so a script that started after their decision is spared.
-// If the script cannot be killed, the node discards its in-memory data and restarts. It does not
-// restart if it is still the master in the given epoch (the number of the sentinels' latest failover).
+// EndScript implements HOLDFAST ENDSCRIPT, with which the sentinels kill a script. It affects only a script that has
+// exceeded busy-script-limit, so a script that started after their decision is spared. If the script cannot be killed,
+// the node discards its in-memory data and restarts. It does not restart if it is still the master in the given epoch.
 func (w *Watchdog) EndScript(epoch uint64) error {
 	if promised := w.SharedRole.Load().Epoch; epoch < promised {
 		return role.Stale(promised)

@@ -1,5 +1,4 @@
-// Package identity manages the two IDs by which the sentinels know a node: the node ID, and the
-// incarnation, which is the ID of the node's copy of the data.
+// Package identity manages the two IDs by which the sentinels know a node: the node ID and the incarnation.
 //
 // The node ID identifies the node in its group, regardless of its address. The incarnation identifies
 // the node's copy of the data: as long as a node keeps an incarnation, it has every write that it
@@ -40,11 +39,10 @@ type Deps struct {
 
 	HeldOffset func() uint64 // returns the replication offset that this node may acknowledge to its master; passed to Stream.SetHolder
 	Intact     func() bool   // reports whether the data is fully loaded and no script was abandoned midway
-	Renewed    func()        // called by Renew after the node's copy of the data has been given a new ID (incarnation)
+	Renewed    func()        // called by Renew after the node has taken a new incarnation
 }
 
-// Identity holds a node's ID and its incarnation: an ID for its copy of the data, which changes
-// whenever the node may have lost writes.
+// Identity holds a node's ID and its incarnation.
 type Identity struct {
 	Deps
 
@@ -81,8 +79,7 @@ func (i *Identity) LoadNodeID(dir string) {
 	i.nodeID.Store(&id)
 }
 
-// Incarnation returns the ID of the node's current copy of the data, under which the node acknowledges
-// writes. The ID changes whenever the node may have lost data.
+// Incarnation returns the current incarnation, under which the node acknowledges writes.
 func (i *Identity) Incarnation() string { return *i.incarnation.Load() }
 
 // Predecessors returns the run IDs of this node's earlier processes whose data the current process has
@@ -94,23 +91,21 @@ func (i *Identity) Predecessors() string {
 	return ""
 }
 
-// newIncarnation generates a new ID for the node's copy of the data, because the node may lack writes
-// that it acknowledged under the old ID.
+// newIncarnation generates a new incarnation, because the node may lack writes that it acknowledged under the old one.
 func (i *Identity) newIncarnation() string {
 	name := repl.NewID()
 	i.incarnation.Store(&name)
 	return name
 }
 
-// Names returns the node ID and the incarnation (the ID of the node's copy of the data) for the
-// replication handshake.
+// Names returns the node ID and the incarnation for the replication handshake.
 func (i *Identity) Names() repl.Names {
 	return repl.Names{Incarnation: i.Incarnation(), NodeID: i.NodeID()}
 }
 
-// Renew replaces the incarnation, the ID of the node's copy of the data, because the node may have
-// lost writes that it acknowledged. If all is true, Renew also replaces the node ID. That is needed
-// when another process uses the same node ID, as after a disk is cloned at the block level.
+// Renew replaces the incarnation, because the node may have lost writes that it acknowledged. If all is true, Renew
+// also replaces the node ID. That is needed when another process uses the same node ID, as after a disk is cloned at
+// the block level.
 func (i *Identity) Renew(all bool, why string) {
 	if all {
 		id, err := member.NewID(i.Home)
@@ -131,10 +126,9 @@ func (i *Identity) Renew(all bool, why string) {
 	i.Log.Warn("Switching to a new incarnation: this node's earlier acknowledgements no longer count (the incarnation is the ID of its copy of the data)", "node-id", i.NodeID(), "reason", why)
 }
 
-// Claim reads the proof file, in which the previous process recorded that its data is complete. Claim
-// adopts the ID of that data (the incarnation) until Verify has checked the loaded data. It then
-// removes the file. The file is kept only if the node syncs every write before acknowledging it,
-// because then even a crash leaves the data complete.
+// Claim reads the proof file, in which the previous process recorded that its data is complete. Claim adopts the
+// incarnation of that data until Verify has checked the loaded data. It then removes the file. The file is kept only if
+// the node syncs every write before acknowledging it, because then even a crash leaves the data complete.
 func (i *Identity) Claim(cfg *conf.NodeConfig) error {
 	i.newIncarnation()
 	p, err := member.ReadProof(cfg.Dir)
@@ -190,9 +184,8 @@ func (i *Identity) matches(p *member.Proof) bool {
 	return same && at == proved
 }
 
-// CurrentProof returns the ID of the node's data (the incarnation) and its current replication
-// position. Saved in a file, they let the next process verify that it has lost no data. The caller
-// holds the engine lock.
+// CurrentProof returns the node's incarnation and its current replication position. Saved in a file, they let the next
+// process verify that it has lost no data. The caller holds the engine lock.
 func (i *Identity) CurrentProof(by string) *member.Proof {
 	at := i.Stream.Position()
 	return &member.Proof{Incarnation: i.Incarnation(), By: by, ReplID: i.Stream.History().ID, Epoch: at.Epoch, Offset: at.Offset,

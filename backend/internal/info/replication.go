@@ -35,7 +35,7 @@ type Replication struct {
 	HoldersVersion, HoldersPending uint64
 	Holder                         bool // this replica's acknowledgements count toward write-acks
 	WriteAcks                      int
-	LeaseLeft                      int64 // ms left of the master's time-limited permission to serve; -1 if it needs none
+	LeaseLeft                      int64 // ms left of the master's lease; -1 if it needs none
 
 	Discarded      Discarded
 	Waits          ackgate.Waits

@@ -42,7 +42,7 @@ type Deps struct {
 	NodeID      func() string
 	ControlPort func() int
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
-	Rename      func(why string) bool // generates new IDs for the node and its copy of the data if the node's state allows it, and reports whether it did
+	Rename      func(why string) bool // generates a new node ID and incarnation if the node's state allows it, and reports whether it did
 }
 
 // Joiner stores the addresses of the group's members and introduces the node to the sentinels. It is safe

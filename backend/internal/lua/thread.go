@@ -10,11 +10,11 @@ type World struct {
 	strings *Table // metatable of all strings, nil without one
 	main    *Thread
 
-	// Steps is the number of steps (backward jumps and function calls) between two calls of the Watch
-	// hook. Watch may end the script by raising an error; pcall cannot catch an *Error with Final set.
+	// Steps is the number of interpreter steps between two calls of the Watch hook. Watch may end the script by raising
+	// an error; pcall cannot catch an *Error with Final set.
 	Steps int
 	Watch func(*Thread)
-	left  int // steps (backward jumps and calls) left until the Watch hook is called; set before a script runs
+	left  int // steps left until the Watch hook is called; set before a script runs
 
 	// Take is called periodically with the bytes that a script has allocated, and before a large
 	// allocation. It may end the script by raising an error. Freed memory is not tracked.
@@ -110,8 +110,8 @@ func (w *World) Begin() { w.left, w.taken = w.Steps, 0 }
 // counted (see World.Steps).
 const NativeSteps = 4
 
-// StepsLeft returns how many steps (backward jumps and function calls) remain until the Watch hook is
-// called. By comparing two results, the caller can measure the work done in between.
+// StepsLeft returns how many steps remain until the Watch hook is called. By comparing two results, the caller can
+// measure the work done in between.
 func (w *World) StepsLeft() int { return w.left }
 
 // Main returns the main thread, on which the embedding Go program runs scripts.
@@ -168,8 +168,7 @@ func (l *Thread) ask(bytes int) {
 // behalf.
 func (l *Thread) Take(bytes int) { l.take(bytes) }
 
-// bytesPerStep is roughly the number of bytes that can be read or written in the time of one
-// interpreter step (a loop iteration or function call).
+// bytesPerStep is roughly the number of bytes that can be read or written in the time of one interpreter step.
 const bytesPerStep = 1 << 10
 
 // Spend counts work done in a Go function as the given number of interpreter steps, and calls the

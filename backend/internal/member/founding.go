@@ -15,9 +15,8 @@ import (
 //     executes commands that name no generation, which sentinels of older releases send.
 //  2. A node without a group obeys the first generation that sends a command to change it. That holds
 //     from the arrival of the command, while the node is still writing the group to its disk.
-//  3. A node that has a group but knows no generation yet obeys a generation whose epoch (the number of
-//     the master's term) is at least the node's own. Only the sentinels that have managed the group so
-//     far know that epoch.
+//  3. A node that has a group but knows no generation yet obeys a generation whose epoch is at least the node's own.
+//     Only the sentinels that have managed the group so far know that epoch.
 //  4. The node refuses every other generation as long as its own still contacts it. The start of the
 //     node counts as contact, so that a restart does not let other sentinels take the node over.
 //  5. When its own generation has been silent for the duration Silence, the node answers status
@@ -49,7 +48,7 @@ type Order struct {
 	Founding string // identifies the sender's set of sentinels, by the ID of their raft log; "" if the sentinel sent none
 	Force    bool   // an operator has forced the command, so the node obeys it whichever sentinels sent it
 	Changes  bool   // the command changes the node's state, unlike a status request (PROBE)
-	Epoch    uint64 // the latest epoch (number of a master's term) committed in the sender's raft log
+	Epoch    uint64 // the latest epoch committed in the sender's raft log
 }
 
 // obeys returns an error if the node must refuse the sentinel command o because it still obeys another

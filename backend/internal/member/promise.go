@@ -11,9 +11,9 @@ import (
 	"holdfast/conf"
 )
 
-// Promise is the group membership that a node must remember across restarts, stored in dir/epoch. An
-// epoch numbers one master's term. The node promises never again to obey an epoch below Epoch, which
-// prevents two masters of one group from both having their writes confirmed by replicas.
+// Promise is the group membership that a node must remember across restarts, stored in dir/epoch. The node promises
+// never again to obey an epoch below Epoch, which prevents two masters of one group from both having their writes
+// confirmed by replicas.
 type Promise struct {
 	Group string `json:"group"`
 	Epoch uint64 `json:"promised_epoch"`

@@ -10,10 +10,9 @@ import (
 	"holdfast/backend/internal/fsync"
 )
 
-// Proof records that the data in a node's directory is complete, so that the node may keep its
-// incarnation after a restart. An incarnation is an ID for the node's copy of the data: as long as it
-// stays the same, the group relies on the node to hold every write that it has acknowledged. The Proof
-// is stored in dir/incarnation.
+// Proof records that the data in a node's directory is complete, so that the node may keep its incarnation after a
+// restart. As long as the incarnation stays the same, the group relies on the node to hold every write that it has
+// acknowledged. The Proof is stored in dir/incarnation.
 type Proof struct {
 	Incarnation string `json:"incarnation"`
 	By          string `json:"by"` // why the data is known to be complete: ByEnd or ByLog
@@ -48,7 +47,7 @@ const (
 	ByLog = "appendfsync always, with omissions" // the node acknowledges a write only after it is on disk
 )
 
-// incarnationLen is the number of hex digits in an incarnation, the ID of a node's copy of the data.
+// incarnationLen is the number of hex digits in an incarnation.
 const incarnationLen = 40
 
 // byCompleteLog is ByLog as earlier releases write it. They must not accept today's ByLog after a crash: they

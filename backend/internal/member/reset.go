@@ -12,10 +12,9 @@ import (
 	"holdfast/conf"
 )
 
-// ResetGroup makes a stopped node forget its group. It clears the group's ID, the ID of the sentinels'
-// raft log and the sentinels' addresses in dir. It keeps p.Epoch, the highest epoch (number of a
-// master's term) that the node has accepted, so that no future master reuses an epoch number that
-// occurs in the data.
+// ResetGroup makes a stopped node forget its group. It clears the group's ID, the ID of the sentinels' raft log and the
+// sentinels' addresses in dir. It keeps p.Epoch, the highest epoch that the node has accepted, so that no future master
+// reuses an epoch number that occurs in the data.
 func ResetGroup(dir string, p Promise) error {
 	name := filepath.Join(dir, PromiseFile)
 	old, err := os.Stat(name)

@@ -171,8 +171,7 @@ func (a *AOF) HistoryMoved(replaced bool) {
 	}
 }
 
-// Place returns the current replication ID, offset and epoch (master's term), for recording in the
-// append-only file.
+// Place returns the current replication ID, offset and epoch, for recording in the append-only file.
 func (a *AOF) Place() aof.Place {
 	h := a.Stream.History()
 	return aof.Place{ID: h.ID, Offset: a.Stream.Offset(), Epoch: h.DataEpoch()}

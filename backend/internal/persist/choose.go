@@ -24,7 +24,7 @@ import (
 type Files struct {
 	Snapshot string // path of the snapshot
 	Log      *aof.Dir
-	Promised uint64                    // highest epoch that the node has accepted from its sentinels (each new master starts a higher one); 0 outside a group
+	Promised uint64                    // highest epoch that the node has accepted from its sentinels; 0 outside a group
 	Watch    func(io.Reader) io.Reader // wraps every reader, for progress reports and cancellation
 }
 

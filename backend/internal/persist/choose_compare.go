@@ -28,10 +28,9 @@ type logState struct {
 	baseModified time.Time
 }
 
-// supersedes reports whether the snapshot is provably newer than the end of the append-only files
-// (AOF). A position is an epoch, which rises with each new master, and a replication offset. The last
-// parameter is the highest epoch that the node has accepted from its sentinels. The first rule that
-// applies decides:
+// supersedes reports whether the snapshot is provably newer than the end of the append-only files (AOF). A position is
+// an epoch and a replication offset. The last parameter is the highest epoch that the node has accepted from its
+// sentinels. The first rule that applies decides:
 //
 //  1. The snapshot is not newer if the AOF was appended to or truncated after the snapshot was written.
 //     An operator who removes a FLUSHALL from the AOF must not get its effect back from the snapshot.

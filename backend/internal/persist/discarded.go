@@ -10,11 +10,10 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// Before a node discards writes that its new master does not have, it saves them to
-// dir/lost-<epoch>.aof. The master reports the stream offset at which each epoch (one master's term)
-// began, which shows where the two replication streams diverge (repl.History.Fork). A running node
-// takes the writes after that point from its backlog, and then does a full resync. After a restart the
-// node takes them from the append-only file (backend/rewind.go).
+// Before a node discards writes that its new master does not have, it saves them to dir/lost-<epoch>.aof. The master
+// reports the stream offset at which each epoch began, which shows where the two replication streams diverge
+// (repl.History.Fork). A running node takes the writes after that point from its backlog, and then does a full resync.
+// After a restart the node takes them from the append-only file (backend/rewind.go).
 
 // Discarded saves and counts the writes that the node rolls back because its new master lacks them.
 type Discarded struct {

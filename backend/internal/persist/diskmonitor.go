@@ -30,7 +30,7 @@ type diskMonitor struct {
 	checking chan struct{}     // closed when the running test write ends; nil if none is running
 	proved   time.Time         // when the last successful test write began; zero if none has succeeded
 	logged   string            // the fault that was logged last
-	refused  time.Time         // when the node last logged that it could not store a new epoch (the number of a master's term) on disk
+	refused  time.Time         // when the node last logged that it could not store a new epoch on disk
 }
 
 // diskUser identifies a subsystem of the node that writes to the disk.
@@ -191,9 +191,8 @@ func (m *diskMonitor) IsNews(fault string) bool {
 	return was != fault
 }
 
-// LogRefusal reports whether to log that the node could not store a new epoch (the number of a
-// master's term) on its disk. It returns true at most once a minute, because the sentinels keep
-// resending the epoch.
+// LogRefusal reports whether to log that the node could not store a new epoch on its disk. It returns true at most once
+// a minute, because the sentinels keep resending the epoch.
 func (m *diskMonitor) LogRefusal(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

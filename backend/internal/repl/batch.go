@@ -17,13 +17,12 @@ type Command struct {
 	Replies []byte
 }
 
-// Batch is a sequence of complete units (commands or transactions) of a replication stream. It is valid
-// until Follower.Apply returns.
+// Batch is a sequence of complete units of a replication stream. It is valid until Follower.Apply returns.
 type Batch struct {
 	Raw           []byte            // the bytes as received
 	From          uint64            // offset of the first byte
 	Commands      []Command         // to be executed; without SELECT, MULTI, EXEC and PING
-	Epochs        []EpochMark       // the epochs (terms of a master) that begin in the batch
+	Epochs        []EpochMark       // the epochs that begin in the batch
 	CommitRecords []CommitRecord    // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
 	Setups        []SetupRecord     // changes to the group's scripts, users or settings
 	GetAck        bool              // the master asks for an acknowledgement

@@ -14,12 +14,11 @@ type CommitRecord struct {
 	// Confirmed is the offset up to which the master reports that enough replicas have acknowledged
 	// the stream. It is 0 in the other kinds of record.
 	Confirmed uint64
-	// Barrier is true for the record that begins a new master's term (epoch). No later write counts as
-	// confirmed by replicas until that master announces which replicas must acknowledge its writes.
+	// Barrier is true for the record that begins an epoch. No later write counts as confirmed by replicas until that
+	// master announces which replicas must acknowledge its writes.
 	Barrier bool
-	// Pairs lists the quorums (N out of a set of replicas) that must all acknowledge the stream from
-	// here on. It is empty if no acknowledgement is needed. The field applies only if Confirmed and
-	// Barrier are unset.
+	// Pairs lists the quorums that must all acknowledge the stream from here on. It is empty if no acknowledgement is
+	// needed. The field applies only if Confirmed and Barrier are unset.
 	Pairs []Holders
 }
 
@@ -46,7 +45,7 @@ type CommitRecord struct {
 // The zero CommitInfo describes a replication stream whose writes need no acknowledgement. Callers of
 // its methods must hold the engine lock, which guards the node's data.
 type CommitInfo struct {
-	incarnation string // ID of this node's copy of the data; lists of acknowledging replicas refer to the node by this ID
+	incarnation string // this node's; quorums list their members by it
 	follows     bool   // a master has accepted this node as its replica; only then does it count in a quorum
 	pairs       []Holders
 	barrier     bool
@@ -143,10 +142,9 @@ func (t *CommitInfo) String() string {
 	return string(appendPairs(b, t.pairs))
 }
 
-// MasterDisk is an extra write quorum (a set of nodes that must acknowledge writes) that contains only
-// the master. A master announces it if a failover may rely on the master's disk, instead of a replica,
-// to recover acknowledged writes. Replicas must then hide a write from clients until the master has
-// synced it to disk. MasterDisk has this effect because no replica belongs to it, so every replica
+// MasterDisk is an extra write quorum that contains only the master. A master announces it if a failover may rely on
+// the master's disk, instead of a replica, to recover acknowledged writes. Replicas must then hide a write from clients
+// until the master has synced it to disk. MasterDisk has this effect because no replica belongs to it, so every replica
 // waits for the master to report the write as confirmed.
 var MasterDisk = Holders{N: 1, Members: []string{"master"}}
 
@@ -174,8 +172,7 @@ func (t *CommitInfo) restore(text string) {
 // manage the master.
 const anybody = "*"
 
-// has reports whether the node with this incarnation (the ID of its copy of the data) is a member of
-// the quorum.
+// has reports whether the node with this incarnation is a member of the quorum.
 func (h *Holders) has(incarnation string) bool {
 	return slices.Contains(h.Members, incarnation) || len(h.Members) == 1 && h.Members[0] == anybody
 }

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Holders is a write quorum: the master may reply to a write once N of the replicas in Members have
-// acknowledged it. The code also calls it the pair (H, N). A replica is listed by its incarnation, the
-// ID of its copy of the data. Version increases with each quorum that the sentinels agree on.
+// Holders is a write quorum: the master may reply to a write once N of the replicas in Members have acknowledged it.
+// The code also calls it the pair (H, N). A replica is listed by its incarnation. Version increases with each quorum
+// that the sentinels agree on.
 type Holders struct {
 	Version uint64
 	N       int
@@ -18,17 +18,16 @@ type Holders struct {
 // acknowledgement from replicas.
 const Everything = leased - 1
 
-// leased is a flag bit in Confirm.confirmed. It is set when a quorum requires no acknowledgements, so
-// the master may reply only while it holds a lease, a time-limited permission from the sentinels.
+// leased is a flag bit in Confirm.confirmed. It is set when a quorum requires no acknowledgements, so the master may
+// reply only while it holds a lease.
 const leased = 1 << 63
 
 // Confirm tracks how far replicas have acknowledged a master's replication stream, and therefore which
 // replies may be sent to clients. A quorum (type Holders) is a set of replicas and the number N of
 // them that must acknowledge a write. The rules:
 //
-//  1. A quorum has confirmed an offset when N of its members have acknowledged that offset or a later
-//     one. N = 0 confirms everything, but the master then needs a lease, a time-limited permission from
-//     the sentinels to serve.
+//  1. A quorum has confirmed an offset when N of its members have acknowledged that offset or a later one. N = 0
+//     confirms everything, but the master then needs a lease.
 //  2. An acknowledgement counts only if its connection was registered with Join after the latest call
 //     of Open, Standalone or Close. Each of these calls ends a term, so acknowledgements from an
 //     earlier period as master never count.
@@ -40,17 +39,16 @@ const leased = 1 << 63
 //     wait is called the barrier.
 //  6. A proposed quorum with a higher Holders.Version replaces a change in progress. A proposal with an
 //     equal or lower version is ignored.
-//  7. If several connections claim the same incarnation (the ID of a replica's copy of the data), only
-//     one counts at a time. Another takes its place only after it has closed, and only by acknowledging
-//     at least the same offset. A process started from a copy of a replica's disk must not pass for
-//     that replica.
+//  7. If several connections claim the same incarnation, only one counts at a time. Another takes its place only after
+//     it has closed, and only by acknowledging at least the same offset. A process started from a copy of a replica's
+//     disk must not pass for that replica.
 //
 // If no sentinels manage the master, any connected replica counts (see Standalone).
 //
 // All methods are safe for concurrent use. The confirmed offset may fall as well as rise: when the
 // quorum changes or, in standalone mode, when a replica disconnects.
 type Confirm struct {
-	confirmed atomic.Uint64 // stream offset up to which writes may be answered; the top bit is set if that also needs a lease (time-limited permission) from the sentinels
+	confirmed atomic.Uint64 // stream offset up to which writes may be answered; the top bit is set if that also needs a lease from the sentinels
 	reached   atomic.Uint64
 	announces atomic.Bool
 	reading   lastReport // when a member of a quorum last said that a slow read delays it
@@ -77,9 +75,8 @@ func NewConfirm(changed func()) *Confirm {
 // the writes up to that offset.
 func (c *Confirm) Confirmed() uint64 { return c.confirmed.Load() &^ leased }
 
-// Releasable returns the stream offset up to which the master may reply to writes, and whether
-// replying also requires a lease, a time-limited permission from the sentinels. Both results come from
-// one atomic read.
+// Releasable returns the stream offset up to which the master may reply to writes, and whether replying also requires a
+// lease. Both results come from one atomic read.
 func (c *Confirm) Releasable() (pos uint64, needsLease bool) {
 	v := c.confirmed.Load()
 	return v &^ leased, v&leased != 0
@@ -168,10 +165,9 @@ func (c *Confirm) Commit(version uint64) (done bool) {
 	return done
 }
 
-// Version returns the version numbers of the current write quorum (the replicas that must acknowledge
-// writes) and of the pending quorum that is to replace it. A version is 0 if that quorum does not
-// exist. The last result is true once the pending quorum has acknowledged everything that was written
-// before the change began.
+// Version returns the version numbers of the current write quorum and of the pending quorum that is to replace it. A
+// version is 0 if that quorum does not exist. The last result is true once the pending quorum has acknowledged
+// everything that was written before the change began.
 func (c *Confirm) Version() (current, pending uint64, ready bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -184,9 +180,8 @@ func (c *Confirm) Version() (current, pending uint64, ready bool) {
 	return current, pending, ready
 }
 
-// NeedsLease reports whether the current write quorum, or the quorum about to replace it, requires no
-// acknowledgements (N = 0). The master may then serve only while it holds a lease, a time-limited
-// permission from the sentinels.
+// NeedsLease reports whether the current write quorum, or the quorum about to replace it, requires no acknowledgements
+// (N = 0). The master may then serve only while it holds a lease.
 func (c *Confirm) NeedsLease() bool { return c.confirmed.Load()&leased != 0 }
 
 // N returns the number of replicas that must acknowledge a write, according to the current quorum or
@@ -264,7 +259,7 @@ func (c *Confirm) reach(now uint64) {
 // Holder tracks the acknowledgements of one connected replica.
 type Holder struct {
 	c           *Confirm
-	incarnation string // ID of the replica's copy of the data; "" for a plain Redis replica
+	incarnation string // "" for a plain Redis replica
 	term        uint64
 	acked       atomic.Uint64
 	onDisk      atomic.Uint64 // offset up to which the replica reports the stream to be on its disk
@@ -275,9 +270,8 @@ type Holder struct {
 	RunID, Addr string
 }
 
-// Join registers a newly connected replica, so that its acknowledgements count until Leave is called
-// or the master's term ends. incarnation is the ID of the replica's copy of the data, and is empty for
-// a plain Redis.
+// Join registers a newly connected replica, so that its acknowledgements count until Leave is called or the master's
+// term ends. incarnation is empty for a plain Redis.
 func (c *Confirm) Join(incarnation string) *Holder {
 	h := &Holder{c: c, incarnation: incarnation}
 	c.update(func(t *tally) bool {
@@ -305,18 +299,17 @@ func (h *Holder) Ack(pos uint64) {
 // caller must call Ack afterward.
 func (h *Holder) Synced(pos uint64) { h.onDisk.Store(max(pos, h.onDisk.Load())) }
 
-// Counts reports whether acknowledgements on this connection count toward the quorum. If several
-// connections claim the same copy of the data (incarnation), only one of them counts.
+// Counts reports whether acknowledgements on this connection count toward the quorum. If several connections claim the
+// same incarnation, only one of them counts.
 func (h *Holder) Counts() bool {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
 	return h.c.tally.counts(h)
 }
 
-// Held returns the offset that a replica has acknowledged since this node became master, and the
-// connection on which it last acknowledged. The replica is identified by incarnation, the ID of its
-// copy of the data. The connection is nil if the replica has acknowledged nothing, or if no sentinels
-// manage this master.
+// Held returns the offset that a replica has acknowledged since this node became master, and the connection on which it
+// last acknowledged. The replica is identified by incarnation. The connection is nil if the replica has acknowledged
+// nothing, or if no sentinels manage this master.
 func (c *Confirm) Held(incarnation string) (pos uint64, last *Holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

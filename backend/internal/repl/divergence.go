@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Fork returns the offset at which two replication streams diverge. h describes this node's stream,
-// which ends at pos, and theirs describes the other node's. known is false if the two histories do not
-// reach back to a common epoch (one master's term). The rules:
+// Fork returns the offset at which two replication streams diverge. h describes this node's stream, which ends at pos,
+// and theirs describes the other node's. known is false if the two histories do not reach back to a common epoch. The
+// rules:
 //
 //  1. An epoch has one master, so two streams can differ only in how much of that epoch they contain.
 //     The streams therefore diverge where their last common epoch ends in either of them.
@@ -58,10 +58,9 @@ func (h *History) partEnd(i int, end uint64) uint64 {
 	return end
 }
 
-// begin returns the stream offset at which the announcement of this epoch (one master's term) starts.
-// The announcement is a PING command that ends at m.Start. Its length can be computed, because the run
-// ID in it has a fixed size. The result is invalid for the first epoch of a History, which may have no
-// announcement.
+// begin returns the stream offset at which the announcement of this epoch starts. The announcement is a PING command
+// that ends at m.Start. Its length can be computed, because the run ID in it has a fixed size. The result is invalid
+// for the first epoch of a History, which may have no announcement.
 func (m EpochMark) begin() uint64 {
 	payload := len(epochPrefix) + digits(m.Epoch) + len(":") + IDLen
 	return m.Start - uint64(len("*2\r\n$4\r\nPING\r\n")+len("$\r\n")+digits(uint64(payload))+payload+len("\r\n"))

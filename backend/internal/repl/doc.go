@@ -4,11 +4,10 @@
 //
 // # Write path
 //
-// The dispatcher appends the change made by a command to the Stream as one unit (a command or a
-// transaction), under the engine lock. The bytes go into the Backlog, a list of chunks that holds the
-// recent stream, from which a reconnecting replica may resume. Publish makes whole units visible to
-// readers. At the end of its iteration the event loop calls Feeds.Flush, which writes them to the
-// replicas that are caught up. Large amounts, slow replicas and TLS are left to one goroutine per
+// The dispatcher appends the change made by a command to the Stream as one unit, under the engine lock. The bytes go
+// into the Backlog, a list of chunks that holds the recent stream, from which a reconnecting replica may resume.
+// Publish makes whole units visible to readers. At the end of its iteration the event loop calls Feeds.Flush, which
+// writes them to the replicas that are caught up. Large amounts, slow replicas and TLS are left to one goroutine per
 // replica; code outside the loop wakes these goroutines with Wake.
 //
 // On a replica, Link is the connection to the master. It splits its input into batches of whole
@@ -40,9 +39,8 @@
 //
 // # Limitations
 //
-// The node, not this package, decides whether it may serve and when its role may change. This package
-// guarantees only that after Link.Stop has returned nil, the replica applies and acknowledges nothing
-// more. Confirm counts acknowledgements and uses no clock: if no acknowledgements are required, the
-// master must hold a time-limited lease from the sentinels instead. docs/internals/safety.md describes the
-// protocol that relies on this.
+// The node, not this package, decides whether it may serve and when its role may change. This package guarantees only
+// that after Link.Stop has returned nil, the replica applies and acknowledges nothing more. Confirm counts
+// acknowledgements and uses no clock: if no acknowledgements are required, the master must hold a lease from the
+// sentinels instead. docs/internals/safety.md describes the protocol that relies on this.
 package repl

@@ -79,7 +79,7 @@ type ReplicaInfo struct {
 	Reading     bool          // the replica reports that a client's slow read delays its acknowledgements
 	Native      bool
 	RunID       string
-	Incarnation string // ID of the replica's copy of the data; "" if its acknowledgements do not count
+	Incarnation string // "" if its acknowledgements do not count
 	Client      any    // the opaque value that the node stored in Hello.Client
 	Behind      uint64 // bytes of the stream not yet sent to the replica
 	End         func() // disconnects the replica

@@ -24,7 +24,7 @@ type Master struct {
 	Addr   string
 	Native bool   // the master is a Holdfast node: it accepted REPLCONF holdfast, which Redis does not
 	RunID  string // set only for a Holdfast (native) master
-	Epoch  uint64 // epoch (number of a master's term) of a Holdfast master's data at the time of the handshake
+	Epoch  uint64 // epoch of a Holdfast master's data at the time of the handshake
 	// History holds the replication IDs and epochs that a Holdfast master sent in the handshake, or
 	// nil if it sent none.
 	History *History
@@ -114,9 +114,8 @@ type LinkConfig struct {
 	RunID string
 	// Names returns this replica's identity in its group. It is called on each connection attempt.
 	Names func() Names
-	// Renew is called when the master rejects this replica's identity, with the master's reason. It
-	// generates a new incarnation (the ID of the replica's copy of the data) and, if all is true, a
-	// new node ID too. If Renew is nil, the replica keeps its identity.
+	// Renew is called when the master rejects this replica's identity, with the master's reason. It generates a new
+	// incarnation and, if all is true, a new node ID too. If Renew is nil, the replica keeps its identity.
 	Renew func(all bool, why string)
 
 	// Setup reports whether this replica has all the scripts, users and settings that its group

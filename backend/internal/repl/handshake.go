@@ -78,9 +78,8 @@ func (u *upstream) introduction() step {
 	return step{"REPLCONF holdfast", u.introduced, args}
 }
 
-// rewind lets the replica discard the writes that the master does not have. If that rolls its data
-// back to an earlier master's term (epoch), rewind repeats the handshake command "REPLCONF holdfast"
-// to report that epoch.
+// rewind lets the replica discard the writes that the master does not have. If that rolls its data back to an earlier
+// epoch, rewind repeats the handshake command "REPLCONF holdfast" to report that epoch.
 func (u *upstream) rewind() error {
 	if u.from.Unfit {
 		return nil

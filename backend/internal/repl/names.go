@@ -21,14 +21,13 @@ func (n Names) shares(m Names) bool {
 
 // Error codes of a PSYNC reply that tell the replica to generate a new identity first.
 const (
-	refusedNames       = "-NAMESAKE"  // another running process has the same node ID, or the same ID for its copy of the data
+	refusedNames       = "-NAMESAKE"  // another running process has the same node ID, or the same incarnation
 	refusedIncarnation = "-NOTHOLDER" // the replica may lack writes that were acknowledged under its identity
 )
 
-// Every running process must have its own identity, which consists of a node ID and an incarnation
-// (the ID of its copy of the data). A replica with another node's identity runs on a copy of that
-// node's disk. A block-level copy cannot be detected from the disk itself, so the master applies these
-// rules:
+// Every running process must have its own identity, which consists of a node ID and an incarnation. A replica with
+// another node's identity runs on a copy of that node's disk. A block-level copy cannot be detected from the disk
+// itself, so the master applies these rules:
 //
 //  1. No replica may have the master's own node ID or incarnation.
 //  2. If two connected replicas share either ID, the first keeps it as long as its process is alive.
@@ -43,10 +42,9 @@ const (
 //     asked the original replica which writes it has. A copy must not acknowledge further writes in
 //     that replica's name.
 //
-// The master refuses a replica whose identity (node ID and ID of its copy of the data) breaks the
-// rules above, until the replica has generated a new identity. A replica of an older release cannot do
-// that, and is served anyway. Replicas that share an identity count as one when they acknowledge
-// writes.
+// The master refuses a replica whose identity breaks the rules above, until the replica has generated a new identity. A
+// replica of an older release cannot do that, and is served anyway. Replicas that share an identity count as one when
+// they acknowledge writes.
 const (
 	namesakeSilence = 3 * ackPeriod
 	namesakeLook    = ackPeriod / 20 // how often the master checks whether the earlier replica with the same identity is alive
@@ -125,9 +123,9 @@ func (f *feed) awaitNamesake() (lives bool) {
 	return false
 }
 
-// namesake returns a live replica that connected before f with the same identity (node ID, or ID of
-// its copy of the data), or nil. If an earlier connection with that identity has already ended,
-// namesake stops counting its acknowledgements at once, so that one node does not count twice.
+// namesake returns a live replica that connected before f with the same node ID or incarnation, or nil. If an earlier
+// connection with that identity has already ended, namesake stops counting its acknowledgements at once, so that one
+// node does not count twice.
 func (m *Feeds) namesake(f *feed) (living *feed) {
 	var ended []*feed
 	m.mu.Lock()

@@ -9,9 +9,9 @@ import (
 // and Valkey ignores such a PING, in replication and in the AOF, so a chain of replicas can mix
 // Holdfast and Redis and all see the same bytes. The records are:
 //
-//	PING hf:epoch:<epoch>:<run id>   a new master's term (epoch) begins here
+//	PING hf:epoch:<epoch>:<run id>   an epoch begins here
 //	PING hf:holders[:<N>:<member,…>]… from here on, N replicas of each list must acknowledge writes;
-//	                                 a member is the ID of a replica's data, or * for any replica
+//	                                 a member is a replica's incarnation, or * for any replica
 //	PING hf:confirmed:<offset>       enough replicas have acknowledged the stream up to offset
 //	PING hf:acked:<offset>           all members of the group have the stream up to offset
 //	PING hf:clock:<reading>          the master's time (package dataclock)
@@ -35,8 +35,7 @@ const (
 	markPrefix      = "hf:mark:"
 )
 
-// AppendEpochPayload appends to b the payload of the record with which the master runID begins its
-// epoch (its term as master).
+// AppendEpochPayload appends to b the payload of the record with which the master runID begins its epoch.
 func AppendEpochPayload(b []byte, epoch uint64, runID string) []byte {
 	b = append(b, epochPrefix...)
 	b = strconv.AppendUint(b, epoch, 10)

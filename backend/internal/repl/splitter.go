@@ -23,9 +23,9 @@ const (
 	copiesOfUnit = 3
 )
 
-// splitter parses a stream into batches of complete units (commands or transactions). Its buffer begins
-// at position base of the stream. The splitter remembers the commands of a unit that is not complete
-// yet, so that it parses a large unit only once, however many reads bring it.
+// splitter parses a stream into batches of complete units. Its buffer begins at position base of the stream. The
+// splitter remembers the commands of a unit that is not complete yet, so that it parses a large unit only once, however
+// many reads bring it.
 type splitter struct {
 	maxUnit int // maximum size in bytes of one command or transaction
 	demand  func(bytes int64) error

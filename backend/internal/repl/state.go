@@ -18,8 +18,7 @@ const NoID = "0000000000000000000000000000000000000000"
 // a stream that started higher could overflow them.
 const maxPosition = 1 << 62
 
-// maxEpochs is the maximum number of epochs (terms of successive masters) that a History remembers. A
-// backlog is not expected to reach back further.
+// maxEpochs is the maximum number of epochs that a History remembers. A backlog is not expected to reach back further.
 const maxEpochs = 64
 
 // NewID returns a random replication id.
@@ -35,7 +34,7 @@ type History struct {
 	ID     string
 	ID2    string      // the previous replication ID; "": none
 	Second uint64      // replication offset up to which the histories under the previous ID (ID2) and the current ID are identical
-	Epochs []EpochMark // where each master's term (epoch) starts, oldest first; never empty, and the node's data belongs to the last
+	Epochs []EpochMark // where each epoch starts, oldest first; never empty, and the node's data belongs to the last
 
 	aliases []alias // replication IDs older than ID2, for a replica that has missed several failovers
 }
@@ -47,8 +46,7 @@ type alias struct {
 	until uint64
 }
 
-// EpochMark is the stream offset at which an epoch (one master's term) starts: just after the record
-// that announces it.
+// EpochMark is the stream offset at which an epoch starts: just after the record that announces it.
 type EpochMark struct {
 	Epoch uint64
 	Start uint64
@@ -60,8 +58,7 @@ func NewHistory(id string, epoch, pos uint64) *History {
 	return &History{ID: id, Epochs: []EpochMark{{Epoch: epoch, Start: pos}}}
 }
 
-// DataEpoch returns the epoch (master's term) that the node's data belongs to: the last one that began
-// in its stream.
+// DataEpoch returns the epoch that the node's data belongs to: the last one that began in its stream.
 func (h *History) DataEpoch() uint64 { return h.Epochs[len(h.Epochs)-1].Epoch }
 
 // EpochAt returns the epoch that stream offset pos belongs to, or false if the History does not reach
@@ -131,7 +128,7 @@ type Request struct {
 	ID     string // replication ID; "?" or "" requests a full resync
 	Pos    uint64 // replication offset up to which the replica has the stream: PSYNC's offset argument minus 1
 	Native bool   // the replica is a Holdfast node (it sent REPLCONF holdfast), so Epoch is set
-	Epoch  uint64 // the epoch (number of a master's term) that the replica's data belongs to
+	Epoch  uint64 // the epoch that the replica's data belongs to
 }
 
 // Match decides whether a replica may do a partial resync from q.Pos. first and end are the offsets
@@ -141,9 +138,9 @@ type Request struct {
 //     replication ID, or its previous ID and no data after the offset at which the ID changed. For a
 //     replica that belongs to a group, every former ID counts, not only the last one.
 //  2. The backlog must still have the bytes after q.Pos, and q.Pos must not lie after its end.
-//  3. A Holdfast replica's data must belong to the epoch (master's term) that this node's history has
-//     at q.Pos. Matching IDs do not prove that: a master that restarted with its old ID may have kept
-//     writing past the offset at which its successor took over.
+//  3. A Holdfast replica's data must belong to the epoch that this node's history has at q.Pos. Matching IDs do not
+//     prove that: a master that restarted with its old ID may have kept writing past the offset at which its successor
+//     took over.
 func (h *History) Match(q Request, first, end uint64) (ok bool, why string) {
 	switch {
 	case q.ID == "" || q.ID == "?":

@@ -58,10 +58,9 @@ func NewStream(size uint64) *Stream {
 // the new ID.
 func (s *Stream) OnMoved(f func(replaced bool)) { s.moved = f }
 
-// SetHolder provides what this node needs to count itself among the replicas that have acknowledged a
-// write. The first argument is the ID of the node's copy of the data, by which write quorums list
-// their members. The callback "own" returns the offset up to which the node has stored the stream, and
-// is called under the engine lock.
+// SetHolder provides what this node needs to count itself among the replicas that have acknowledged a write. The first
+// argument is the node's incarnation, by which write quorums list their members. The callback "own" returns the offset
+// up to which the node has stored the stream, and is called under the engine lock.
 func (s *Stream) SetHolder(incarnation string, own func() uint64) {
 	s.commits.incarnation, s.held = incarnation, own
 }
@@ -189,9 +188,8 @@ func (s *Stream) Append(db int, args [][]byte) {
 	s.End()
 }
 
-// Begin starts a unit: a sequence of commands that replicas apply atomically. End appends the unit to
-// the stream, unless it is empty. Several commands get MULTI and EXEC around them, as in Redis
-// (propagatePendingCommands).
+// Begin starts a unit. End appends the unit to the stream, unless it is empty. Several commands get MULTI and EXEC
+// around them, as in Redis (propagatePendingCommands).
 func (s *Stream) Begin() { s.unit.reset() }
 
 // Add adds a command to the atomic sequence that Begin has started.
@@ -246,8 +244,8 @@ func (s *Stream) Mark(payload []byte) {
 	}
 }
 
-// EpochAt returns the epoch (master's term) that stream offset pos belongs to. pos must lie in b, a
-// batch of commands from the master that has not been appended to this stream yet.
+// EpochAt returns the epoch that stream offset pos belongs to. pos must lie in b, a batch of commands from the master
+// that has not been appended to this stream yet.
 func (s *Stream) EpochAt(b *Batch, pos uint64) uint64 {
 	epoch := s.hist.Load().DataEpoch()
 	for _, m := range b.Epochs {
@@ -297,8 +295,8 @@ func (s *Stream) GetAck() {
 	}
 }
 
-// BeginEpoch appends the record that announces a new master's term, with its epoch number and the
-// master's run ID. It returns the stream offset just after the record.
+// BeginEpoch appends the record that announces a new epoch, with its number and the master's run ID. It returns the
+// stream offset just after the record.
 func (s *Stream) BeginEpoch(epoch uint64, runID string) uint64 {
 	s.appendRecord(AppendEpochPayload(nil, epoch, runID))
 	s.hist.Store(s.hist.Load().enter(epoch, s.log.Written()))
@@ -423,7 +421,7 @@ func (s *Stream) Position() protocol.Position {
 // Published returns the offset up to which replicas may see the stream.
 func (s *Stream) Published() uint64 { return s.log.End() }
 
-// History returns the stream's replication IDs and the offsets at which each master's term began.
+// History returns the stream's replication IDs and the offset at which each epoch began.
 func (s *Stream) History() *History { return s.hist.Load() }
 
 // Backlog returns the backlog, for INFO and CONFIG SET.
@@ -441,7 +439,7 @@ type Cut struct {
 	ID         string
 	Offset     uint64
 	DB         int    // repl-stream-db: database that is selected at the beginning of the receiver's stream
-	Epoch      uint64 // the epoch (master's term) that Offset belongs to
+	Epoch      uint64 // the epoch that Offset belongs to
 	CommitInfo string // which replicas must acknowledge writes and how far they have, encoded by CommitInfo.String
 	Backup     string // encoded by Stamps.String
 }

@@ -10,7 +10,7 @@ type tally struct {
 	n       int
 	current *Holders // the replicas that must acknowledge; nil after a promotion, until the first Commit
 	pending *change
-	best    map[string]confirmed // highest acknowledgement since reset, by incarnation (ID of a replica's data)
+	best    map[string]confirmed // highest acknowledgement since reset, by incarnation
 	live    []*Holder            // connected replicas, including those that connected before the last reset
 	blind   int                  // number of connected replicas that the master must tell which offset is confirmed, because they cannot infer it
 	scratch []uint64
@@ -51,10 +51,10 @@ func (t *tally) pairs() (pairs []Holders, ok bool) {
 	return []Holders{*t.current, t.pending.Holders}, true
 }
 
-// recount updates t.blind, the number of replicas that the master must tell which offset is confirmed
-// (acknowledged by enough replicas). A replica need not be told if its own acknowledgement is enough
-// to confirm a write, unless it reports having replicas of its own. Plain Redis has no use for the
-// offset but follows the same rule, because it may have unreported replicas that need the offset.
+// recount updates t.blind, the number of replicas that the master must tell which offset is confirmed. A replica need
+// not be told if its own acknowledgement is enough to confirm a write, unless it reports having replicas of its own.
+// Plain Redis has no use for the offset but follows the same rule, because it may have unreported replicas that need
+// the offset.
 func (t *tally) recount() {
 	t.blind = 0
 	pairs, _ := t.pairs()
@@ -107,9 +107,8 @@ func (t *tally) ack(h *Holder, pos uint64) bool {
 	return advanced
 }
 
-// counts reports whether acknowledgements on connection h count. The replica must have reported an
-// incarnation (the ID of its copy of the data), and no other connection may be acknowledging under the
-// same incarnation.
+// counts reports whether acknowledgements on connection h count. The replica must have reported an incarnation, and no
+// other connection may be acknowledging under the same incarnation.
 func (t *tally) counts(h *Holder) bool {
 	by := t.best[h.incarnation].by
 	return h.incarnation != "" && (by == nil || by == h)
@@ -141,8 +140,8 @@ func (t *tally) allowed() uint64 {
 	return min(t.confirmedBy(t.current), t.confirmedBy(&t.pending.Holders))
 }
 
-// leased reports whether the current or the pending replica set requires no acknowledgements. The
-// master then needs a lease, a time-limited permission to serve.
+// leased reports whether the current or the pending replica set requires no acknowledgements. The master then needs a
+// lease.
 func (t *tally) leased() bool {
 	return t.current != nil && t.current.N == 0 || t.pending != nil && t.pending.N == 0
 }

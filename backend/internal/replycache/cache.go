@@ -4,8 +4,8 @@
 // LINKPOS) and takes their replies from here, instead of executing them a second time. A Keeper adds
 // the replies to the requests that those writes have overtaken.
 //
-// The package writes no files. The replies are carried by marks (metadata records) in the replication
-// stream, and by the text of Cache.String in snapshots.
+// The package writes no files. The replies are carried by marks in the replication stream, and by the text of
+// Cache.String in snapshots. A mark is a record inside a unit that names the request which wrote the unit.
 package replycache
 
 import (
@@ -17,10 +17,8 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Cache holds the recent write replies of all links (request streams from proxies). A node fills the
-// cache from the requests that it executes, from its master's stream or from its append-only file,
-// with the same result. In the rules below, a unit is one command or transaction in the replication
-// stream, and a mark is a metadata record in a unit:
+// Cache holds the recent write replies of all links. A node fills the cache from the requests that it executes, from
+// its master's stream or from its append-only file, with the same result. The rules:
 //
 //  1. A request's number and reply are stored in a mark inside the unit that holds the request's
 //     changes. They therefore enter the cache atomically with the changes: on the master, on a replica,
@@ -37,9 +35,9 @@ import (
 //  5. The cache is saved and loaded together with the data. After loading data that has no cache, the
 //     node knows nothing about the requests executed before (Cache.blind).
 //
-// Callers of all methods must hold the engine lock, the mutex that guards the node's data.
+// Callers of all methods must hold the engine lock.
 type Cache struct {
-	links map[string]*list.Element // the elements of c.order, by the ID of the proxy's request stream; each holds a *link
+	links map[string]*list.Element // the elements of c.order, by link ID; each holds a *link
 	order *list.List               // all *link entries, least recently written first; a pointer because a list.List must not be copied
 	bytes int                      // total size of all replies
 	blind bool                     // the data was loaded without a reply cache, so earlier requests are unknown
@@ -56,8 +54,7 @@ type Cache struct {
 	payload []byte // reused buffer for the result of Mark
 }
 
-// lastUnit identifies the request that produced the last unit (command or transaction) of the
-// replication stream.
+// lastUnit identifies the request that produced the last unit of the replication stream.
 type lastUnit struct {
 	link    string // ID of the proxy's request stream (HOLDFAST LINK); empty if the client is not a proxy
 	seq     uint64
@@ -82,8 +79,8 @@ type link struct {
 	overtaken replyLog // for each write that has overtaken requests, the reports on them
 }
 
-// MaxReplies is how many replies the cache keeps per link (a stream of requests from a proxy). The
-// cache assumes that a proxy never has more unanswered requests than this on one link.
+// MaxReplies is how many replies the cache keeps per link. The cache assumes that a proxy never has more unanswered
+// requests than this on one link.
 const MaxReplies = 4096
 
 // Size limits of a Cache. A link is one stream of requests from a proxy.
@@ -163,8 +160,8 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 	c.Add(&r, end)
 }
 
-// parse fills r from the content of a mark, the stream record that names a proxy request. The content
-// is empty, "link:seq" or "link:seq:reply". If the link is lastLink, as it usually is, parse allocates nothing.
+// parse fills r from the content of a mark. The content is empty, "link:seq" or "link:seq:reply". If the link is
+// lastLink, as it usually is, parse allocates nothing.
 func (r *Request) parse(content []byte, lastLink string) bool {
 	if len(content) == 0 {
 		return true

@@ -12,10 +12,9 @@ import (
 // text, and then claim to know nothing about earlier requests.
 const afterOmission = "omitted"
 
-// String serializes the cached replies for a snapshot (AUX field holdfast-kept), as a sequence of RESP
-// arrays. The first array holds the replication position up to which replies may be missing from the
-// cache, and the ID of the last write request. Each further array holds the replies for one link (a
-// proxy's stream of requests). The link that wrote least recently comes first.
+// String serializes the cached replies for a snapshot (AUX field holdfast-kept), as a sequence of RESP arrays. The
+// first array holds the replication position up to which replies may be missing from the cache, and the ID of the last
+// write request. Each further array holds the replies for one link. The link that wrote least recently comes first.
 func (c *Cache) String() string {
 	if c.blind {
 		return ""

@@ -1,5 +1,5 @@
-// Package role defines a node's replication role and its promised epoch. An epoch is the number of one
-// master's term; the node rejects sentinel commands for epochs before the promised one.
+// Package role defines a node's replication role and its promised epoch. The node rejects sentinel commands for epochs
+// before the promised one.
 package role
 
 import (
@@ -31,7 +31,7 @@ type State struct {
 	Serving    bool   // the node is a master and may answer writes
 	Managed    bool   // a sentinel group decides the role
 	Draining   bool   // the node is a master that has stopped appending to the replication stream
-	ActedEpoch uint64 // epoch (master's term) of the last PROMOTE or FOLLOW command executed for a sentinel
+	ActedEpoch uint64 // epoch of the last PROMOTE or FOLLOW command executed for a sentinel
 	Master     string // host:port that a replica follows
 	member.Promise
 }
@@ -51,8 +51,8 @@ var (
 	ErrNotMaster  = errors.New("NOTMASTER this node is not the master of that epoch")
 )
 
-// Stale returns the error for a request from an outdated epoch (term of a master). promised is the
-// oldest epoch that the node still accepts.
+// Stale returns the error for a request from an outdated epoch. promised is the oldest epoch that the node still
+// accepts.
 func Stale(promised uint64) error { return errors.New(protocol.StaleText(promised)) }
 
 // Accepts returns an error if a sentinel command is for another group or an outdated epoch.

@@ -24,10 +24,9 @@ func (d *Demotion) promoted(founding string) {
 	d.after.Store(0)
 }
 
-// demoted is called when the node stops being the master. The sentinels give a version number to each
-// set of replicas whose acknowledgements count; newest is the highest that this node has seen.
-// founding is the ID of the sentinels' raft log. If the log has changed, newest is ignored, because
-// versions restart at 1.
+// demoted is called when the node stops being the master. The sentinels give a version number to each set of replicas
+// whose acknowledgements count; newest is the highest that this node has seen. If founding has changed, newest is
+// ignored, because versions restart at 1.
 func (d *Demotion) demoted(newest uint64, founding string) {
 	if d.founding != "" && d.founding != founding {
 		newest = 0

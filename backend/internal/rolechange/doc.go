@@ -1,6 +1,6 @@
 // Package rolechange changes the role of a node. Nothing else writes engine.State.Role.
 //
-// In a group, the sentinels give the orders (orders.go). Each names an epoch, the number of one master's term:
+// In a group, the sentinels give the orders (orders.go). Each names an epoch:
 //
 //  1. Seal makes every node promise, on disk, to acknowledge no more writes of earlier epochs.
 //  2. Promote makes one node the master of the epoch, and Follow makes the others its replicas.

@@ -23,7 +23,7 @@ type Gate interface {
 	ResetReadable()           // updates the offset up to which a node that is not a master shows its data
 	ResetKeyOffsets()         // forgets the unconfirmed writes, and never sends the replies that wait for them
 	DropPending()             // disconnects the clients whose replies are delayed
-	EndLease()                // ends the sentinels' permission to serve without acknowledgements
+	EndLease()                // ends the master's lease
 }
 
 // Deps is what a Manager needs from its node. Its functions are called with the engine lock held.
@@ -42,7 +42,7 @@ type Deps struct {
 	InheritPause     func(dataEpoch uint64)        // at a promotion, continues the CLIENT PAUSE of the previous master
 	UnblockClients   func(text string)             // ends all blocking commands with an error
 	BeginExpiryGrace func(epoch uint64)            // suspends expiry on a new master
-	FenceLinks       func(dataEpoch, epoch uint64) // at a promotion, closes the proxy connections from before another master's term
+	FenceLinks       func(dataEpoch, epoch uint64) // at a promotion, closes the proxy connections from before another master's epoch
 	LeadSetup        func()                        // makes this node the source of the group's scripts, users and settings
 }
 
@@ -186,10 +186,9 @@ func (m *Manager) BecomeReplica(addr string, epoch uint64, answered func(accepte
 	m.Upstream.start(addr, answered)
 }
 
-// RenewIdentity replaces the node ID and the incarnation (the ID of this copy of the data) when the
-// sentinels report that another process has the same IDs. A master or replica keeps its IDs, because
-// its acknowledgements are recorded under them; the result is then false, and the other process must
-// change instead.
+// RenewIdentity replaces the node ID and the incarnation when the sentinels report that another process has the same
+// IDs. A master or replica keeps its IDs, because its acknowledgements are recorded under them; the result is then
+// false, and the other process must change instead.
 func (m *Manager) RenewIdentity(why string) bool {
 	m.Changing.Lock()
 	defer m.Changing.Unlock()

@@ -30,9 +30,8 @@ func (m *Manager) storePromise(group string, epoch uint64) error {
 	return nil
 }
 
-// writePromise saves to disk which group the node belongs to, and the lowest epoch (failover number)
-// for which it still accepts requests. The first call also locks the data directory and assigns the
-// node ID.
+// writePromise saves to disk which group the node belongs to, and the lowest epoch for which it still accepts requests.
+// The first call also locks the data directory and assigns the node ID.
 func (m *Manager) writePromise(next member.Promise) error {
 	err := m.Dirs.LockForGroup()
 	if err == nil {
@@ -88,9 +87,9 @@ func (m *Manager) Seal(group string, epoch uint64) error {
 	return nil
 }
 
-// Promote makes the node the master for the given epoch (the number of a master's term). The node does
-// not serve clients yet. First, replicas must acknowledge the start of the epoch, and the sentinels
-// must commit which replicas have to acknowledge writes; see OpenBarrier.
+// Promote makes the node the master for the given epoch. The node does not serve clients yet. First, replicas must
+// acknowledge the start of the epoch, and the sentinels must commit which replicas have to acknowledge writes; see
+// OpenBarrier.
 func (m *Manager) Promote(group string, epoch uint64, runID string, h repl.Holders) error {
 	m.Changing.Lock()
 	defer m.Changing.Unlock()
@@ -166,8 +165,7 @@ func (m *Manager) OpenBarrier() {
 	m.Log.Info("Serving as master", "epoch", st.Epoch, "holders-version", current)
 }
 
-// Follow makes the node a replica of host:port, which is the master for the given epoch (the number of
-// a master's term).
+// Follow makes the node a replica of host:port, which is the master for the given epoch.
 func (m *Manager) Follow(group string, epoch uint64, host, port string) error {
 	m.Changing.Lock()
 	defer m.Changing.Unlock()

@@ -6,9 +6,9 @@ import (
 	"holdfast/backend/internal/member"
 )
 
-// Release implements HOLDFAST RELEASE, which the sentinels send after SENTINEL REMOVE. The node keeps
-// its role and its group, so proxies and replicas notice nothing. From now on it accepts REPLICAOF, and
-// other sentinels without a wait. founding identifies the sender's raft log.
+// Release implements HOLDFAST RELEASE, which the sentinels send after SENTINEL REMOVE. The node keeps its role and its
+// group, so proxies and replicas notice nothing. From now on it accepts REPLICAOF, and other sentinels without a wait.
+// founding identifies the sender's raft log.
 func (m *Manager) Release(founding string) error {
 	m.Changing.Lock()
 	defer m.Changing.Unlock()

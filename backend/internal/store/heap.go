@@ -2,9 +2,8 @@ package store
 
 import "holdfast/backend/internal/types"
 
-// heap is the memory of a set of databases. It has an arena (memory outside the Go heap) for keys and
-// values, and a table for the Go objects of large collections, which entries refer to by index.
-// FLUSHALL starts a new heap and releases the old heap as a whole.
+// heap is the memory of a set of databases. It has an arena for keys and values, and a table for the Go objects of
+// large collections, which entries refer to by index. FLUSHALL starts a new heap and releases the old heap as a whole.
 type heap struct {
 	arena *types.Arena
 	space *types.Space

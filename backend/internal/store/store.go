@@ -208,9 +208,8 @@ func (s *Store) PendingObjects() int {
 // ActiveMemory returns the size of the pages that have keys and values, in bytes.
 func (s *Store) ActiveMemory() int64 { return s.heap.arena.Active() + s.heap.large.active() }
 
-// MemoryClasses calls visit for each allocation size class in use, for MEMORY MALLOC-STATS. It passes
-// the block size, the number of slabs (groups of equal blocks), and the numbers of all blocks and of
-// used blocks in those slabs.
+// MemoryClasses calls visit for each allocation size class in use, for MEMORY MALLOC-STATS. It passes the block size,
+// the number of slabs, and the numbers of all blocks and of used blocks in those slabs.
 func (s *Store) MemoryClasses(visit func(size, slabs, blocks, used int)) { s.heap.arena.Classes(visit) }
 
 // ResidentMemory estimates how much of the machine's memory the store occupies, including free

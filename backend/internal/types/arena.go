@@ -101,10 +101,10 @@ type span struct {
 	pages uint32 // length of the page range, in pages; set only in the metadata of the range's first page
 	next  uint32 // next and prev link the page range into a list, by the first page numbers of its neighbours
 	prev  uint32
-	free  Ref    // for a slab (pages split into equal blocks), the head of its list of freed blocks
+	free  Ref    // for a slab, the head of its list of freed blocks
 	dirty uint32 // for a free page range, how many of its pages may still occupy physical memory
 	used  uint16 // for a slab, the number of blocks in use
-	fresh uint16 // for a slab (pages split into equal blocks), the index of the first block that was never allocated
+	fresh uint16 // for a slab, the index of the first block that was never allocated
 	class uint8
 	kind  spanKind
 }

@@ -6,8 +6,8 @@ import "math/bits"
 // bytes, and then in four steps per doubling, so that rounding up wastes at most a fifth of a block.
 const numClasses = 8 + 4*10 // the largest class is 128 KiB
 
-// maxSmall is the size in bytes of the largest allocation that comes from a slab, a group of pages
-// divided into equal blocks. A larger allocation gets whole pages of its own.
+// maxSmall is the size in bytes of the largest allocation that comes from a slab. A larger allocation gets whole pages
+// of its own.
 var maxSmall = min(2*pageSize, classSize(numClasses-1))
 
 // class describes one size class. Its blocks are allocated from slabs, which are groups of pages
@@ -20,8 +20,8 @@ type class struct {
 
 var classes = makeClasses()
 
-// makeClasses builds the table of size classes. Each class uses the smallest slab (group of pages) of
-// which at most 1/64 is left over after dividing it into blocks.
+// makeClasses builds the table of size classes. Each class uses the smallest slab of which at most 1/64 is left over
+// after dividing it into blocks.
 func makeClasses() []class {
 	cs := make([]class, classOf(maxSmall)+1)
 	for c := range cs {

@@ -2,14 +2,12 @@ package types
 
 import "slices"
 
-// Compactor defragments an arena. It moves blocks out of partly used slabs (groups of pages with
-// blocks of one size), so that those slabs become empty and can be freed. The arena does not know what
-// refers to a block, so each data structure passes its own references to Move.
+// Compactor defragments an arena. It moves blocks out of partly used slabs, so that those slabs become empty and can be
+// freed. The arena does not know what refers to a block, so each data structure passes its own references to Move.
 //
-// A slab is a group of pages divided into equal blocks. A block in a partly used slab moves to the
-// slab that serves the next allocation of that size, so no new page is needed. After a full pass, each
-// block size has at most one partly used slab. Large blocks never move, because they have their pages
-// to themselves. Blocks that a snapshot still has to read wait for a later pass.
+// A block in a partly used slab moves to the slab that serves the next allocation of that size, so no new page is
+// needed. After a full pass, each block size has at most one partly used slab. Large blocks never move, because they
+// have their pages to themselves. Blocks that a snapshot still has to read wait for a later pass.
 //
 // One Compactor does a limited amount of defragmentation work. It does not change stored values, the
 // order of elements or Scan cursors. It does move memory, so block addresses (Refs), collection views
@@ -46,9 +44,8 @@ func (c *Compactor) Move(r *Ref) bool {
 	return true
 }
 
-// selects reports whether defragmentation should move allocation r. That is the case if r is in a
-// partly used slab (pages divided into equal blocks) other than the slab being filled, and no snapshot
-// still has to read r.
+// selects reports whether defragmentation should move allocation r. That is the case if r is in a partly used slab
+// other than the slab being filled, and no snapshot still has to read r.
 func (c *Compactor) selects(r Ref) bool {
 	if c.work--; r == 0 {
 		return false

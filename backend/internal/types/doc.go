@@ -17,9 +17,9 @@
 // next change of the same structure, even of another element. A slice that is touched
 // after its arena was closed kills the process: copy what must live longer.
 //
-// The engine lock, the node's global lock for executing commands, guards a store and all memory in its
-// arena. The exception is a long string or hash value held by a Pin, which a connection may send
-// without the lock. Code that overwrites such a value in place must first check Arena.Pinned.
+// The engine lock guards a store and all memory in its arena. The exception is a long string or hash value held by a
+// Pin, which a connection may send without the lock. Code that overwrites such a value in place must first check
+// Arena.Pinned.
 //
 // # Encodings
 //

@@ -51,7 +51,7 @@ func (s *Stream) takes(lp Listpack, size int) bool {
 	return limits.StreamNodeMaxEntries <= 0 || n.live+n.deleted < int64(limits.StreamNodeMaxEntries)
 }
 
-// begin adds a new node (a listpack of entries) to the stream, with the given entry as its first.
+// begin adds a new node to the stream, with the given entry as its first.
 func (s *Stream) begin(id StreamID, pairs [][]byte) {
 	p := &s.sp.packed
 	p.reset()

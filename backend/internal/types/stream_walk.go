@@ -98,8 +98,8 @@ func (it *StreamEntries) nextNode() int {
 	return -1
 }
 
-// moveNode moves the iterator to the stream's next node (a listpack of entries). The first call seeks
-// to the last node that starts at or before the ID at which the iteration begins.
+// moveNode moves the iterator to the stream's next node. The first call seeks to the last node that starts at or before
+// the ID at which the iteration begins.
 func (it *StreamEntries) moveNode() bool {
 	switch {
 	case it.began && it.reverse:

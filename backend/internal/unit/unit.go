@@ -11,8 +11,8 @@ import (
 	"holdfast/backend/internal/replycache"
 )
 
-// Writer collects the changes of one request, transaction or script into a unit, which replicas apply
-// atomically, and appends the unit to the replication stream. Callers must hold the engine lock.
+// Writer collects the changes of one request, transaction or script into a unit, and appends the unit to the
+// replication stream. Callers must hold the engine lock.
 type Writer struct {
 	Leads bool               // whether the node writes its own changes to the stream; a replica copies its master's stream instead
 	Keys  ackgate.KeyOffsets // for each key, the replication offset of its last change
@@ -24,7 +24,7 @@ type Writer struct {
 	dirty   bool   // something was appended since the last Publish
 	atEnd   func() // see AfterEnd; usually nil
 
-	// The remaining fields describe the unit (atomic group of commands) that is being collected.
+	// The remaining fields describe the unit that is being collected.
 	count  int                // number of commands
 	asCame bool               // the last command is a client's request as the client sent it
 	echo   []byte             // the reply that a replica will compute for that command; empty if unknown
@@ -38,8 +38,7 @@ func (u *Writer) Init(stream *repl.Stream, replies *replycache.Cache) {
 	u.stream, u.replies = stream, replies
 }
 
-// Begin starts a unit, a group of commands that replicas apply atomically. Calls may be nested: if a
-// unit is already open, the following changes are added to that unit.
+// Begin starts a unit. Calls may be nested: if a unit is already open, the following changes are added to that unit.
 func (u *Writer) Begin() {
 	if u.depth++; u.depth == 1 {
 		u.from = u.stream.Offset()
@@ -52,12 +51,11 @@ func (u *Writer) open() {
 	u.stream.Begin()
 }
 
-// Add adds a command for database db to the atomic group of commands that Begin started.
+// Add adds a command for database db to the unit that Begin started.
 func (u *Writer) Add(db int, args [][]byte) { u.AddEffect(db, args, false) }
 
-// AddEffect adds a command that is replicated instead of the client's original request. If borrow is
-// true, args is not copied, and must stay unchanged until the current atomic group of commands is
-// appended to the replication stream.
+// AddEffect adds a command that is replicated instead of the client's original request. If borrow is true, args is not
+// copied, and must stay unchanged until the current unit is appended to the replication stream.
 func (u *Writer) AddEffect(db int, args [][]byte, borrow bool) {
 	if !u.Leads {
 		return
@@ -75,8 +73,8 @@ func (u *Writer) add(db int, args [][]byte, borrow bool) {
 	}
 }
 
-// AddRequest adds a client's unmodified request to the atomic group of commands being collected for
-// replication. If borrow is true, args is not copied, and must stay unchanged until that group ends.
+// AddRequest adds a client's unmodified request to the unit being collected for replication. If borrow is true, args is
+// not copied, and must stay unchanged until that unit ends.
 func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
 	if u.Leads {
 		u.asCame, u.echo = true, u.echo[:0]
@@ -107,8 +105,7 @@ func (u *Writer) NoteReply(reply []byte) {
 	}
 }
 
-// Empty reports whether no command has been added to the open unit (the atomic group of commands being
-// collected).
+// Empty reports whether no command has been added to the open unit.
 func (u *Writer) Empty() bool { return u.count == 0 }
 
 // Sign records which client request caused the commands being collected for replication. The parameter
@@ -119,16 +116,16 @@ func (u *Writer) Sign(a replycache.Request, keeper *replycache.Keeper, simple bo
 	u.asCame = u.asCame && simple
 }
 
-// AddAlone replicates a single command. Between Begin and End, the command joins the atomic group
-// being collected. Otherwise it is appended to the replication stream by itself.
+// AddAlone replicates a single command. Between Begin and End, the command joins the unit being collected. Otherwise it
+// is appended to the replication stream by itself.
 func (u *Writer) AddAlone(db int, args [][]byte) {
 	u.Begin()
 	u.Add(db, args)
 	u.End()
 }
 
-// Cut appends the commands collected so far to the replication stream as one atomic group, and starts
-// a new group. It does nothing inside a nested Begin.
+// Cut appends the commands collected so far to the replication stream as one unit, and starts a new one. It does
+// nothing inside a nested Begin.
 func (u *Writer) Cut() {
 	if u.depth == 1 {
 		u.close()
@@ -136,9 +133,8 @@ func (u *Writer) Cut() {
 	}
 }
 
-// End finishes the atomic group of commands that the matching Begin started, and returns the
-// replication offset after that group. It returns 0 if the group is empty or the call is nested in
-// another Begin.
+// End finishes the unit that the matching Begin started, and returns the replication offset after it. It returns 0 if
+// the unit is empty or the call is nested in another Begin.
 func (u *Writer) End() uint64 {
 	if u.depth--; u.depth > 0 {
 		return 0
@@ -193,9 +189,8 @@ func (u *Writer) close() {
 	}
 }
 
-// Record calls the given function, which writes a Holdfast metadata record to the replication stream
-// and reports whether it wrote anything. The record is not part of the atomic group of commands being
-// collected.
+// Record calls the given function, which writes a Holdfast metadata record to the replication stream and reports
+// whether it wrote anything. The record is not part of the unit being collected.
 func (u *Writer) Record(append func() bool) {
 	before := u.stream.Offset()
 	if !append() {

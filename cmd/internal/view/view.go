@@ -33,7 +33,7 @@ type Node struct {
 	Master   string // host:port that a replica follows
 	LinkUp   bool   // the replica is connected to its master
 	Offset   int64  // replication offset
-	Epoch    int64  // epoch of the node's data, a number that rises with each new master; 0 for plain Redis
+	Epoch    int64  // epoch of the node's data; 0 for plain Redis
 	Replicas int    // number of connected replicas
 	Keys     int64  // number of keys in all databases
 	Version  string

@@ -103,10 +103,9 @@ func (n *Node) admitted(conn net.Conn, peer Identity) net.Conn {
 	return &admittedConn{Conn: conn, own: n.foundings, peer: peer.Foundings}
 }
 
-// admittedConn is a raft connection that has passed the handshake. Its Read fails if the two members
-// turn out to have unrelated raft logs, that is, logs that share none of their random IDs (foundings).
-// The handshake cannot always check this: an empty log has no IDs yet, and its member may later
-// bootstrap a separate cluster with other new members.
+// admittedConn is a raft connection that has passed the handshake. Its Read fails if the two members turn out to have
+// unrelated raft logs, that is, logs with no founding in common. The handshake cannot always check this: an empty log
+// has no founding yet, and its member may later bootstrap a separate cluster with other new members.
 type admittedConn struct {
 	net.Conn
 	own  *foundings

@@ -21,10 +21,9 @@ type Call struct {
 	protocol.Request
 }
 
-// version returns a number that tells apart requests with the same command and epoch (one master's
-// tenure). Normally this is the revision number of the set of replicas that acknowledge writes. It is
-// 1 if c.Rename is set, which tells the node to take a new ID for its data. For FEATURES it is a
-// checksum of the content.
+// version returns a number that tells apart requests with the same command and epoch. Normally this is the revision
+// number of the set of replicas that acknowledge writes. It is 1 if c.Rename is set, which tells the node to take a new
+// incarnation. For FEATURES it is a checksum of the content.
 func (c *Call) version() uint64 {
 	if c.Command == protocol.Features {
 		return uint64(c.Features.Level)<<32 | uint64(crc32.ChecksumIEEE([]byte(c.Features.Obstacle)))
@@ -42,9 +41,8 @@ type Ask struct{ Addr string }
 // master's process. The caller passes the replies to Answers.Rechecked.
 type Recheck struct{ Addr, RunID string }
 
-// Verify is an Action that asks raft to confirm, with a new check, that this sentinel is still the
-// leader. Only then is Lease (a time-limited permission to serve) granted to the master. The caller
-// passes the result to Answers.Verified.
+// Verify is an Action that asks raft to confirm, with a new check, that this sentinel is still the leader. Only then is
+// Lease granted to the master. The caller passes the result to Answers.Verified.
 type Verify struct{ Lease Lease }
 
 func (Commit) action()  {}

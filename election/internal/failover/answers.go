@@ -54,7 +54,7 @@ type node struct {
 	promised     uint64             // the node rejects epochs below this one, according to PROBE or a -STALE error
 	probeRefusal string             // the node's -WRONGGROUP or -OTHERSENTINELS error reply to PROBE
 	obeysOthers  bool               // another running set of sentinels controls the node
-	sealed       protocol.SealReply // the node's reply to SEAL, the request to reject all epochs before sealedEpoch
+	sealed       protocol.SealReply // the node's reply to the SEAL of sealedEpoch
 	sealedEpoch  uint64             // the epoch for which the node answered SEAL; 0 if there is no valid reply
 	onlineAt     time.Time          // when the node was last seen replicating from the master
 	behindSince  time.Time          // when the replica began to catch up with the master; zero if it is not catching up

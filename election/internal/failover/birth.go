@@ -16,16 +16,15 @@ import (
 //
 //  1. The group adopts the ID that its nodes have stored, because they accept no other. If they disagree,
 //     some address points to another group, and the majority of known nodes decides.
-//  2. No node is told to reject earlier masters (sealed) while a different set of sentinels still
-//     controls and probes one of the nodes.
-//     If their probes stop, the cause could be a network partition, so rule 3 or 4 must hold as well.
+//  2. No node is sealed while a different set of sentinels still controls and probes one of the nodes. If their probes
+//     stop, the cause could be a network partition, so rule 3 or 4 must hold as well.
 //  3. The selection may begin once every known node has replied and loaded its files, because no other
 //     node can have more data. The master and the replicas of a known node become known too
 //     (relatives.go), and the nodes must not have different data (firstmaster.go).
 //  4. If the nodes remember that N of the replicas in the set H last had to acknowledge each write,
 //     replies from max(1, |H|-N+1) members of H are enough, because one of them has every acknowledged
 //     write. The leading sentinel first waits for nodes that may still reply.
-//  5. The first master's epoch (term number) is higher than any epoch that a node has accepted.
+//  5. The first master's epoch is higher than any epoch that a node has accepted.
 //
 // With SENTINEL FAILOVER FORCE, an operator can have the first master chosen without waiting for other
 // sentinels to stop or for more nodes to reply (rules 2 to 4).

@@ -23,13 +23,12 @@ type sealedNode struct {
 	protocol.SealReply
 }
 
-// choose picks the new master among the nodes that have sealed the new epoch (promised to reject older
-// epochs), or returns the reason to keep waiting. The parameter waited is the time since sealing
-// began. An epoch is the number of a failover.
+// choose picks the new master among the nodes that have sealed the new epoch, or returns the reason to keep waiting.
+// The parameter waited is the time since sealing began.
 //
-// Below, H is the set of replicas whose acknowledgements counted for the old master, and N is how
-// many of them had to acknowledge each write. H lists each replica by its incarnation, the ID of its
-// copy of the data. One of these conditions must hold before a master is chosen:
+// Below, H is the set of replicas whose acknowledgements counted for the old master, and N is how many of them had to
+// acknowledge each write. H lists each replica by its incarnation. One of these conditions must hold before a master is
+// chosen:
 //
 //  1. N ≥ 1 and max(1, |H|-N+1) members of H have sealed with the incarnation that is in H. Every
 //     acknowledged write was acknowledged by N of H, so at least one of these holds it. A member counts
@@ -119,9 +118,9 @@ func firstHolders(g *group.Group, a *Answers, best sealedNode, sealed []sealedNo
 	return n, union(members), ""
 }
 
-// moreMayCome reports whether a node that has not answered SEAL (the request to promise the new epoch)
-// may still do so soon. It returns false once the leader has waited for the group's down-after time.
-// A stopping master does not stay that long, so its replacement does not wait for nodes that have exited.
+// moreMayCome reports whether a node that has not answered SEAL may still do so soon. It returns false once the leader
+// has waited for the group's down-after time. A stopping master does not stay that long, so its replacement does not
+// wait for nodes that have exited.
 func moreMayCome(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) bool {
 	hurried := slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.Stopping && n.RunID == g.Opened.RunID })
 	return waited < g.Settings.DownAfter && slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool {
@@ -198,10 +197,9 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	return "", waitsFor(g, a, sealed, have, need)
 }
 
-// memberCount counts the replicas that take part in a failover. The field here lists the data IDs
-// (incarnations) of the nodes that take part, and away lists those of the other nodes. Two nodes
-// started from copies of one disk have the same ID until the master sees both. Either node may have
-// acknowledged a write, so an ID counts only if it is not also in away.
+// memberCount counts the replicas that take part in a failover. The field here lists the incarnations of the nodes that
+// take part, and away lists those of the other nodes. Two nodes started from copies of one disk have the same ID until
+// the master sees both. Either node may have acknowledged a write, so an ID counts only if it is not also in away.
 type memberCount struct{ here, away []string }
 
 // count returns how many members of h are listed as present and not also as absent.
@@ -214,8 +212,7 @@ func (r *memberCount) count(h group.Holders) (members int) {
 	return members
 }
 
-// incarnation returns the last known ID of the node's copy of the data, or "" if the node has never
-// reported one.
+// incarnation returns the node's last known incarnation, or "" if the node has never reported one.
 func (a *Answers) incarnation(g *group.Group, addr string) string {
 	if p := a.node(addr).probe; p != nil {
 		return p.Incarnation
@@ -265,9 +262,8 @@ func missing(g *group.Group, a *Answers, sealed []sealedNode) string {
 	return "; missing " + strings.Join(addrs, ", ")
 }
 
-// cannotSeal reports whether the node answered SEAL, the request to stop accepting writes from earlier
-// masters, with a persistent error. Such an error means that the node cannot save the new epoch
-// (failover number) on its disk.
+// cannotSeal reports whether the node answered SEAL with a persistent error. Such an error means that the node cannot
+// save the new epoch on its disk.
 func (n *node) cannotSeal(epoch uint64) bool {
 	k := n.calls[protocol.Seal] // the latest SEAL request to this node; its last error is used even during a retry, which would fail in the same way
 	if k == nil || k.epoch != epoch {
@@ -277,8 +273,8 @@ func (n *node) cannotSeal(epoch uint64) bool {
 	return said && strings.HasPrefix(string(text), "ERR ")
 }
 
-// silence returns a text that explains why the node has not answered SEAL, the request to stop
-// accepting writes from earlier masters. It returns "" if no persistent cause is known.
+// silence returns a text that explains why the node has not answered SEAL. It returns "" if no persistent cause is
+// known.
 func (n *node) silence(epoch uint64) string {
 	k := n.calls[protocol.Seal] // the latest SEAL request to this node; its last error is used even while the request is being retried
 	refused, said := resp.Error(""), false
@@ -387,18 +383,16 @@ func better(g *group.Group, a, b sealedNode) int {
 	return cmp.Or(epoch, offset, rested, prefer, priority, clock, runID)
 }
 
-// foreign reports whether the node's data must have come from another group. Data is labeled with the
-// epoch (failover number) of the master that wrote it, and this group has had no master in g.Epoch or
-// later, or had another one (brought). The result is false for a group that has never had a master, because a new group accepts any
-// data.
+// foreign reports whether the node's data must have come from another group. Data is labeled with the epoch of the
+// master that wrote it, and this group has had no master in g.Epoch or later, or had another one (brought). The result
+// is false for a group that has never had a master, because a new group accepts any data.
 func (n sealedNode) foreign(g *group.Group) bool {
 	return g.Opened.Epoch > 0 && (n.DataEpoch >= g.Epoch || n.brought(g))
 }
 
-// holdersBeside returns the replicas whose acknowledgements may count toward write-acks once the node
-// "best" is master. Each is identified by the ID of its copy of the data (its incarnation). Nodes with
-// priority 0, stopping nodes, and nodes that run on a copy of the new master's disk, are left out.
-// Those that can acknowledge soonest come first.
+// holdersBeside returns the replicas whose acknowledgements may count toward write-acks once the node "best" is master.
+// Each is identified by its incarnation. Nodes with priority 0, stopping nodes, and nodes that run on a copy of the new
+// master's disk, are left out. Those that can acknowledge soonest come first.
 func holdersBeside(best sealedNode, sealed []sealedNode) (members []string) {
 	sooner := func(a, b sealedNode) int { return cmp.Or(compareBool(b.CanLead(), a.CanLead()), compareHistory(b, a)) }
 	for _, n := range slices.SortedStableFunc(slices.Values(sealed), sooner) {

@@ -18,8 +18,8 @@ type Lease struct {
 	until time.Time     // latest possible expiry, on this sentinel's clock
 }
 
-// leasing tracks the leases (time-limited permissions to serve) that this leader has granted to the
-// master. In these rules, N is the number of replicas that must acknowledge each write:
+// leasing tracks the leases that this leader has granted to the master. In these rules, N is the number of replicas
+// that must acknowledge each write:
 //
 //  1. While N is 0, or is being changed to 0, a master serves only while it has a lease. The master
 //     puts a nonce in its PROBE reply, and a lease granted for that nonce runs from the time the nonce
@@ -43,12 +43,12 @@ type leasing struct {
 	exitedRunID string    // run ID of a process known to have exited, or ""
 }
 
-// renewals is the number of times that the master's lease (its time-limited permission to serve) is
-// renewed per lease duration, so that one lost message does not let it expire.
+// renewals is the number of times that the master's lease is renewed per lease duration, so that one lost message does
+// not let it expire.
 const renewals = 4
 
-// lease periodically renews the master's lease, a time-limited permission to serve. A master needs a
-// lease only while no replica has to acknowledge its writes.
+// lease periodically renews the master's lease. A master needs a lease only while no replica has to acknowledge its
+// writes.
 func (s *step) lease() {
 	g, m, l := s.g, s.a.node(s.g.Master.Addr), &s.a.lease
 	if !g.Leased() || g.Settings.Lease == 0 || m.probe == nil || !m.masterOf(g) || l.verifying {
@@ -71,9 +71,8 @@ func (s *step) lease() {
 	}})
 }
 
-// Verified records the result of asking raft whether this sentinel is still the leader (a Verify
-// action). If it is, lease l, the master's time-limited permission to serve, may be sent to the
-// master.
+// Verified records the result of asking raft whether this sentinel is still the leader (a Verify action). If it is,
+// lease l may be sent to the master.
 func (a *Answers) Verified(l Lease, leads bool) {
 	a.lease.verifying = false
 	if !leads {
@@ -89,8 +88,8 @@ func (a *Answers) Verified(l Lease, leads bool) {
 // serve clients, so a failover need not wait for its lease to expire.
 func (a *Answers) NoteProcessExit(runID string) { a.lease.exitedRunID = runID }
 
-// Grant returns the lease (time-limited permission to serve) to send to the master with each probe. ok
-// is false if the master needs no lease, or none has been approved for it yet.
+// Grant returns the lease to send to the master with each probe. ok is false if the master needs no lease, or none has
+// been approved for it yet.
 func (a *Answers) Grant(g *group.Group) (l Lease, ok bool) {
 	switch l = a.lease.granted; {
 	case !g.Leased():
@@ -101,8 +100,8 @@ func (a *Answers) Grant(g *group.Group) (l Lease, ok bool) {
 	return l, l.Nonce != "" && l.RunID == g.Master.RunID && l.Epoch == g.Epoch
 }
 
-// leaseLeft returns how long the old master's lease (its permission to serve) may still be valid. The
-// next master must not be promoted before then.
+// leaseLeft returns how long the old master's lease may still be valid. The next master must not be promoted before
+// then.
 func (s *step) leaseLeft() time.Duration {
 	g, l := s.g, &s.a.lease
 	if g.Holders.N > 0 || g.Opened.Epoch == 0 || g.LongestLease == 0 {

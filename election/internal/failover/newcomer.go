@@ -168,9 +168,9 @@ func (s *step) moved(addr string) (c group.Command, unsure bool) {
 // master. It contacts the sentinels after hearing nothing from them for 2 seconds.
 const unknownFor = 4 * time.Second
 
-// outdated returns the cause to record for a new failover attempt when the raft log is out of date.
-// This is detected when a node reports a higher epoch (failover number) than the log contains,
-// although every epoch is committed to the log before nodes learn of it.
+// outdated returns the cause to record for a new failover attempt when the raft log is out of date. This is detected
+// when a node reports a higher epoch than the log contains, although every epoch is committed to the log before nodes
+// learn of it.
 func (s *step) outdated() group.Cause {
 	switch c := s.g.Attempt.Cause; c {
 	case group.ForBirth, group.ForForce:

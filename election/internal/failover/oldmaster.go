@@ -14,9 +14,9 @@ import (
 //     can show that its disk has lost no data since then.
 //  2. Its data reaches that master's epoch. A master that was promoted just after a full resync may still
 //     have had its former data on disk.
-//  3. The node has the address at which that master was chosen, and all nodes with the same data ID
-//     (incarnation) have answered. A block-level copy of the disk would also satisfy condition 1, while
-//     the original may have continued to accept writes.
+//  3. The node has the address at which that master was chosen, and all nodes with the same incarnation have answered.
+//     A block-level copy of the disk would also satisfy condition 1, while the original may have continued to accept
+//     writes.
 //  4. Nothing shows that the sentinels' log is out of date. Otherwise later masters may have served, and
 //     this node may be one of their replicas that lags.
 func restartedMaster(g *group.Group, a *Answers, sealed []sealedNode) *sealedNode {

@@ -43,9 +43,8 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	return &group.Seal{From: g.Epoch, Epoch: g.Epoch + 1, Cause: group.ForAsked, Prefer: to, Stall: why}, ""
 }
 
-// canSeal reports whether the replica at addr could take part in a failover now. It must be able to
-// answer SEAL, the request to stop accepting the old master's writes, and then to acknowledge the new
-// master's replication stream.
+// canSeal reports whether the replica at addr could take part in a failover now. It must be able to answer SEAL, and
+// then to acknowledge the new master's replication stream.
 func (s *step) canSeal(addr string) bool {
 	n := s.a.node(addr)
 	return n.answers(s.now) && n.probe.Priority != 0 && !n.probe.Loading && n.probe.CanLead() &&

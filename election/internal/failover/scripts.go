@@ -18,9 +18,9 @@ const endlessFor = time.Second
 //  1. The node must itself report the script for endlessFor, because busy-script-limit is a node setting.
 //  2. The leader sends HOLDFAST ENDSCRIPT. This works unless the node is the master and the script has
 //     written.
-//  3. In that case the group fails over as if the master had died, provided it can do so without the
-//     master, which rejects SEAL (the first request of a failover) during the script. That needs an
-//     eligible replica, and enough members of H that one has every acknowledged write (see choose).
+//  3. In that case the group fails over as if the master had died, provided it can do so without the master, which
+//     rejects SEAL during the script. That needs an eligible replica, and enough members of H that one has every
+//     acknowledged write (see choose).
 //  4. The old master discards the script, the script's unreplicated writes and its data set when told
 //     to follow the new master. If the new master cannot start serving without the old master's
 //     acknowledgement, the old master discards them as soon as enough members of H have answered
@@ -65,9 +65,9 @@ func (s *step) replaceBusy(script string) (remark string) {
 	return remark
 }
 
-// freeRefusing aborts runaway scripts that keep nodes from answering SEAL, the first request of a
-// failover. Aborting a script can discard the node's data. So freeRefusing first waits for answers
-// from enough other replicas to be sure that one of them has every acknowledged write.
+// freeRefusing aborts runaway scripts that keep nodes from answering SEAL. Aborting a script can discard the node's
+// data. So freeRefusing first waits for answers from enough other replicas to be sure that one of them has every
+// acknowledged write.
 func (s *step) freeRefusing() {
 	g, have := s.g, 0
 	for _, n := range sealedNodes(g, s.a) {

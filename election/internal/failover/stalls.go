@@ -13,8 +13,8 @@ import (
 // replaced.
 const throttledFor = 3 * time.Second
 
-// progress holds the raft leader's evidence on whether the current master is really serving clients.
-// It is reset in each epoch (the tenure of one master).
+// progress holds the raft leader's evidence on whether the current master is really serving clients. It is reset in
+// each epoch.
 type progress struct {
 	epoch          uint64
 	probedAt       time.Time          // time of the last PROBE reply included in acks

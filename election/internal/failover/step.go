@@ -20,23 +20,20 @@ const (
 	drainDeadline = 2 * time.Second        // how long a planned switchover may wait for replicas; shorter than proxies normally hold requests (hold-timeout)
 )
 
-// Step decides the leader's next actions for a group. An epoch is one master's term. Sealing makes a
-// node promise to reject older epochs, and the holders are the replicas whose acknowledgements count
-// toward write-acks. Each rule names the code that implements it:
+// Step decides the leader's next actions for a group. Each rule names the code that implements it:
 //
 //  1. Detect (odown). A failover begins when a quorum of reachable sentinels reports the master's current
 //     process down, and confirms it when asked again. With fast-down, refused connections are enough once a
 //     replica reports a broken link. A false positive costs a failover, never data. A master that responds
 //     but does not serve is also replaced (stalls.go), as is one that shuts down (shutdown.go).
-//  2. Commit the new epoch before sending anything to a node (seal, drain). From then on, the sentinels
-//     grant no lease (time-limited permission to serve) or promotion for the old epoch.
+//  2. Commit the new epoch before sending anything to a node (seal, drain). From then on, the sentinels grant no lease
+//     or promotion for the old epoch.
 //  3. Send SEAL to every known node, including the old master, so that it rejects older epochs and
 //     reports how much data it has (sealing). Only replies to this epoch's SEAL from
 //     processes that are still running count.
 //  4. Choose a master (choose.go) when the sealed nodes are certain to have every acknowledged write and
 //     the old master's lease has expired (lease.go).
-//  5. Commit the chosen master to the raft log, together with its holders (the replicas that will
-//     acknowledge its writes). Then send PROMOTE to that node and FOLLOW to
+//  5. Commit the chosen master to the raft log, together with its holders. Then send PROMOTE to that node and FOLLOW to
 //     the others in parallel (promoting).
 //  6. Barrier: the new master serves only after enough holders have acknowledged its first replication
 //     record, and that fact has been committed to the raft log (promoting, barrier.go).
@@ -146,11 +143,11 @@ func (s *step) sealing() {
 	}
 }
 
-// sharedIncarnations returns the nodes that report a data ID (incarnation) which the raft state
-// records for another node, as happens when a disk is copied. Acknowledgements are counted by data ID,
-// so the duplicate must be recorded in raft before the ID counts toward write-acks. Otherwise a later
-// leader that reaches only one of the two nodes could wrongly assume that it is the node that
-// acknowledged the writes. With zones every new ID is recorded first, so that the log shows the zone of each holder.
+// sharedIncarnations returns the nodes that report an incarnation which the raft state records for another node, as
+// happens when a disk is copied. Acknowledgements are counted by incarnation, so the duplicate must be recorded in raft
+// before the ID counts toward write-acks. Otherwise a later leader that reaches only one of the two nodes could wrongly
+// assume that it is the node that acknowledged the writes. With zones every new ID is recorded first, so that the log
+// shows the zone of each holder.
 func (s *step) sharedIncarnations() (nodes []group.Node) {
 	for _, addr := range s.g.Addrs() {
 		name := s.incarnation(addr)
@@ -169,10 +166,9 @@ func (s *step) sharedIncarnations() (nodes []group.Node) {
 	return nodes
 }
 
-// renameCopies handles two nodes that answered SEAL with the same data ID (incarnation) because they
-// run on copies of one disk. Their acknowledgements would count only once, so it tells the node with
-// less data to take a new ID. The other node has every write acknowledged under the old ID. It returns
-// true while waiting for the reply.
+// renameCopies handles two nodes that answered SEAL with the same incarnation because they run on copies of one disk.
+// Their acknowledgements would count only once, so it tells the node with less data to take a new one. The other node
+// has every write acknowledged under the old one. It returns true while waiting for the reply.
 func (s *step) renameCopies() bool {
 	sealed := sealedNodes(s.g, s.a)
 	slices.SortStableFunc(sealed, func(a, b sealedNode) int { return compareHistory(b, a) })
@@ -186,8 +182,7 @@ func (s *step) renameCopies() bool {
 	return false
 }
 
-// maySealSoon reports whether the node may soon answer SEAL, the failover request that asks how much
-// data it has. If so, a short wait may allow a better choice of master.
+// maySealSoon reports whether the node may soon answer SEAL. If so, a short wait may allow a better choice of master.
 func (n *node) maySealSoon(epoch uint64) bool {
 	if n.down || n.lost || n.plain || n.cannotSeal(epoch) {
 		return false
@@ -260,10 +255,9 @@ func (s *step) failed() string {
 	return ""
 }
 
-// alive counts the replicas that may still acknowledge writes for the chosen master. The argument
-// lists the data IDs (incarnations) of the eligible replicas. A replica is left out only if it is
-// known to be down or to have another ID, because a new leader must not treat missing information as a
-// failure.
+// alive counts the replicas that may still acknowledge writes for the chosen master. The argument lists the
+// incarnations of the eligible replicas. A replica is left out only if it is known to be down or to have another ID,
+// because a new leader must not treat missing information as a failure.
 func (s *step) alive(members []string) (alive int) {
 	for _, addr := range s.g.Others() {
 		n := s.a.node(addr)
@@ -275,8 +269,7 @@ func (s *step) alive(members []string) (alive int) {
 	return alive
 }
 
-// incarnation returns the ID of the data copy that the node at addr last reported to this leader, or
-// "".
+// incarnation returns the incarnation that the node at addr last reported to this leader, or "".
 func (s *step) incarnation(addr string) string {
 	switch n := s.a.node(addr); {
 	case n.probe != nil:

@@ -113,7 +113,7 @@ func (s *step) switching() {
 		return
 	}
 	s.wake(drainLimit(g) - s.inPhase() + time.Millisecond)
-	s.lease() // keep renewing the master's permission to serve, which it needs to send the remaining replies
+	s.lease() // keep renewing the master's lease, which it needs to send the remaining replies
 	if s.a.drained.epoch != g.Epoch {
 		s.call(g.Master.Addr, protocol.Request{Command: protocol.Drain})
 		return

@@ -21,8 +21,7 @@
 // The arrows are commands, and the words between them are phases:
 //
 //   - Create registers a group. It is Born: it has no confirmed master yet.
-//   - Seal starts a new epoch (one master's term). While Sealing, the nodes are told to stop
-//     acknowledging the old master's writes.
+//   - Seal starts a new epoch. While Sealing, the nodes are told to stop acknowledging the old master's writes.
 //   - Choose names the new master. While Promoting, the other nodes connect to it.
 //   - Open records that enough replicas follow the new master. The group is Stable and serves clients.
 //   - Switch begins a planned switchover. While Switching, the master waits for a replica to catch up.

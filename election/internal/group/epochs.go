@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// Belong is the raft command that recovers a group's identity after the sentinels have lost their raft
-// log. It records two things that the nodes remember: the group ID, which they require in every
-// request, and the replicas that last had to acknowledge writes. It applies only before these
-// sentinels have started an epoch (a master's term) for the group.
+// Belong is the raft command that recovers a group's identity after the sentinels have lost their raft log. It records
+// two things that the nodes remember: the group ID, which they require in every request, and the replicas that last had
+// to acknowledge writes. It applies only before these sentinels have started an epoch for the group.
 type Belong struct {
 	ID      string   `json:"id"`
 	Holders *Holders `json:"holders,omitempty"` // the replicas that last had to acknowledge writes; set only if the raft log format is LevelFounding or newer
@@ -26,9 +25,8 @@ func (c *Belong) apply(t *turn) error {
 	return nil
 }
 
-// Seal is the raft command that begins a failover by starting a new epoch (a master's term). Once it
-// is committed, the sentinels neither promote a node in an older epoch nor extend an older master's
-// permission to serve (its lease).
+// Seal is the raft command that begins a failover by starting a new epoch. Once it is committed, the sentinels neither
+// promote a node in an older epoch nor extend an older master's lease.
 type Seal struct {
 	From   uint64 `json:"from"` // the group's epoch when the command was proposed
 	Epoch  uint64 `json:"epoch"`
@@ -158,7 +156,7 @@ func (c *Open) apply(t *turn) error {
 	}
 	g.Holders, g.Next = *g.Next, nil
 	g.Opened, g.Old = g.Master, []string{g.Master.RunID}
-	g.LongestLease = g.Settings.Lease // earlier masters' leases (time-limited permissions to serve) have expired, so only the current duration matters
+	g.LongestLease = g.Settings.Lease // earlier masters' leases have expired, so only the current duration matters
 	g.Starts[len(g.Starts)-1].ReplID = c.ReplID
 	g.Reason = ""
 	t.enter(Stable)

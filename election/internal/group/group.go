@@ -45,7 +45,7 @@ type Settings struct {
 	ParallelSyncs   int           `json:"parallel_syncs"`
 	WriteAcks       int           `json:"write_acks"`
 	Strict          bool          `json:"strict"`    // with too few replicas, block writes instead of requiring fewer acknowledgements
-	Lease           time.Duration `json:"lease"`     // how long the sentinels' permission to serve lasts, for a master whose writes need no replica acknowledgements; 0: forever
+	Lease           time.Duration `json:"lease"`     // how long a lease lasts, for a master whose writes need no replica acknowledgements; 0: forever
 	Available       bool          `json:"available"` // promotion = available: after failover-timeout, promote even if writes may be lost
 
 	// Credentials for the nodes. If nil, each sentinel uses those in its configuration file.
@@ -82,13 +82,13 @@ type Master struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// Holders says which replicas must acknowledge a write: at least N of Members must have it before the
-// master replies to the client. Other comments write this as (H, N). Each replica is identified by its
-// incarnation, the ID of its copy of the data. Every change of N or Members gets a new Version.
+// Holders says which replicas must acknowledge a write: at least N of Members must have it before the master replies to
+// the client. Other comments write this as (H, N). Each replica is identified by its incarnation. Every change of N or
+// Members gets a new Version.
 type Holders struct {
 	Version uint64   `json:"version"`
 	N       int      `json:"n"`
-	Members []string `json:"members"` // for each replica, the ID of its copy of the data; sorted
+	Members []string `json:"members"` // the replicas' incarnations; sorted
 }
 
 // Same reports whether h has the given count and members, regardless of its version.
@@ -96,13 +96,12 @@ func (h Holders) Same(n int, members []string) bool {
 	return h.N == n && slices.Equal(h.Members, members)
 }
 
-// Has reports whether the replica with this data ID (incarnation) is among h.Members.
+// Has reports whether the replica with this incarnation is among h.Members.
 func (h Holders) Has(incarnation string) bool {
 	return incarnation != "" && slices.Contains(h.Members, incarnation)
 }
 
-// Start records one promotion: which process became master, in which epoch (failover number), and at
-// which replication offset.
+// Start records one promotion: which process became master, in which epoch, and at which replication offset.
 type Start struct {
 	Epoch  uint64 `json:"epoch"`
 	RunID  string `json:"run_id"`
@@ -181,9 +180,8 @@ type Group struct {
 // Serving reports whether the group has a master that serves.
 func (g *Group) Serving() bool { return g.Phase == Stable || g.Phase == Switching }
 
-// Leased reports whether the master needs a lease, a time-limited permission from the sentinels, to
-// serve. That is the case while the number of replica acknowledgements required per write is 0, or is
-// being changed to 0.
+// Leased reports whether the master needs a lease to serve. That is the case while the number of replica
+// acknowledgements required per write is 0, or is being changed to 0.
 func (g *Group) Leased() bool {
 	return g.Serving() && (g.Holders.N == 0 || g.Next != nil && g.Next.N == 0)
 }

@@ -2,9 +2,9 @@ package group
 
 import "fmt"
 
-// Move is the raft command that changes a node's recorded address, after a node with the same
-// persistent ID was found at another address. The node keeps its role, because roles do not depend on
-// addresses: a master is identified by its run ID, and a replica by the ID of its copy of the data.
+// Move is the raft command that changes a node's recorded address, after a node with the same persistent ID was found
+// at another address. The node keeps its role, because roles do not depend on addresses: a master is identified by its
+// run ID, and a replica by its incarnation.
 //
 // If another node is recorded at the new address, it is assigned the old address, so that no node is
 // lost when several swap addresses. If that assignment is wrong, a later Move corrects it.

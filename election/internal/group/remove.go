@@ -1,7 +1,7 @@
 package group
 
-// Free is the command that makes the master's lease (its permission to serve) unlimited. It is
-// committed before a group is removed, because no sentinel would renew the lease afterwards.
+// Free is the command that makes the master's lease unlimited. It is committed before a group is removed, because no
+// sentinel would renew the lease afterwards.
 type Free struct{}
 
 func (c *Free) apply(t *turn) error {

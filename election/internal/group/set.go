@@ -149,9 +149,8 @@ func millis(least, most int64, field func(*Settings) *time.Duration) func(*Setti
 	}
 }
 
-// lease parses lease-milliseconds, the duration of the master's permission to serve, into s. It fails
-// if leases are disabled (s.Lease is 0), because the master may then already have a permission that
-// never expires.
+// lease parses lease-milliseconds into s. It fails if leases are disabled (s.Lease is 0), because the master may then
+// already have a lease that never expires.
 func lease(s *Settings, text string) bool {
 	return s.Lease > 0 && millis(150, 60_000, func(s *Settings) *time.Duration { return &s.Lease })(s, text)
 }

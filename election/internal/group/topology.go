@@ -6,9 +6,8 @@ import (
 	"holdfast/election/topology"
 )
 
-// Topology returns what proxies need to know about the group. During a failover, the result still has
-// the epoch (term number) of the last master that served, because that master's replicas may still
-// answer reads.
+// Topology returns what proxies need to know about the group. During a failover, the result still has the epoch of the
+// last master that served, because that master's replicas may still answer reads.
 func (g *Group) Topology() *topology.Topology {
 	t := &topology.Topology{
 		Group:     g.Name,

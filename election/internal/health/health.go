@@ -101,9 +101,8 @@ func (n *Node) Role(replica bool, now time.Time) {
 	n.saysReplica = replica
 }
 
-// ExpectMaster records that the node should be the master in the given epoch (failover number). Epoch
-// 0 means that it should not be master. Roles that the node reported earlier are ignored, because its
-// last INFO reply may predate its promotion.
+// ExpectMaster records that the node should be the master in the given epoch. Epoch 0 means that it should not be
+// master. Roles that the node reported earlier are ignored, because its last INFO reply may predate its promotion.
 func (n *Node) ExpectMaster(epoch uint64, now time.Time) {
 	if n.masterEpoch != epoch {
 		n.masterEpoch, n.masterSince = epoch, now

@@ -16,10 +16,9 @@ import (
 //  1. The proxy reads all messages that a replaced master has sent before it disconnects from that
 //     master.
 //  2. The next connection restores the subscriptions ahead of all other requests.
-//  3. If the connection broke while the master kept serving (an output limit, CLIENT KILL, the
-//     network), messages may be missing. The subscribers are closed, which is how Redis tells them.
-//     They are also closed if the master refused a request and then serves again, for example because
-//     its lease (its time-limited permission to serve) had expired.
+//  3. If the connection broke while the master kept serving (an output limit, CLIENT KILL, the network), messages may
+//     be missing. The subscribers are closed, which is how Redis tells them. They are also closed if the master refused
+//     a request and then serves again, for example because its lease had expired.
 //  4. They are also closed if the master refuses the login or a subscription.
 //  5. A client with CLIENT TRACKING is told to flush its cache once tracking is restored, and also
 //     after hold-timeout without a connection.

@@ -15,8 +15,8 @@ import (
 //
 //  1. For each client, the proxy remembers the latest replication position that came with a reply.
 //     This position is called the client's token.
-//  2. A replica qualifies if it is known to be in the current master's epoch (term number) and to have
-//     reached the token. A reported position stays valid for the lifetime of the replica's process.
+//  2. A replica qualifies if it is known to be in the current master's epoch and to have reached the token. A reported
+//     position stays valid for the lifetime of the replica's process.
 //  3. The replica must also have reached the position of every reply about the read's keys on any
 //     connection (freshness.Table), and of the writes that caused all delivered pub/sub messages
 //     (pubsub_fence.go).

@@ -46,9 +46,8 @@ func (r *Progress) position() (p protocol.Position, known bool) {
 	return protocol.Position{Epoch: at.epoch, Offset: at.offset.Load()}, true
 }
 
-// Covers reports whether the node is known to have reached the given replication position, and to be
-// in the given epoch, which is the current master's term number. An epoch of 0 means that the proxy
-// has no sentinels, and matches any epoch.
+// Covers reports whether the node is known to have reached the given replication position, and to be in the given
+// epoch. An epoch of 0 means that the proxy has no sentinels, and matches any epoch.
 func (r *Progress) Covers(need protocol.Position, epoch uint64) bool {
 	known, _ := r.position()
 	return covers(known, need, epoch)

@@ -50,9 +50,8 @@ type Fence struct {
 	FellBackAt atomic.Uint64 // when a read last found no fresh replica, on the proxy's clock in ms; 0: never
 }
 
-// epochPositions holds, for one epoch (one master's term), the replication offset that a replica must
-// reach to serve each hash bucket of keys. Earlier epochs need no entries, because a replica in this
-// epoch has every write acknowledged in them.
+// epochPositions holds, for one epoch, the replication offset that a replica must reach to serve each hash bucket of
+// keys. Earlier epochs need no entries, because a replica in this epoch has every write acknowledged in them.
 type epochPositions struct {
 	epoch uint64
 	bucketTable
@@ -71,9 +70,8 @@ func (t *epochPositions) of(k Bucket) protocol.Position {
 	return protocol.Position{Epoch: t.epoch, Offset: t.bucketTable.of(k)}
 }
 
-// inEpoch returns the replication offsets that reads require in the given epoch (one master's term).
-// If the epoch is newer than the table's, it starts with no offsets. If the epoch is older, inEpoch
-// returns nil.
+// inEpoch returns the replication offsets that reads require in the given epoch. If the epoch is newer than the
+// table's, it starts with no offsets. If the epoch is older, inEpoch returns nil.
 func (a *Table) inEpoch(epoch uint64) *epochPositions {
 	for {
 		t := a.positions.Load()
@@ -181,9 +179,8 @@ type Pin struct {
 	buckets   []Bucket
 }
 
-// Pin sends all reads of the keys in the given hash buckets to the master until Release is called on
-// the result. It returns nil if the table has already seen a later epoch (master's term) than the
-// given one.
+// Pin sends all reads of the keys in the given hash buckets to the master until Release is called on the result. It
+// returns nil if the table has already seen a later epoch than the given one.
 func (a *Table) Pin(epoch uint64, buckets []Bucket) *Pin {
 	t := a.inEpoch(epoch)
 	if t == nil {

@@ -72,8 +72,8 @@ type NodeQueue struct {
 	Blocked       *Blocked
 	Bookmark      *Bookmark `json:",omitempty"` // nil outside a group, and from earlier releases
 
-	// These fields hold the address, run ID and epoch (term number) of the master at the time when the
-	// connection to it broke. They are used only if Connection is nil.
+	// These fields hold the address, run ID and epoch of the master at the time when the connection to it broke. They
+	// are used only if Connection is nil.
 	BrokeAddr, BrokeRunID string
 	BrokeEpoch            uint64
 }

@@ -7,10 +7,9 @@ import (
 	"holdfast/backend/netio"
 )
 
-// A client needs one file descriptor, and a second one while it has a dedicated connection (a node
-// connection of its own). The event loops terminate if accept finds no free descriptor, so the proxy
-// limits both kinds of connection. Clients have priority: if the open file limit does not allow two
-// descriptors per client, fewer dedicated connections are allowed.
+// A client needs one file descriptor, and a second one while it has a dedicated connection. The event loops terminate
+// if accept finds no free descriptor, so the proxy limits both kinds of connection. Clients have priority: if the open
+// file limit does not allow two descriptors per client, fewer dedicated connections are allowed.
 
 const (
 	// fewDedicated is the number of file descriptors that each event loop reserves for node
