@@ -16,6 +16,8 @@
 #   HOLDFAST_ADDRESS=127.0.0.1:    publish them at this address only (with the colon)
 #   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft
 #   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
+#   HOLDFAST_COMMIT                the commit that `holdfast version` reports
+#   HOLDFAST_BUILDER               the image to build with, instead of golang:1.26
 #
 # With HOLDFAST_CONSISTENCY=fresh, a read at one endpoint sees the writes at the other.
 #
