@@ -55,6 +55,7 @@ type deployment struct {
 	data  dataset          // the keys that the nodes currently store
 
 	endpoints []string // the addresses for clients, if there are several
+	sentinels []string // the addresses of Redis Sentinels, if clients have to ask them for the master
 }
 
 // deploy starts c and returns when its replicas are in sync.

@@ -64,7 +64,7 @@ func serveGroup(flags ...string) layout {
 		if err := d.awaitMachines(ctx); err != nil {
 			return err
 		}
-		return d.addMachines(ctx, nodePort+offset)
+		return d.addMachines(ctx, hosts, nodePort+offset)
 	}
 }
 
@@ -88,14 +88,14 @@ func (d *deployment) awaitMachines(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if err != nil {
-			return fmt.Errorf("machine %s: %w; output:\n%s", hosts[i], err, d.output(i))
+			return fmt.Errorf("machine %s: %w; output:\n%s", endpoint, err, d.output(i))
 		}
 	}
 	return nil
 }
 
 // addMachines registers the machines' nodes, and moves the master to the front.
-func (d *deployment) addMachines(ctx context.Context, port int) error {
+func (d *deployment) addMachines(ctx context.Context, hosts []string, port int) error {
 	var pids []int
 	for i, p := range d.procs {
 		if len(family(p.PID)) == 1 {

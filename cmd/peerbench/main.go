@@ -14,10 +14,13 @@
 // that last for seconds (sustained.go). Only one system runs at a time, and it is started again for every turn.
 // The subcommand scale uses the same machines.
 //
+// The subcommand failover makes the master fail under a verified load, and counts what the clients notice and
+// lose. Its systems (failover_systems.go) run in network namespaces (network.go), so that one can be cut off.
+//
 // The subcommands group and node compare whole deployments on a list of short workloads (workload.go). The
 // deployments keep running (compare.go); each finishes its background work before the next one's turn
-// (settle.go). These subcommands, lock and idle print the Markdown tables of docs/performance.md, and plot
-// draws the first table of serve.
+// (settle.go). These subcommands, lock and idle print the Markdown tables of docs/performance.md and
+// docs/internals/measurements.md, and plot draws the first table of serve.
 package main
 
 import (
@@ -45,6 +48,7 @@ func command() *cobra.Command {
   peerbench --rate 10000            # latency at a fixed load
   peerbench --systems redis,node --rounds 3
   peerbench serve                   # three machines of holdfast serve beside your redis-server
+  peerbench failover                # what clients notice and lose when the master dies
   peerbench scale                   # the same machines with ten times the keys, clients and subscribers
   peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
   peerbench node --loads 'set-*'    # a node alone beside the server alone
@@ -52,7 +56,7 @@ func command() *cobra.Command {
   peerbench fresh                   # fresh reads, beside reads at the master
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`
-	cmd.AddCommand(serveCommand(), scaleCommand())
+	cmd.AddCommand(serveCommand(), scaleCommand(), failoverCommand())
 	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), freshCommand(), lockCommand(), idleCommand(), plotCommand())
 	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	return cmd

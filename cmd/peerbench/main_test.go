@@ -14,6 +14,10 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "failover" { // that command has started itself again, in its own network
+		main()
+		return
+	}
 	os.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -ldflags=-w") // debug information takes most of the time of linking
 	defer builder.close()
 	m.Run()

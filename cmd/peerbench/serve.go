@@ -89,16 +89,24 @@ func (o *serveOptions) describe(ctx context.Context, w io.Writer) error {
 		if p[1] == "" {
 			continue
 		}
-		out, err := exec.CommandContext(ctx, p[1], p[2]).Output()
-		if err != nil {
-			return fmt.Errorf("%s %s: %w", p[1], p[2], err)
+		if err := printVersion(ctx, w, p[0], p[1], p[2]); err != nil {
+			return err
 		}
-		version, _, _ := strings.Cut(string(out), "\n")
-		fmt.Fprintf(w, "- %s: %s\n", p[0], version)
 	}
 	if fs := new(unix.Statfs_t); unix.Statfs(os.TempDir(), fs) == nil && fs.Type == unix.TMPFS_MAGIC {
 		fmt.Fprintf(w, "- %s is in memory, so nothing is written to a disk; set TMPDIR to a directory on one\n", os.TempDir())
 	}
+	return nil
+}
+
+// printVersion prints the first line of what program answers to arg.
+func printVersion(ctx context.Context, w io.Writer, label, program, arg string) error {
+	out, err := exec.CommandContext(ctx, program, arg).Output()
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", program, arg, err)
+	}
+	version, _, _ := strings.Cut(string(out), "\n")
+	fmt.Fprintf(w, "- %s: %s\n", label, version)
 	return nil
 }
 

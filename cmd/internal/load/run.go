@@ -96,8 +96,13 @@ const redialPause = 10 * time.Millisecond
 
 // redial retries until it connects, calling failed for each failure. It returns nil when ctx is done.
 func redial(ctx context.Context, addr string, as Login, failed func()) *Conn {
+	return retryDial(ctx, func() (*Conn, error) { return dialWithin(ctx, addr, as) }, failed)
+}
+
+// retryDial is redial with any way to connect.
+func retryDial(ctx context.Context, dial func() (*Conn, error), failed func()) *Conn {
 	for ctx.Err() == nil {
-		c, err := dialWithin(ctx, addr, as)
+		c, err := dial()
 		if err == nil {
 			return c
 		}

@@ -26,6 +26,12 @@ type VerifiedOptions struct {
 	Reads    float64       // share of the requests that are reads, 0 … 1
 	Prefix   string        // prefix of the keys, which Clean deletes
 	Timeout  time.Duration // reply timeout, after which the connection is closed; 0: 60 s
+
+	// PushOnly makes every write a push. Where writes are lost, only pushes are counted exactly: a counter
+	// that has fallen back returns its values again, which the audit takes for duplicates.
+	PushOnly bool
+	// Reconnect makes one attempt to replace a lost connection to addr; nil: dial addr again.
+	Reconnect func(ctx context.Context, addr string) (*Conn, error)
 }
 
 // Verified is a running load that records the outcome of every write. Call StartVerified, Stop and then Audit.
@@ -62,6 +68,9 @@ func StartVerified(ctx context.Context, o VerifiedOptions) (*Verified, error) {
 	o.Pipeline = max(o.Pipeline, 1)
 	if o.Timeout == 0 {
 		o.Timeout = time.Minute
+	}
+	if o.Reconnect == nil {
+		o.Reconnect = func(ctx context.Context, addr string) (*Conn, error) { return dialWithin(ctx, addr, o.Login) }
 	}
 	conns, err := dialAll(ctx, &Options{Addrs: o.Addrs, Login: o.Login, Conns: o.Clients})
 	if err != nil {
@@ -168,7 +177,7 @@ func (c *worker) loop(ctx context.Context, conn *Conn) {
 		if err == nil {
 			return
 		}
-		conn = redial(c.running, c.addr, c.opts.Login, func() { c.writes.errors[KindDial]++ })
+		conn = retryDial(c.running, func() (*Conn, error) { return c.opts.Reconnect(c.running, c.addr) }, func() { c.writes.errors[KindDial]++ })
 	}
 }
 
@@ -210,7 +219,9 @@ func (c *worker) compose() {
 		r := request{verb: get}
 		if c.rnd.Float64() >= c.opts.Reads {
 			r.verb = verb(c.turn % int(get))
-			c.turn++
+			if !c.opts.PushOnly {
+				c.turn++
+			}
 		}
 		switch key := c.keys[r.verb]; r.verb {
 		case push:

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+
+	"holdfast/cmd/internal/child"
+)
+
+// networkHosts are the addresses of the machines of a network.
+var networkHosts = []string{"10.0.0.2", "10.0.1.2", "10.0.2.2"}
+
+// network is three machines, each a network namespace that an idle process keeps alive. The namespace of
+// peerbench routes between them, and holds the clients.
+type network []*child.Process
+
+// inNewNamespace reports whether no interface is up, not even the loopback. Only then does peerbench change
+// addresses and routes, so it never touches those of the host.
+func inNewNamespace() bool {
+	all, err := net.Interfaces()
+	return err == nil && !slices.ContainsFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagUp != 0 })
+}
+
+// newNamespaces returns the attributes of a process with its own network, in which it is root.
+func newNamespaces() *syscall.SysProcAttr {
+	attr := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	if os.Getuid() != 0 {
+		attr.Cloneflags |= syscall.CLONE_NEWUSER
+		attr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+		attr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
+	}
+	return attr
+}
+
+// runInNewNamespace runs peerbench with the given arguments in a new network namespace.
+func runInNewNamespace(ctx context.Context, w io.Writer, args ...string) error {
+	cmd := exec.Command("/proc/self/exe", args...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = w, os.Stderr, newNamespaces()
+	p, err := child.Start(cmd)
+	if err != nil {
+		return fmt.Errorf("create a network namespace, which needs root or user namespaces: %w", err)
+	}
+	defer context.AfterFunc(ctx, func() { p.Signal(syscall.SIGTERM) })()
+	<-p.Done()
+	return p.Err()
+}
+
+// newNetwork creates the machines. They end with this process.
+func newNetwork() (n network, _ error) {
+	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0); err != nil {
+		return nil, err
+	}
+	for i := range networkHosts {
+		cmd := exec.Command("sleep", "infinity")
+		cmd.SysProcAttr = newNamespaces()
+		p, err := child.Start(cmd)
+		if err != nil {
+			return nil, err
+		}
+		n = append(n, p)
+		err = ip(nil, "link set lo up; link add m%d up type veth peer name eth0 netns %d; addr add 10.0.%[1]d.1/24 dev m%[1]d", i, p.PID)
+		if err := errors.Join(err, n.plug(i)); err != nil {
+			return nil, err
+		}
+	}
+	return n, nil
+}
+
+// ip runs commands of ip(8), separated by semicolons, behind the words of prefix.
+func ip(prefix []string, format string, args ...any) error {
+	words, script := append(prefix, "ip", "-batch", "-"), fmt.Sprintf(format, args...)
+	cmd := exec.Command(words[0], words[1:]...)
+	cmd.Stdin = strings.NewReader(strings.ReplaceAll(script, ";", "\n") + "\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %s: %w: %s", script, err, out)
+	}
+	return nil
+}
+
+// on returns the words that run a command on machine i.
+func (n network) on(i int) []string { return []string{"nsenter", "--net", "--target", itoa(n[i].PID)} }
+
+// launch starts a process of d on machine i.
+func (n network) launch(d *deployment, i int, args ...string) error {
+	words := slices.Concat(n.on(i), []string{d.program}, args)
+	return d.launch(words[0], words[1:]...)
+}
+
+// hosts reports whether p runs on machine i.
+func (n network) hosts(i int, p *child.Process) bool {
+	namespace := func(p *child.Process) string {
+		name, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", p.PID))
+		return name
+	}
+	return namespace(p) == namespace(n[i])
+}
+
+func (n network) plug(i int) error {
+	return ip(n.on(i), "link set lo up; link set eth0 up; addr add %s/24 dev eth0; route add default via 10.0.%d.1", networkHosts[i], i)
+}
+
+// unplug makes machine i silent: it neither answers nor refuses anything.
+func (n network) unplug(i int) error { return ip(n.on(i), "addr del %s/24 dev eth0", networkHosts[i]) }
+
+// cut drops all packets between machine i and the other machines. Clients still reach all three.
+func (n network) cut(i int) error { return n.blackhole("add", i) }
+
+func (n network) heal(i int) error { return n.blackhole("del", i) }
+
+func (n network) blackhole(verb string, i int) error {
+	return ip(nil, "rule %s iif m%d blackhole; rule %[1]s iif m%[3]d to %[5]s blackhole; rule %[1]s iif m%[4]d to %[5]s blackhole",
+		verb, i, (i+1)%len(n), (i+2)%len(n), networkHosts[i])
+}
