@@ -3,6 +3,8 @@ package conf
 import (
 	"bytes"
 	"os"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -16,5 +18,19 @@ func TestChartHasTheAlertingRules(t *testing.T) {
 	}
 	if got, err := os.ReadFile(chart); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the chart's rules are out of date (%v): run cp conf/%s conf/%s", err, original, chart)
+	}
+}
+
+// The tests of cmd/internal/docpage check that the sections exist.
+func TestEveryAlertNamesASectionOfTheManual(t *testing.T) {
+	rules, err := os.ReadFile("prometheus/alerts.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	annotation := regexp.MustCompile(`\n {10}manual: docs/[\w-]+\.md#[\w-]+\n`)
+	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
+		if !annotation.MatchString(rule) {
+			t.Errorf("%s lacks the annotation manual, with a page and an anchor", strings.Fields(rule)[0])
+		}
 	}
 }

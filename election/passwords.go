@@ -55,6 +55,6 @@ func (s *Sentinel) warnOfOpenPorts() {
 	}
 	if hasPassword && len(open) > 0 {
 		s.log.Warn("WARNING: anyone who reaches this sentinel's " + strings.Join(open, " or ") + " can change its groups without a password. " +
-			"Set password or password-file on all components, then remove password-optional: see \"Add a password to a running group\" in docs/passwords.md")
+			"Set password or password-file on all components, then remove password-optional: see docs/separate-units.md#add-a-password-to-a-running-group")
 	}
 }

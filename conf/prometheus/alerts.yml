@@ -3,7 +3,8 @@
 #
 # The rules take a group's state from the sentinels that were the leader within the last 5 minutes: an isolated sentinel
 # has stale state, and there is no leader during an election.
-# `holdfast status` shows what a group is waiting for and how to resolve it.
+# `holdfast status` shows what a group is waiting for and how to resolve it. The annotation `manual` names the section
+# that says what to do; the packages install the manual in /usr/share/doc/holdfast.
 groups:
   - name: holdfast
     rules:
@@ -14,6 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No proxy is responding; clients have no endpoint.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastNoMaster
         expr: max by (group) (holdfast_sentinel_group_serving and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
@@ -21,6 +23,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Group {{ $labels.group }} has no master.
+          manual: docs/recovery.md#recovery
 
       - alert: HoldfastRequestsHeld
         expr: holdfast_proxy_held_requests > 0 or increase(holdfast_proxy_unavailable_total[1m]) > 0
@@ -28,6 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Requests are waiting for a master at proxy {{ $labels.instance }}, or failed with -UNAVAILABLE.
+          manual: docs/recovery.md#recovery
 
       - alert: HoldfastNotServing
         expr: max by (instance) (holdfast_proxy_verdict{verdict="serving"}) == 0
@@ -35,12 +39,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Writes through proxy {{ $labels.instance }} fail; its status page has the reason.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastPossibleLoss
         expr: time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
         labels: {severity: critical}
         annotations:
           summary: A failover of group {{ $labels.group }} may have lost acknowledged writes.
+          manual: docs/recovery.md#discarded-writes
 
       # ---- Redundancy or capacity is reduced ----
       - alert: HoldfastSentinelsWithoutMajority
@@ -51,6 +57,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The sentinels have no majority; no failover is possible.
+          manual: docs/recovery.md#most-sentinels-are-lost
 
       # A group that is too small for a failover is whole nevertheless.
       - alert: HoldfastNoFailover
@@ -59,6 +66,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The group behind proxy {{ $labels.instance }} would not survive the loss of its master's machine.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastNotWhole
         expr: max by (instance) (holdfast_proxy_verdict{verdict="whole"}) == 0
@@ -66,6 +74,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The group behind proxy {{ $labels.instance }} is not whole; restart none of its machines.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastNoSpareNode
         expr: >-
@@ -75,6 +84,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: At most one node is left in group {{ $labels.group }}; another failure will cause an outage.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastDiskFails
         expr: holdfast_node_disk_fault == 1
@@ -82,6 +92,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} cannot write to its disk.
+          manual: docs/recovery.md#full-disks
 
       - alert: HoldfastMemoryShort
         expr: >-
@@ -91,6 +102,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Node {{ $labels.instance }} will soon refuse writes for lack of memory.
+          manual: docs/operations.md#alerts
 
       # A single machine has all the copies that it was given.
       - alert: HoldfastWriteAcksDegraded
@@ -102,6 +114,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Writes to group {{ $labels.group }} are acknowledged by fewer replicas than write-acks requires.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastZoneDegraded
         expr: >-
@@ -111,6 +124,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Writes to group {{ $labels.group }} are acknowledged without a copy outside the master's zone.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastReplicaLags
         expr: max by (replica) (holdfast_node_replica_lag_seconds) > 10
@@ -118,6 +132,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Replica {{ $labels.replica }} is {{ $value | humanizeDuration }} behind.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastNodeDown
         expr: max by (group, node) (holdfast_sentinel_node_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
@@ -125,6 +140,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} of group {{ $labels.group }} is down, or does not follow the master.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastPartDown
         expr: up{job=~"holdfast-.+"} == 0 or holdfast_component_up == 0
@@ -132,12 +148,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.component $labels.job }} on {{ $labels.instance }} is not responding."
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastSentinelsElect
         expr: max(holdfast_sentinel_raft_term) - max(min_over_time(holdfast_sentinel_raft_term[5m])) > 5
         labels: {severity: warning}
         annotations:
           summary: The sentinels hold frequent leader elections, during which no failover is possible.
+          manual: docs/operations.md#alerts
 
       # ---- Certificates, if TLS is on. Those that are issued from the group's CA renew themselves. ----
       # One of yours that lives under 8 days is presumed to be renewed by a tool, and alerts only in its last quarter.
@@ -149,6 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          manual: docs/security.md#certificate-expiry
 
       - alert: HoldfastCertificateExpires
         expr: >
@@ -157,6 +176,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The certificate {{ $labels.subject }} in {{ $labels.file }} at {{ $labels.instance }} has expired, or is about to.
+          manual: docs/security.md#certificate-expiry
 
       # ---- The backup, if backup-url is set ----
       - alert: HoldfastBackupTooOld
@@ -164,6 +184,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The backup lacks the writes of the last {{ $value | humanizeDuration }} at node {{ $labels.instance }}.
+          manual: docs/backup.md#states
 
       - alert: HoldfastBackupFails
         expr: holdfast_node_backup_failing == 1
@@ -171,6 +192,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} cannot write its backup; holdfast status has the error.
+          manual: docs/backup.md#states
 
       # A master without the setting, or of an earlier release, reports no age.
       - alert: HoldfastBackupStopped
@@ -179,6 +201,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The master behind proxy {{ $labels.instance }} makes no backup, although other nodes have backup-url.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastBackupSnapshotOld
         expr: >-
@@ -188,6 +211,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The backup of node {{ $labels.instance }} has had no snapshot for {{ $value | humanizeDuration }}.
+          manual: docs/operations.md#alerts
 
       # The second term finds a gap that a new node has counted before its first scrape.
       - alert: HoldfastBackupGap
@@ -197,6 +221,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} has found a gap in the backup; some times cannot be restored.
+          manual: docs/backup.md#list-and-verify
 
       # ---- Behind a cluster or Redis Sentinel, only the proxies report on the nodes ----
       - alert: HoldfastShardDown
@@ -208,6 +233,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Proxy {{ $labels.instance }} cannot use the master {{ $labels.master }}.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastSlotsUnassigned
         expr: holdfast_proxy_unassigned_slots > 0 and on (instance) holdfast_proxy_backend{kind="cluster"}
@@ -215,12 +241,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Proxy {{ $labels.instance }} knows no shard for {{ $value }} slots.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastMasterRestarted
         expr: holdfast_proxy_master_restarted == 1
         labels: {severity: critical}
         annotations:
           summary: The master behind proxy {{ $labels.instance }} has restarted, and may have lost data.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastShardWithoutReplica
         expr: >-
@@ -231,6 +259,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No replica could replace the master {{ $labels.master }}.
+          manual: docs/operations.md#alerts
 
       - alert: HoldfastReshardingStuck
         expr: sum by (instance) (holdfast_proxy_shard_moving_slots and changes(holdfast_proxy_shard_slots[1m]) == 0) > 0
@@ -238,6 +267,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A resharding behind proxy {{ $labels.instance }} has completed no slot for 5 minutes.
+          manual: docs/operations.md#alerts
 
       # ---- The group has recovered ----
       - alert: HoldfastFailover
@@ -245,3 +275,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} has a new master ({{ $labels.cause }}).
+          manual: docs/operations.md#alerts

@@ -77,7 +77,7 @@ tests:
         alertname: HoldfastZoneDegraded
         exp_alerts:
           - exp_labels: {severity: warning, group: g}
-            exp_annotations: {summary: "Writes to group g are acknowledged without a copy outside the master's zone."}
+            exp_annotations: {summary: "Writes to group g are acknowledged without a copy outside the master's zone.", manual: "docs/operations.md#alerts"}
 
   - name: requests were refused
     interval: 5s
@@ -89,7 +89,7 @@ tests:
         alertname: HoldfastRequestsHeld
         exp_alerts:
           - exp_labels: {severity: critical, instance: p1}
-            exp_annotations: {summary: "Requests are waiting for a master at proxy p1, or failed with -UNAVAILABLE."}
+            exp_annotations: {summary: "Requests are waiting for a master at proxy p1, or failed with -UNAVAILABLE.", manual: "docs/recovery.md#recovery"}
 
   - name: all sentinels run and none leads
     interval: 5s
@@ -105,7 +105,7 @@ tests:
         alertname: HoldfastSentinelsWithoutMajority
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "The sentinels have no majority; no failover is possible."}
+            exp_annotations: {summary: "The sentinels have no majority; no failover is possible.", manual: "docs/recovery.md#most-sentinels-are-lost"}
 
   - name: the machine has no more memory
     interval: 5s
@@ -117,7 +117,7 @@ tests:
         alertname: HoldfastMemoryShort
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "Node n1 will soon refuse writes for lack of memory."}
+            exp_annotations: {summary: "Node n1 will soon refuse writes for lack of memory.", manual: "docs/operations.md#alerts"}
 
   - name: a node is down while the sentinels elect again and again
     interval: 5s
@@ -131,7 +131,7 @@ tests:
         alertname: HoldfastNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, group: g, node: n2}
-            exp_annotations: {summary: "Node n2 of group g is down, or does not follow the master."}
+            exp_annotations: {summary: "Node n2 of group g is down, or does not follow the master.", manual: "docs/operations.md#alerts"}
 
   - name: only shards that own slots and have no Holdfast sentinels cause shard alerts
     interval: 5s
@@ -159,27 +159,27 @@ tests:
         alertname: HoldfastShardDown
         exp_alerts:
           - exp_labels: {severity: critical, instance: p, shard: "0", master: m0}
-            exp_annotations: {summary: "Proxy p cannot use the master m0."}
+            exp_annotations: {summary: "Proxy p cannot use the master m0.", manual: "docs/operations.md#alerts"}
       - eval_time: 1m
         alertname: HoldfastSlotsUnassigned
         exp_alerts:
           - exp_labels: {severity: critical, instance: p}
-            exp_annotations: {summary: "Proxy p knows no shard for 7 slots."}
+            exp_annotations: {summary: "Proxy p knows no shard for 7 slots.", manual: "docs/operations.md#alerts"}
       - eval_time: 1m
         alertname: HoldfastMasterRestarted
         exp_alerts:
           - exp_labels: {severity: critical, instance: p}
-            exp_annotations: {summary: "The master behind proxy p has restarted, and may have lost data."}
+            exp_annotations: {summary: "The master behind proxy p has restarted, and may have lost data.", manual: "docs/operations.md#alerts"}
       - eval_time: 1m
         alertname: HoldfastShardWithoutReplica
         exp_alerts:
           - exp_labels: {severity: warning, master: m0}
-            exp_annotations: {summary: "No replica could replace the master m0."}
+            exp_annotations: {summary: "No replica could replace the master m0.", manual: "docs/operations.md#alerts"}
       - eval_time: 5m10s
         alertname: HoldfastReshardingStuck
         exp_alerts:
           - exp_labels: {severity: warning, instance: p}
-            exp_annotations: {summary: "A resharding behind proxy p has completed no slot for 5 minutes."}
+            exp_annotations: {summary: "A resharding behind proxy p has completed no slot for 5 minutes.", manual: "docs/operations.md#alerts"}
 
   - name: a gap at n1, and one before the first scrape of n2
     interval: 1m
@@ -192,9 +192,9 @@ tests:
         alertname: HoldfastBackupGap
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "Node n1 has found a gap in the backup; some times cannot be restored."}
+            exp_annotations: {summary: "Node n1 has found a gap in the backup; some times cannot be restored.", manual: "docs/backup.md#list-and-verify"}
           - exp_labels: {severity: warning, instance: n2}
-            exp_annotations: {summary: "Node n2 has found a gap in the backup; some times cannot be restored."}
+            exp_annotations: {summary: "Node n2 has found a gap in the backup; some times cannot be restored.", manual: "docs/backup.md#list-and-verify"}
       - eval_time: 140m
         alertname: HoldfastBackupGap
 
@@ -215,10 +215,10 @@ tests:
         alertname: HoldfastCertificateExpiresSoon
         exp_alerts:
           - exp_labels: {severity: warning, instance: p, use: server, file: f, subject: CN=p}
-            exp_annotations: {summary: "The certificate CN=p in f at p expires in 20d 0h 0m 0s."}
+            exp_annotations: {summary: "The certificate CN=p in f at p expires in 20d 0h 0m 0s.", manual: "docs/security.md#certificate-expiry"}
       - {eval_time: 2m, alertname: HoldfastCertificateExpiresSoon}
       - eval_time: 2m
         alertname: HoldfastCertificateExpires
         exp_alerts:
           - exp_labels: {severity: critical, instance: p, use: server, file: f, subject: CN=p}
-            exp_annotations: {summary: "The certificate CN=p in f at p has expired, or is about to."}
+            exp_annotations: {summary: "The certificate CN=p in f at p has expired, or is about to.", manual: "docs/security.md#certificate-expiry"}

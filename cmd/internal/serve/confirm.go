@@ -68,7 +68,7 @@ func (m *machine) takeConfirmation() bool {
 func (m *machine) awaitConfirmation(ctx context.Context) {
 	dir := m.plan.dir
 	reason := fmt.Sprintf("waiting, because %s is a copy, and its group may have gained other machines since the copy was made. "+
-		"If it has, this machine returns to the group as soon as they reach it; if they are lost, see \"Most machines are lost\" in docs/serve.md. "+
+		"If it has, this machine returns to the group as soon as they reach it; if they are lost, see docs/recovery.md#most-machines-are-lost. "+
 		"Otherwise run holdfast confirm --dir %s", copiedPart(dir), dir)
 	m.log.Warn("This machine does not serve yet and is " + reason)
 	noteWaiting(dir, reason) // on a full disk only the log has the reason

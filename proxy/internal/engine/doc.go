@@ -50,7 +50,7 @@
 // # Reload
 //
 // Offer passes each client with its state to the next process, where Adopt takes it (handover*.go).
-// docs/reload.md lists what is preserved.
+// docs/internals/machines.md#what-clients-keep lists what is preserved.
 //
 // # Terms
 //

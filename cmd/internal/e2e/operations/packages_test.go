@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +63,11 @@ func TestPackagesHoldWhatTheirUnitsNeed(t *testing.T) {
 
 	manual := filepath.Join(tree, "usr/share/doc/holdfast")
 	pages, _ := filepath.Glob(filepath.Join(manual, "docs/*.md"))
-	for _, page := range append(pages, filepath.Join(manual, "README.md")) {
+	internals, _ := filepath.Glob(filepath.Join(manual, "docs/internals/*.md"))
+	if len(internals) == 0 {
+		t.Error("docs/internals is missing")
+	}
+	for _, page := range slices.Concat(pages, internals, []string{filepath.Join(manual, "README.md")}) {
 		for _, link := range regexp.MustCompile(`\]\(([\w./-]+)[#)]`).FindAllStringSubmatch(read(page), -1) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(page), link[1])); err != nil {
 				t.Errorf("the installed %s has a broken link: %v", filepath.Base(page), err)

@@ -4,7 +4,7 @@ the Job has no name, without which "kubectl apply" refuses it.
 */}}
 {{- if .Values.backup.restore }}
 {{- if or .Release.IsUpgrade (not .Values.backup.url) }}
-{{- fail "backup.restore needs backup.url, and is only for helm template: see Restore in docs/kubernetes.md" }}
+{{- fail "backup.restore needs backup.url, and is only for helm template: see docs/kubernetes.md#restore" }}
 {{- end }}
 {{- $restore := set (pick $ "Values" "Release" "Chart") "component" "restore" }}
 {{- $_ := set $restore "args" (concat (include "holdfast.connection" . | fromYamlArray) .Values.backup.restore) -}}
