@@ -1,5 +1,5 @@
-// Package docpage lets tests keep the generated pages in docs/ up to date. Its own tests check the links
-// and source paths in the manual.
+// Package docpage gives tests the manual: they type its commands, and keep its generated pages up to date. Its own
+// tests check the links in and into the manual, and the rules of docs/internals/development.md#update-the-manual.
 package docpage
 
 import (

@@ -1,14 +1,18 @@
 package docpage
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var (
-	codeBlock   = regexp.MustCompile("(?s)```.*?```")
 	link        = regexp.MustCompile(`\]\(([^)#]*)#?([^)]*)\)`)
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	punctuation = regexp.MustCompile(`[^\w -]`)
@@ -16,55 +20,91 @@ var (
 	testCommand = regexp.MustCompile(`go test (\./\S+) (?:-v )?-run '?([\w|]+)`)
 )
 
-// pages changes to the module's root and returns the README followed by the pages in docs/.
-func pages(t *testing.T) []string {
+// pages changes to the module's root and returns the README and all pages below docs/, in full.
+func pages(t *testing.T) []Page {
 	t.Chdir(moduleRoot(t))
-	docs, _ := filepath.Glob("docs/*.md")
-	if len(docs) == 0 {
-		t.Fatal("docs/ has no pages")
-	}
-	return append([]string{"README.md"}, docs...)
+	return slices.Concat(readPages(t, "README.md"), readPages(t, "docs/*.md"), readPages(t, "docs/internals/*.md"))
 }
 
-func prose(t *testing.T, page string) string { return codeBlock.ReplaceAllString(read(t, page), "") }
+// anchorOf returns the anchor that GitHub gives to a heading.
+func anchorOf(heading string) string {
+	return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
 
-func TestLinksResolve(t *testing.T) {
-	all, anchors := pages(t), map[string]bool{}
+// anchorsOf returns the set of the pages' sections, in the form PATH#ANCHOR.
+func anchorsOf(all []Page) map[string]bool {
+	anchors := map[string]bool{}
 	for _, page := range all {
-		for _, m := range heading.FindAllStringSubmatch(prose(t, page), -1) {
-			words := punctuation.ReplaceAllString(strings.ToLower(m[1]), "")
-			anchors[page+"#"+strings.ReplaceAll(words, " ", "-")] = true
+		for _, m := range heading.FindAllStringSubmatch(page.Prose(), -1) {
+			anchors[page.Path+"#"+anchorOf(m[1])] = true
 		}
 	}
+	return anchors
+}
+
+// trackedFiles returns the paths and contents of the repository's files that match the patterns of git ls-files.
+func trackedFiles(t *testing.T, patterns ...string) map[string]string {
+	root, files := moduleRoot(t), map[string]string{}
+	list, err := exec.Command("git", append([]string{"-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"}, patterns...)...).Output()
+	testkit.Require(t, "git", err)
+	for path := range strings.SplitSeq(string(list), "\x00") {
+		if text, err := os.ReadFile(filepath.Join(root, path)); err == nil { // git also lists deleted files
+			files[path] = string(text)
+		}
+	}
+	return files
+}
+
+func TestLinksResolve(t *testing.T) {
+	all := pages(t)
+	anchors := anchorsOf(all)
 	for _, page := range all {
-		for _, m := range link.FindAllStringSubmatch(prose(t, page), -1) {
-			target, anchor := page, m[2]
+		for _, m := range link.FindAllStringSubmatch(page.Prose(), -1) {
+			target, anchor := page.Path, m[2]
 			if strings.Contains(m[1], "://") {
 				continue
 			}
 			if m[1] != "" {
-				target = filepath.Join(filepath.Dir(page), m[1])
+				target = filepath.Join(filepath.Dir(page.Path), m[1])
 			}
 			if !exists(target) || anchor != "" && !anchors[target+"#"+anchor] {
-				t.Errorf("%s: broken link %s", page, m[0][1:])
+				t.Errorf("%s: broken link %s", page.Path, m[0][1:])
+			}
+		}
+	}
+}
+
+// reference matches the path of a page, either with an anchor or after a quoted heading and "in". The quotes may be
+// escaped, and a comment may continue on the next line.
+var reference = regexp.MustCompile(`(?:"([^"\n]+?)\\?"[\s/#]+in[\s/#]+)?\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+
+// Messages, comments, samples, alerts and the chart refer to the manual.
+func TestLinksIntoTheManualResolve(t *testing.T) {
+	anchors := anchorsOf(pages(t))
+	for path, text := range trackedFiles(t, ":!*.md") {
+		for _, m := range reference.FindAllStringSubmatch(text, -1) {
+			page, anchor := m[2], anchorOf(m[1])+m[3]
+			if !exists(page) || anchor != "" && !anchors[page+"#"+anchor] {
+				t.Errorf("%s: broken reference %s", path, m[0])
 			}
 		}
 	}
 }
 
 func TestReadmeListsEveryPage(t *testing.T) {
-	for _, page := range pages(t)[1:] {
-		if !strings.Contains(read(t, "README.md"), "]("+page+") |") {
-			t.Errorf("the index in README.md lacks %s", page)
+	all := UsersPages(t)
+	for _, page := range all[1:] {
+		if !strings.Contains(all[0].Text, "]("+page.Path+")") {
+			t.Errorf("the index in README.md lacks %s", page.Path)
 		}
 	}
 }
 
 func TestSourcePathsExist(t *testing.T) {
 	for _, page := range pages(t) {
-		for _, m := range sourcePath.FindAllStringSubmatch(read(t, page), -1) {
+		for _, m := range sourcePath.FindAllStringSubmatch(page.Text, -1) {
 			if !exists(m[1]) {
-				t.Errorf("%s: %s does not exist", page, m[1])
+				t.Errorf("%s: %s does not exist", page.Path, m[1])
 			}
 		}
 	}
@@ -73,7 +113,7 @@ func TestSourcePathsExist(t *testing.T) {
 // "go test -run" succeeds if no test matches, so a command that names a moved test would appear to work.
 func TestCommandsNameExistingTests(t *testing.T) {
 	for _, page := range pages(t) {
-		for _, m := range testCommand.FindAllStringSubmatch(read(t, page), -1) {
+		for _, m := range testCommand.FindAllStringSubmatch(page.Text, -1) {
 			var source strings.Builder
 			files, _ := filepath.Glob(m[1] + "/*_test.go")
 			for _, file := range files {
@@ -81,7 +121,7 @@ func TestCommandsNameExistingTests(t *testing.T) {
 			}
 			for name := range strings.SplitSeq(m[2], "|") {
 				if !regexp.MustCompile(`func Test\w*` + strings.TrimPrefix(name, "Test")).MatchString(source.String()) {
-					t.Errorf("%s: no test in %s matches %s", page, m[1], name)
+					t.Errorf("%s: no test in %s matches %s", page.Path, m[1], name)
 				}
 			}
 		}

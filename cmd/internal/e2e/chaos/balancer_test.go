@@ -4,32 +4,29 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/up"
 )
 
-// The lines for HAProxy in placement.md bring clients to another proxy when theirs dies or hangs, or its machine dies.
+// The lines for HAProxy in connect.md bring clients to another proxy when theirs dies or hangs, or its machine dies.
 func TestProxiesBehindABalancer(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "haproxy")
 	inNetwork(t, func(t *testing.T, hub string) {
 		n := &sharing{network: startNetwork(t, hub)}
-		page, err := os.ReadFile(harness.Root + "/docs/placement.md")
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := regexp.MustCompile("(?s)\n(listen holdfast\n.*?\n)```").FindSubmatch(page)
-		if lines == nil {
-			t.Fatal("placement.md has no lines for HAProxy")
-		}
+		lines := docpage.Section(t, "connect.md", "Behind a load balancer").With(
+			"10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
 		file := filepath.Join(n.Opts.Dir, "haproxy.cfg")
-		if err := os.WriteFile(file, lines[1], 0o600); err != nil {
+		if err := os.WriteFile(file, []byte(lines[0].Text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		cmd, out := exec.Command("haproxy", "-db", "-f", file), new(harness.SafeBuffer)
@@ -47,14 +44,20 @@ func TestProxiesBehindABalancer(t *testing.T) {
 
 		c, s := &persistentClient{t: t, addr: "127.0.0.1:6380"}, &harness.Scenario{Cluster: n.Cluster}
 		t.Cleanup(func() { s.Thaw() })
+		proxies := n.State().Proxies
+		inUse := func() int {
+			info := c.do("CLIENT", "INFO")
+			return slices.IndexFunc(proxies, func(p up.Process) bool { return strings.Contains(info, " laddr="+p.Addr+" ") })
+		}
 		c.set()
-		s.Freeze(n.State().Proxies[0])
+		s.Freeze(proxies[inUse()])
 		t.Logf("the proxy hangs: the client went on after %v", c.set())
 		s.Thaw()
-		n.unplug(2)
+		host := inUse() + 1
+		n.unplug(host)
 		t.Logf("the machine died: the client went on after %v", c.set())
-		n.plug(2)
-		n.Kill(n.State().Proxies[0])
+		n.plug(host)
+		n.Kill(proxies[inUse()])
 		t.Logf("the proxy died: the client went on after %v", c.set())
 		c.hasAll()
 	})

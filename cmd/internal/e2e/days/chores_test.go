@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/docpage"
 )
 
 // chores are what an operator does according to the manual.
@@ -19,7 +19,7 @@ var chores = []event{
 	{name: "a switchover", play: (*day).switchOver},
 	{name: "all machines stop and start", play: (*day).stopAndStart},
 	{name: "the password changes", play: (*day).changePassword},
-	{name: "manual: restart and upgrade", play: func(d *day) { d.follow("serve.md", "Restart and upgrade", d.members[0]) }},
+	{name: "manual: restart", play: func(d *day) { d.follow("maintenance.md", "Restart", d.members[0]) }},
 	{name: "manual: most machines are lost", play: (*day).loseMost},
 	{name: "manual: back up and restore", play: (*day).backUpAndRestore},
 	{name: "manual: damaged files", play: (*day).damageFiles},
@@ -125,7 +125,7 @@ func (d *day) removeLost() {
 	d.replenish()
 	if d.oneIn(2) { // the leader may then be a machine that the removed one has never heard of
 		d.awaitWhole()
-		d.follow("serve.md", "Restart and upgrade", d.members[0])
+		d.follow("maintenance.md", "Restart", d.members[0])
 	}
 	d.revive(m)
 	d.awaitExit(m, "it was removed")
@@ -175,7 +175,7 @@ func (d *day) loseMost() {
 		d.knockOut(other)
 	}
 	d.members, d.founder, m.copies, m.snapshots = []*machine{m}, m, nil, nil
-	d.follow("serve.md", "Most machines are lost", m)
+	d.follow("recovery.md", "Most machines are lost", m)
 	d.await("the machine serves", func() error {
 		if report, _ := m.run("status"); strings.Contains(report, "FORCE") {
 			d.force(m)
@@ -203,13 +203,12 @@ func (d *day) loseMost() {
 func (d *day) backUpAndRestore() {
 	m := d.victim()
 	d.clients.verify()
-	d.follow("recovery.md", "Back up", m)
+	d.follow("backup.md", "Save a snapshot", m)
 	d.must(m.do(proxyPort, 20*time.Second, "FLUSHALL"))
-	blocks := commandBlocks(d, "recovery.md", "Restore")
 	if d.oneIn(2) {
-		d.enter(blocks[:1], m)
+		d.follow("backup.md", "Load a snapshot", m)
 	} else {
-		d.enter(blocks[1:], m)
+		d.follow("recovery.md", "Restore a very large data set", m)
 	}
 }
 
@@ -219,7 +218,7 @@ func (d *day) damageFiles() {
 	m.write(m.data("node", "appendonlydir", "appendonly.aof.manifest"), "damaged\n")
 	m.start()
 	d.endure(d.members)
-	d.enter(commandBlocks(d, "recovery.md", "Damaged files")[:1], m)
+	d.follow("recovery.md", "Damaged files", m)
 }
 
 // bootstrapAgain follows a procedure that gives all sentinels a new log. Older backups are then of no use.
@@ -231,35 +230,22 @@ func (d *day) bootstrapAgain(heading string) {
 	d.follow("recovery.md", heading, d.members[0])
 }
 
-func commandBlocks(d *day, page, heading string) (blocks []string) {
-	for _, b := range harness.ManualSection(d.T, page, heading) {
-		if b.Language == "" {
-			blocks = append(blocks, b.Text)
-		}
-	}
-	return blocks
-}
-
-// follow enters the commands of a section of the manual.
-func (d *day) follow(page, heading string, m *machine) { d.enter(commandBlocks(d, page, heading), m) }
-
-// enter runs blocks of commands on m, or on each member if a block says so.
-func (d *day) enter(blocks []string, m *machine) {
-	for _, block := range blocks {
+// follow enters the commands of a section of the manual on m, or on each member if a block says so.
+func (d *day) follow(page, heading string, m *machine) {
+	for _, block := range docpage.Section(d.T, page, heading) {
 		places := []*machine{m}
-		if strings.HasPrefix(block, "# on each machine") {
+		if strings.HasPrefix(block.Text, "# on each machine") {
 			places = d.members
 		}
 		for _, m := range places {
-			for line := range strings.Lines(block) {
+			for line := range strings.Lines(block.Text) {
 				d.enterLine(m, strings.TrimSpace(line))
 			}
 		}
 	}
 }
 
-// enterLine runs one command of the manual. Where the manual names the unit or the directory of a single
-// component, it uses those of `holdfast serve`.
+// enterLine runs one command of the manual.
 func (d *day) enterLine(m *machine, line string) {
 	if strings.HasPrefix(line, "#") {
 		return
@@ -270,7 +256,7 @@ func (d *day) enterLine(m *machine, line string) {
 		return
 	}
 	d.must(m.shell(strings.NewReplacer(
-		"/var/lib/holdfast/data", m.data(), "/var/lib/holdfast", m.data(), "/etc/holdfast", m.etc,
+		"/var/lib/holdfast/data", m.data(), "/etc/holdfast", m.etc,
 		"10.0.0.1", m.name, "10.0.0.2", m.name, "10.0.0.3", m.name,
 		"holdfast cli", "holdfast cli -h "+m.ip, "--wait 5m", "--wait 75s",
 	).Replace(line)))

@@ -220,7 +220,7 @@ func (d *day) reuseAddress() {
 	d.remove(m)
 	d.replenish()
 	d.awaitWhole()
-	d.follow("serve.md", "Restart and upgrade", d.members[0]) // their peers may name the address
+	d.follow("maintenance.md", "Restart", d.members[0]) // their peers may name the address
 	d.await("the other group still serves", serves)
 	if v, err := m.do(proxyPort, 10*time.Second, "DBSIZE"); v.Int != 1 {
 		d.Fatalf("the other group has %d keys instead of its one (%v)", v.Int, err)

@@ -11,11 +11,12 @@ import (
 
 	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the
-// end, by the commands of maintenance.md.
+// end, by the commands for separate units.
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
@@ -30,25 +31,25 @@ func TestManualForChanges(t *testing.T) {
 	for m := 1; m <= 3; m++ {
 		s.upgrade(m, harness.Program())
 	}
-	s.follow(maintenancePage, "Upgrade", 1, 2, 3)
+	s.do(docpage.Procedure(t, "upgrade.md", "Separate units"), 1, 2, 3)
 	for m := 1; m <= 3; m++ {
 		s.shell(m, "systemctl restart holdfast-proxy") // one of the first release ignores a reload
 		wants(t, s.shell(m, s.here(m, "holdfast cli -p 6379 info server")), "holdfast_version")
 	}
 
 	s.install(4, harness.Program())
-	s.follow(maintenancePage, "Add a node", 4)
+	s.do(docpage.Procedure(t, "separate-units.md", "Add a node"), 4)
 	s.lists(1, 4)
 	s.whole() // a node is listed before it has the data
 	wants(t, s.shell(4, s.here(4, "holdfast cli -p 6379 get abc")), "hahahahah")
-	removal := maintenancePage.section(t, "Remove a node")
+	removal := docpage.Procedure(t, "separate-units.md", "Remove a node")
 	s.do(removal[:1], 4)
 	s.eventually(removal[1:], 1)
 	if said := s.whole(); strings.Contains(said, s.ip(4)) {
 		t.Errorf("the node is still there:\n%s", said)
 	}
 
-	secret := passwordsPage.section(t, "Change requirepass")
+	secret := docpage.Procedure(t, "internals/credentials.md", "Change requirepass")
 	s.do(secret[:2], 1, 2, 3)
 	s.eventually(secret[2:], 1, 2, 3)
 	s.password = "NEW"
@@ -57,9 +58,8 @@ func TestManualForChanges(t *testing.T) {
 		t.Errorf("the old password still works: %s", out)
 	}
 
-	for _, b := range passwordsPage.section(t, "Add a password to a running group") {
-		s.do([]block{{b.language, strings.ReplaceAll(b.text, "SECRET", "NEW")}}, 1, 2, 3)
-	}
+	s.do(docpage.Procedure(t, "separate-units.md", "Add a password to a running group").With("SECRET", "NEW"), 1, 2, 3)
+	s.whole()
 	s.wantClosed("SECRET", "NEW")
 
 	certificate, err := os.ReadFile(selfsigned.File(t, "group"))
@@ -71,14 +71,14 @@ func TestManualForChanges(t *testing.T) {
 			s.write(m, "/etc/holdfast/tls/"+name+".pem", string(certificate))
 		}
 	}
-	secure := manual("tls.md").section(t, "Your own certificates")
+	secure := docpage.Procedure(t, "internals/credentials.md", "Your own certificates")
 	s.do(secure[:2], 1, 2, 3)
 	s.eventually(secure[2:3], 1, 2, 3)
 	s.do(secure[3:], 1, 2, 3)
 	s.has(3, "abc", "hahahahah")
 }
 
-// A group moves to three other machines by the commands of maintenance.md, and nothing of it is left on the old ones.
+// A group moves to three other machines as separate-units.md says, and nothing of it is left on the old ones.
 func TestManualForMoving(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
@@ -87,17 +87,24 @@ func TestManualForMoving(t *testing.T) {
 	s.wantClosed("wrong", "SECRET")
 	s.set(1, "abc", "hahahahah")
 
-	moving := maintenancePage.section(t, "Move to other machines")
+	address := func(machine int) string { return fmt.Sprint("10.0.0.", machine) }
 	for m := 4; m <= 6; m++ {
 		s.install(m, harness.Program())
 		s.edit(m, "# /etc/holdfast/node.toml\nreplicaof = \"10.0.0.2:6379\"\n") // as in the file of a replica
+		s.do(docpage.Procedure(t, "separate-units.md", "Add a node").With("10.0.0.4", address(m)), m)
+		s.shell(m, "systemctl enable --now holdfast-proxy")
 	}
-	s.do(moving[:1], 4, 5, 6)
-	for old, b := 1, moving[1]; old <= 3; old++ {
-		others := strings.NewReplacer("10.0.0.4", fmt.Sprint("10.0.0.", old+3), "s4", fmt.Sprint("s", old+3), "10.0.0.1", fmt.Sprint("10.0.0.", old), "s1", fmt.Sprint("s", old))
-		s.do([]block{{text: others.Replace(b.text)}}, old+3)
+	s.eventually(docpage.Blocks{docpage.Commands("# on each machine\nholdfast cli -p 6379 info replication | grep master_link_status:up")}, 4, 5, 6)
+	for old := 1; old <= 3; old++ {
+		s.do(docpage.Procedure(t, "separate-units.md", "Replace sentinels").With(
+			"10.0.0.4", address(old+3), "s4", fmt.Sprint("s", old+3), "10.0.0.2", address(old), "s1", fmt.Sprint("s", old)), old+3)
 	}
-	s.eventually(moving[2:], 1, 2, 3)
+	for old := 1; old <= 3; old++ {
+		removal := docpage.Procedure(t, "separate-units.md", "Remove a node").With("10.0.0.4", address(old), "10.0.0.1", "10.0.0.4")
+		s.do(removal[:1], old)
+		s.shell(old, "systemctl disable --now holdfast-sentinel holdfast-proxy")
+		s.eventually(removal[1:], 4)
+	}
 	said := s.shell(4, s.here(4, "holdfast status"))
 	for old := 1; old <= 3; old++ {
 		if strings.Contains(said, "\n"+s.ip(old)+":") {

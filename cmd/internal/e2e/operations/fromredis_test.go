@@ -10,11 +10,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 )
 
-// Three machines with Redis and Redis Sentinel move to Holdfast and back by the commands of maintenance.md, under a client
+// Three machines with Redis and Redis Sentinel move to Holdfast and back by the commands of migration.md, under a client
 // that finds the master through the sentinels. It loses no write that was acknowledged. Clients of the proxies
 // see no error on the way in.
 func TestManualFromRedisAndBack(t *testing.T) {
@@ -37,9 +38,9 @@ func TestManualFromRedisAndBack(t *testing.T) {
 	}
 	w := s.writeThroughSentinels()
 	w.goesOn("with Redis")
-	s.follow(redisSentinelPage, "Run it as a service", 1, 2, 3)
+	s.do(docpage.Procedure(t, "redis-sentinel.md", "Run it as a service"), 1, 2, 3)
 	sha := strings.TrimSpace(s.shell(1, s.here(1, `holdfast cli script load "return 42"`)))
-	s.withoutErrorsAtProxies(func() { s.follow(maintenancePage, "Migrate from Redis Sentinel", 1, 2, 3) })
+	s.withoutErrorsAtProxies(func() { s.do(docpage.Procedure(t, "migration.md", "Migrate from Redis Sentinel"), 1, 2, 3) })
 	s.shell(1, s.here(1, "holdfast cli evalsha ")+sha+" 0 | grep 42")
 	w.goesOn("with Holdfast")
 	if said := s.shell(2, s.here(2, "redis-cli info server")); !strings.Contains(said, "holdfast_version") {
@@ -53,15 +54,18 @@ func TestManualFromRedisAndBack(t *testing.T) {
 		}
 		return err
 	})
-	s.follow(maintenancePage, "Migrate back to Redis Sentinel", 1, 2, 3)
+	s.do(docpage.Procedure(t, "migration.md", "Migrate back to Redis Sentinel"), 1, 2, 3)
+	for m := 1; m <= 3; m++ { // after 8 seconds, such a sentinel would make the master a replica of itself
+		if replicas := s.shell(m, s.here(m, "redis-cli -p 26379 sentinel replicas mymaster")); strings.Contains(replicas, s.node(3)) {
+			t.Errorf("sentinel %d lists the master as a replica", m)
+		}
+	}
 	w.goesOn("with Redis again")
 	w.lostNothing()
 	harness.AwaitLogged(t, s.root(1)+"/holdfast-proxy.log", "ignoring a Redis Sentinel", 1)
-	s.follow(redisSentinelPage, "Return to Redis Sentinel", 1)
+	s.do(docpage.Procedure(t, "redis-sentinel.md", "Return to Redis Sentinel"), 1)
 	s.set(1, "back", "1")
 }
-
-const redisSentinelPage manual = "redis-sentinel.md"
 
 // withoutErrorsAtProxies makes a change under a pipelined load on three proxies, and audits the data.
 func (s *site) withoutErrorsAtProxies(change func()) {

@@ -11,17 +11,15 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-const (
-	passwordsPage manual = "passwords.md"
-	passwordLine  string = "password = \"SECRET\"\n"
-)
+const passwordLine = "password = \"SECRET\"\n"
 
 func withoutPassword(_, text string) string { return strings.Replace(text, passwordLine, "", 1) }
 
-// withRequirepass turns a file of install.md into the one that the manual of earlier releases had.
+// withRequirepass turns a file of separate-units.md into the one that the manual of earlier releases had.
 func withRequirepass(name, text string) string {
 	if text = withoutPassword(name, text); path.Base(name) == "node.toml" {
 		return text + "requirepass = \"SECRET\"\nmasterauth = \"SECRET\"\n"
@@ -37,7 +35,7 @@ func TestGroupPasswordByTheManual(t *testing.T) {
 	s.files, s.password = withoutPassword, ""
 	s.begin(harness.Program())
 
-	closing := passwordsPage.section(t, "Add a password to a running group")
+	closing := docpage.Procedure(t, "separate-units.md", "Add a password to a running group")
 	stop := s.increment("")
 	s.do(closing[:2], 1, 2, 3)
 	if harness.MustDo(t, s.proxy(2), "SET", "without", "password"); !raftGreets(t, s.here(1, "10.0.0.1:27379")) {
@@ -46,18 +44,24 @@ func TestGroupPasswordByTheManual(t *testing.T) {
 	stop()
 	stop = s.increment("SECRET")
 	s.do(closing[2:], 1, 2, 3)
+	s.whole()
 	s.wantClosed("NEW", "SECRET")
 
-	rotation := maintenancePage.section(t, "Change a password")
+	setPassword := func(value string) docpage.Blocks { // a step of "Passwords" in docs/separate-units.md
+		return docpage.Blocks{
+			{Language: "toml", Text: "# /etc/holdfast/*.toml\npassword = " + value + "\n"},
+			docpage.Commands("# on each machine\nsystemctl reload holdfast-node holdfast-sentinel holdfast-proxy"),
+		}
+	}
 	s.shell(3, "systemctl stop holdfast-node holdfast-sentinel holdfast-proxy")
-	for _, step := range [][]block{rotation[:2], rotation[2:4]} {
-		s.do(step, 1, 2)
+	for _, both := range []string{`["SECRET", "NEW"]`, `["NEW", "SECRET"]`} {
+		s.do(setPassword(both), 1, 2)
 		for _, addr := range []string{s.node(1), s.sentinel(1), s.proxy(1)} {
 			wantClosed(t, addr, "wrong", "SECRET", "NEW")
 		}
 	}
-	s.do(rotation[4:], 1, 2)
-	s.do(rotation[4:5], 3)
+	s.do(setPassword(`"NEW"`), 1, 2)
+	s.do(setPassword(`"NEW"`)[:1], 3)
 	s.shell(3, "systemctl start holdfast-node holdfast-sentinel holdfast-proxy")
 	s.whole()
 	s.wantClosed("SECRET", "NEW")

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,26 +19,12 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/reload"
 )
 
-// A manual is one page of docs/, whose commands the tests run verbatim.
-type manual string
-
-// block is a fenced block of a page: commands, unless it has a language.
-type block struct{ language, text string }
-
-// section returns the blocks below a heading, up to the next heading.
-func (m manual) section(t *testing.T, heading string) (blocks []block) {
-	t.Helper()
-	for _, b := range harness.ManualSection(t, string(m), heading) {
-		blocks = append(blocks, block{b.Language, b.Text})
-	}
-	return blocks
-}
-
-// site is the machines of the manual. Each is an address of the loopback network, and a directory in
+// site is the machines of the manual, with separate units. Each is an address of the loopback network, and a directory in
 // place of its root directory. Their services are the units of conf/systemd, which the test runs
 // in place of systemd.
 type site struct {
@@ -50,7 +35,7 @@ type site struct {
 	systemd  net.Listener
 	others   []string                       // pairs of an address in the manual and the server that replaces it
 	password string                         // of the group, in place of SECRET
-	files    func(name, text string) string // changes the files of install.md; nil: they stay as they are
+	files    func(name, text string) string // changes the files of separate-units.md; nil: they stay as they are
 
 	mu       sync.Mutex
 	services map[string]*child.Process // by machine and unit
@@ -103,19 +88,19 @@ read -r said <&3
 [ "$said" = done ] || { echo "$said" >&2; exit 1; }
 `
 
-// install gives a machine the program and the files of install.md for three machines, and the stand-ins for
+// install gives a machine the program and the files of separate-units.md, and the stand-ins for
 // what the commands of the manual need of a system.
 func (s *site) install(machine int, program string) {
 	s.t.Helper()
-	files := manual("install.md").section(s.t, "Separate units")
+	files := docpage.Section(s.t, "separate-units.md", "Set up")
 	raft := "[raft]\ntimeout = \"600ms\"\n" // this machine may be busy
 	if machine <= 3 {                       // it is among the members, whose addresses are all this machine's
 		raft += fmt.Sprintf("id = \"s%d\"\n", machine)
 	}
 	for name, text := range map[string]string{
-		"/etc/holdfast/node.toml":     "port = 6379\nbind-source-addr = \"0.0.0.0\"\n" + files[0].text,
-		"/etc/holdfast/sentinel.toml": "port = 26379\n" + strings.Replace(files[1].text, "[raft]\n", raft, 1),
-		"/etc/holdfast/proxy.toml":    "port = 6380\nhold-timeout = \"60s\"\n" + files[2].text,
+		"/etc/holdfast/node.toml":     "port = 6379\nbind-source-addr = \"0.0.0.0\"\n" + files[0].Text,
+		"/etc/holdfast/sentinel.toml": "port = 26379\n" + strings.Replace(files[1].Text, "[raft]\n", raft, 1),
+		"/etc/holdfast/proxy.toml":    "port = 6380\nhold-timeout = \"60s\"\n" + files[2].Text,
 	} {
 		if s.files != nil {
 			text = s.files(name, text)
@@ -151,47 +136,29 @@ func (s *site) upgrade(machine int, program string) {
 	}
 }
 
-// follow does what a section of the manual says, from its first block to its last, and returns what the
-// commands printed. Blocks that do not say where they belong are for the first of the machines.
-func (s *site) follow(page manual, heading string, machines ...int) (said string) {
-	s.t.Helper()
-	return s.do(page.section(s.t, heading), machines...)
-}
-
-// do is follow for some blocks of a section.
-func (s *site) do(blocks []block, machines ...int) (said string) {
+// do types blocks of commands, and edits the files that the other blocks show. It returns what the commands printed.
+func (s *site) do(blocks docpage.Blocks, machines ...int) (said string) {
 	s.t.Helper()
 	for _, b := range blocks {
-		switch b.language {
-		case "":
-			for _, m := range placesOf(b.text, machines) {
-				said += s.shell(m, s.here(m, b.text))
+		switch b.Language {
+		case "sh":
+			for _, m := range b.Machines(machines...) {
+				said += s.shell(m, s.here(m, b.Type()))
 			}
 		case "toml":
 			for _, m := range machines {
-				s.edit(m, b.text)
+				s.edit(m, b.Text)
 			}
+		default:
+			s.t.Fatalf("a block of %q has the language %q", b.Heading, b.Language)
 		}
 	}
 	return said
 }
 
-var machineNamed = regexp.MustCompile(`10\.0\.0\.(\d+)`)
-
-// placesOf reads the comment at the head of a block that says on which machines it is typed.
-func placesOf(text string, all []int) (machines []int) {
-	label, _, _ := strings.Cut(text, "\n")
-	if !strings.HasPrefix(label, "# on ") {
-		return all[:1]
-	}
-	for _, m := range machineNamed.FindAllStringSubmatch(label, -1) {
-		n, _ := strconv.Atoi(m[1])
-		machines = append(machines, n)
-	}
-	if len(machines) == 0 { // on each machine
-		return all
-	}
-	return machines
+// withUnits adapts a procedure for `holdfast serve` as "Recovery" in docs/separate-units.md says.
+func withUnits(blocks docpage.Blocks, units string) docpage.Blocks {
+	return blocks.With("/var/lib/holdfast/data", "/var/lib/holdfast", " holdfast\n", " "+units+"\n")
 }
 
 // edit puts lines at the head of the file that the first of them names, in place of those with the same keys.
@@ -218,19 +185,21 @@ func (s *site) edit(machine int, text string) {
 
 // eventually is do for commands that may have to be typed again: a service that was told to reload has not
 // done so yet when systemctl returns.
-func (s *site) eventually(blocks []block, machines ...int) {
+func (s *site) eventually(blocks docpage.Blocks, machines ...int) (said string) {
 	s.t.Helper()
 	for _, b := range blocks {
-		for _, m := range placesOf(b.text, machines) {
+		for _, m := range b.Machines(machines...) {
 			harness.Await(s.t, 20*time.Second, "the commands succeed", func() error {
-				out, err := s.try(m, s.here(m, b.text))
+				out, err := s.try(m, s.here(m, b.Type()))
 				if err != nil {
-					err = fmt.Errorf("%w: %s", err, out)
+					return fmt.Errorf("%w: %s", err, out)
 				}
-				return err
+				said += out
+				return nil
 			})
 		}
 	}
+	return said
 }
 
 // shell runs commands on a machine. Each has to succeed.

@@ -11,15 +11,11 @@ import (
 	"time"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-const (
-	recoveryPage    manual = "recovery.md"
-	maintenancePage manual = "maintenance.md"
-)
-
-// begin starts the group of install.md for three machines.
+// begin starts the group of separate-units.md.
 func (s *site) begin(program string) {
 	s.t.Helper()
 	s.launch(program)
@@ -30,8 +26,8 @@ func (s *site) launch(program string) {
 	s.t.Helper()
 	for m := 1; m <= 3; m++ {
 		s.install(m, program)
-		s.shell(m, "systemctl enable --now holdfast-node holdfast-sentinel holdfast-proxy")
 	}
+	s.do(docpage.Procedure(s.t, "separate-units.md", "Set up")[3:], 1, 2, 3) // install has written the three files
 }
 
 func (s *site) whole() string {
@@ -72,8 +68,7 @@ func wants(t *testing.T, said string, words ...string) {
 	}
 }
 
-// A night with a group of three machines, by the manual: every command of recovery.md is typed in the situation
-// that it is for.
+// A night with a group of separate units: the commands of recovery.md are typed in the situations that they are for.
 func TestManualForTheNight(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
@@ -83,39 +78,36 @@ func TestManualForTheNight(t *testing.T) {
 
 	s.lose(1)
 	s.set(2, "def", "second") // held until there is another master
-	s.eventually(recoveryPage.section(t, "The last failover")[:1], 2)
-	wants(t, s.follow(recoveryPage, "The last failover", 2), "to="+s.network, "cause=down")
+	lastFailover := docpage.Commands("holdfast cli -p 26379 info sentinel | grep last_failover")
+	wants(t, s.eventually(docpage.Blocks{lastFailover}, 2), "to="+s.network, "cause=down")
 	s.shell(1, "systemctl start holdfast-node holdfast-sentinel holdfast-proxy")
-	s.follow(recoveryPage, "One machine is lost", 2)
-	wants(t, s.follow(recoveryPage, "Check the status", 2), "master "+s.network, "BEHIND", "0 bytes")
-	s.follow(recoveryPage, "Check failover readiness", 2)
+	s.whole()
+	wants(t, s.do(docpage.Procedure(t, "operations.md", "Check the status"), 2), "master "+s.network, "BEHIND", "0 bytes", "last_failover:", "OK 3 usable")
 
-	s.follow(recoveryPage, "Back up", 1)
+	s.do(docpage.Procedure(t, "backup.md", "Save a snapshot"), 1)
 	s.set(1, "abc", "nonsense")
 	s.set(1, "later", "x")
-	restore := recoveryPage.section(t, "Restore")
-	wants(t, s.do(restore[:2], 1, 2, 3), "Restored 2 keys")
+	wants(t, s.do(docpage.Procedure(t, "backup.md", "Load a snapshot"), 1), "Restored 2 keys")
 	s.awaitValue(2, "abc", "hahahahah")
 	s.awaitValue(2, "later", "")
 	s.set(1, "abc", "nonsense")
-	s.do(restore[2:], 1, 2, 3)
+	s.do(withUnits(docpage.Procedure(t, "recovery.md", "Restore a very large data set"), "holdfast-node"), 1, 2, 3)
 	s.has(2, "abc", "hahahahah")
 
 	if err := os.WriteFile(s.root(2)+"/var/lib/holdfast/node/dump.rdb", []byte("REDIS0011 and then nothing"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	damaged := recoveryPage.section(t, "Damaged files")
-	s.do(damaged[:1], 2)
+	s.do(withUnits(docpage.Procedure(t, "recovery.md", "Damaged files"), "holdfast-node"), 2)
 	s.has(2, "abc", "hahahahah")
 	s.damageTheOnlyData(2)
-	wants(t, s.do(damaged[1:], 2), "Successfully truncated AOF")
+	wants(t, s.do(withUnits(docpage.Procedure(t, "recovery.md", "No other node has the data"), "holdfast-node"), 2), "Successfully truncated AOF")
 	s.shell(1, "systemctl start holdfast-node")
 	s.shell(3, "systemctl start holdfast-node")
 	s.whole()
 	s.has(1, "abc", "hahahahah")
 
 	t.Log("the group gets a new id")
-	s.follow(recoveryPage, "Reset the group's id", 1, 2, 3)
+	s.do(withUnits(docpage.Procedure(t, "recovery.md", "Reset the group's id"), "holdfast-proxy holdfast-sentinel holdfast-node"), 1, 2, 3)
 	s.has(1, "abc", "hahahahah")
 }
 
@@ -143,7 +135,7 @@ func (s *site) damageTheOnlyData(machine int) {
 }
 
 // servesWithOneCopy succeeds if `holdfast status` fails, although the group serves.
-const servesWithOneCopy = `(holdfast status || echo failed) | tr '\n' ' ' | grep 'serving: yes.*copies-missing.*failed'`
+var servesWithOneCopy = docpage.Commands(`(holdfast status || echo failed) | tr '\n' ' ' | grep 'serving: yes.*copies-missing.*failed'`)
 
 // Most of what can be lost is lost: two nodes, two sentinels with their disks, then two machines.
 func TestManualForDisasters(t *testing.T) {
@@ -159,7 +151,7 @@ func TestManualForDisasters(t *testing.T) {
 		os.RemoveAll(filepath.Join(s.dir, "machine"+m, "var/lib/holdfast/sentinel"))
 	}
 	s.set(1, "abc", "second")
-	s.follow(recoveryPage, "Most sentinels are lost", 1, 2, 3)
+	s.do(withUnits(docpage.Procedure(t, "recovery.md", "Most sentinels are lost"), "holdfast-sentinel"), 1, 2, 3)
 
 	t.Log("two nodes are lost, the master among them")
 	awaitBothHolders(t, s.sentinel(3), s.password)
@@ -174,9 +166,9 @@ func TestManualForDisasters(t *testing.T) {
 		}
 		return nil
 	})
-	s.follow(recoveryPage, "Most nodes are lost", 3)
+	s.do(docpage.Procedure(t, "recovery.md", "Most nodes are lost"), 3)
 	s.has(3, "abc", "second")
-	s.eventually([]block{{text: servesWithOneCopy}}, 3)
+	s.eventually(docpage.Blocks{servesWithOneCopy}, 3)
 	s.shell(1, "systemctl start holdfast-node")
 	s.shell(2, "systemctl start holdfast-node")
 	s.whole()
@@ -184,7 +176,7 @@ func TestManualForDisasters(t *testing.T) {
 	t.Log("two machines are lost")
 	s.lose(1)
 	s.lose(2)
-	s.follow(recoveryPage, "Only one machine is left", 3)
+	s.do(docpage.Procedure(t, "separate-units.md", "Only one machine is left"), 3)
 	s.has(3, "abc", "second")
-	s.eventually([]block{{text: servesWithOneCopy}, {text: "holdfast cli -p 26379 sentinel reset mymaster\nholdfast status"}}, 3)
+	s.eventually(docpage.Blocks{servesWithOneCopy, docpage.Commands("holdfast cli -p 26379 sentinel reset mymaster\nholdfast status")}, 3)
 }

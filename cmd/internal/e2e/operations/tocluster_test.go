@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -25,7 +26,7 @@ func TestManualToCluster(t *testing.T) {
 		s.shell(m, "systemctl start holdfast-node holdfast-sentinel holdfast-proxy")
 	}
 	s.shell(1, s.here(1, "holdfast status --wait 2m"))
-	steps := manual("cluster.md").section(t, "Move from a group to a cluster")
+	steps := docpage.Procedure(t, "cluster.md", "Move from a group to a cluster")
 	if len(steps) != 7 {
 		t.Fatalf("the section has %d blocks", len(steps))
 	}

@@ -21,6 +21,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/view"
@@ -62,7 +63,7 @@ func story(t *testing.T, play func(*testing.T, group)) {
 		for _, ip := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"} {
 			m := &machine{t: t, ip: ip, dir: filepath.Join(root, ip), out: new(harness.SafeBuffer)}
 			m.must(os.MkdirAll(filepath.Join(m.dir, "etc"), 0o700))
-			m.must(os.WriteFile(filepath.Join(m.dir, "password"), []byte(password), 0o600))
+			m.must(os.WriteFile(filepath.Join(m.dir, "etc/password"), []byte(password), 0o600))
 			m.configure("")
 			t.Cleanup(func() {
 				if m.kill(); t.Failed() {
@@ -91,7 +92,7 @@ const patient = "--raft.timeout 650ms --down-after-milliseconds 3000 --hold-time
 
 func (m *machine) start(flags ...string) {
 	flags = append(strings.Fields(patient), flags...)
-	cmd := exec.Command(harness.Program(), append([]string{"serve", "etc/holdfast.toml", "--peers", "127.0.0.1,127.0.0.2,127.0.0.3", "--address", m.ip, "--password-file", "password"}, flags...)...)
+	cmd := exec.Command(harness.Program(), append([]string{"serve", "etc/holdfast.toml", "--peers", "127.0.0.1,127.0.0.2,127.0.0.3", "--address", m.ip, "--password-file", "etc/password"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = m.dir, m.out, m.out
 	var err error
 	m.process, err = child.Start(cmd)
@@ -202,29 +203,29 @@ func lacks(text, want string) error {
 	return nil
 }
 
-// follow types a block of tls.md on the machines that its first line names. The others serve a load meanwhile.
-func (g group) follow(heading string, block int, afterEach func(*machine)) {
-	label, text, _ := strings.Cut(harness.ManualSection(g[0].t, "tls.md", heading)[block].Text, "\n")
-	for _, m := range g {
-		if !strings.Contains(label, "each machine") && !strings.Contains(here.Replace(label), m.ip) {
-			continue
-		}
-		before, after, restarts := strings.Cut(text, "systemctl restart holdfast")
+// follow types a block of the manual on the machines that its first line names, and returns what it printed. The
+// others serve a load meanwhile.
+func (g group) follow(b docpage.Block, afterEach func(*machine)) (said string) {
+	for _, number := range b.Machines(1, 2, 3) {
+		m := g[number-1]
+		before, after, restarts := strings.Cut(b.Type(), "systemctl restart holdfast")
 		var victim *machine
 		if restarts {
 			victim = m
 		}
-		g.underLoad(heading+" at "+m.ip, victim, func() {
-			if m.run(strings.ReplaceAll(before, "systemctl reload holdfast", "holdfast reload $PID")); restarts {
+		g.underLoad(b.Heading+" at "+m.ip, victim, func() {
+			said += m.run(strings.ReplaceAll(before, "systemctl reload holdfast", "holdfast reload $PID"))
+			if restarts {
 				m.stop()
 				m.start()
-				m.run(after)
+				said += m.run(after)
 			}
 			if afterEach != nil {
 				afterEach(m)
 			}
 		})
 	}
+	return said
 }
 
 // underLoad runs event while clients use the endpoints of all machines but victim. They must see no error, and

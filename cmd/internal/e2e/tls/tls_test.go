@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -35,14 +36,15 @@ func (m *machine) connect(app *tls.Config) (*x509.Certificate, error) {
 // A running group follows the manual from a password only to TLS, to a new CA, and back.
 func TestManual(t *testing.T) {
 	story(t, func(t *testing.T, g group) {
+		turnOn := docpage.Procedure(t, "security.md", "Turn TLS on")
 		texts, _, plain := inspect(capture(t, func() {
 			g.start()
-			g.follow("Turn it on", 0, nil)
+			g.follow(turnOn[0], nil)
 		}))
 		if len(texts) != len(plainTexts) || !slices.Equal(plain, []uint16{6379, 6380, 16379, 26379, 27379}) {
 			t.Fatalf("without TLS the capture shows only %q, and the ports %v", texts, plain)
 		}
-		g.follow("Turn it on", 1, func(m *machine) {
+		g.follow(turnOn[1], func(m *machine) {
 			if m == g[2] {
 				g.awaitStrict()
 				for _, m := range g[:2] {
@@ -52,7 +54,8 @@ func TestManual(t *testing.T) {
 			}
 			m.must(lacks(m.run("holdfast status"), "tls-optional"))
 			if m == g[1] { // the load is at the TLS endpoints while their machines become strict
-				g.follow("Connect applications", 0, nil)
+				m.must(lacks(g.follow(docpage.Procedure(t, "connect.md", "Password and certificate")[0], nil), "PONG"))
+				g[0].run("REDISCLI_AUTH=SECRET holdfast cli -h 10.0.0.1 -p 6381 --tls --cacert ca.crt set abc hahahahah")
 				g[0].app = g[0].application()
 			}
 		})
@@ -66,7 +69,7 @@ func TestManual(t *testing.T) {
 			m.run("echo proxy.port = 0 >> etc/holdfast.toml; holdfast reload $PID")
 		}
 		texts, secured, plain := inspect(capture(t, func() {
-			g.follow("Connect applications", 1, nil)
+			g[0].must(lacks(g.follow(docpage.Procedure(t, "security.md", "Client certificates")[0], nil), "hahahahah"))
 			g.failOver()
 		}))
 		if len(texts)+len(plain) > 0 || !slices.Equal(secured, []uint16{6379, 6381, 16379, 26379, 27379}) {
@@ -75,7 +78,8 @@ func TestManual(t *testing.T) {
 
 		first, err := g[0].connect(old)
 		g[0].must(err)
-		g.follow("Change the CA", 0, func(*machine) {
+		change := docpage.Procedure(t, "security.md", "Change the CA")
+		g.follow(change[0], func(*machine) {
 			for _, m := range g {
 				harness.Await(t, 20*time.Second, "the new CA signs", func() error {
 					cert, err := m.connect(old)
@@ -85,7 +89,7 @@ func TestManual(t *testing.T) {
 			}
 		})
 		g[0].app = g[0].application()
-		g.follow("Change the CA", 1, func(*machine) {
+		g.follow(change[1], func(*machine) {
 			for _, m := range g {
 				harness.Await(t, 20*time.Second, "the previous CA is gone", func() error {
 					_, err := m.connect(old)
@@ -99,8 +103,9 @@ func TestManual(t *testing.T) {
 		for _, m := range g {
 			m.run("sed -i /proxy.port/d etc/holdfast.toml; holdfast reload $PID")
 		}
-		g.follow("Turn it off", 0, nil)
-		g.follow("Turn it off", 1, nil)
+		for _, b := range docpage.Procedure(t, "security.md", "Turn TLS off") {
+			g.follow(b, nil)
+		}
 		for _, m := range g {
 			_, err := harness.Do(t, time.Second, m.ip+":6379", "PING")
 			m.must(lacks(fmt.Sprint(err), "NOAUTH"))
@@ -112,7 +117,7 @@ func TestManual(t *testing.T) {
 func TestNewGroup(t *testing.T) {
 	story(t, func(t *testing.T, g group) {
 		a, b, c := g[0], g[1], g[2]
-		a.run(harness.ManualSection(t, "tls.md", "Turn it on")[0].Text + "holdfast ca cert " + caFile + " > ca.crt; holdfast ca issue " + caFile + " shop")
+		a.run(docpage.Section(t, "security.md", "Turn TLS on")[0].Text + "holdfast ca cert " + caFile + " > ca.crt; holdfast ca issue " + caFile + " shop")
 		settings := withCA + "tls-group-lifetime = '3s'\ntls-group-names = ['db.example']\n"
 		for _, m := range g {
 			m.configure(settings)
@@ -187,7 +192,7 @@ func TestNewGroup(t *testing.T) {
 func TestReplacementsDuringTheTransition(t *testing.T) {
 	story(t, func(t *testing.T, g group) {
 		a, b, c := g[0], g[1], g[2]
-		a.run(harness.ManualSection(t, "tls.md", "Turn it on")[0].Text)
+		a.run(docpage.Section(t, "security.md", "Turn TLS on")[0].Text)
 		g.start()
 		replace := func(m *machine, settings string) {
 			g.underLoad(m.ip+" is replaced", m, func() {

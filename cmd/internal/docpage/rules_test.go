@@ -1,0 +1,96 @@
+package docpage
+
+import (
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// procedureCall matches a call of Procedure outside comments, with its page and heading.
+var procedureCall = regexp.MustCompile(`(?m)^[^/\n]*\bdocpage\.Procedure\([\w.]+, "([^"]+)", "([^"]+)"\)`)
+
+// This test checks that some test takes each section as its procedure. That test fails if it skips a block.
+func TestEveryCommandIsTypedOrAnExample(t *testing.T) {
+	taken := map[[2]string]bool{}
+	for _, source := range trackedFiles(t, "*_test.go") {
+		for _, m := range procedureCall.FindAllStringSubmatch(source, -1) {
+			taken[[2]string{"docs/" + m[1], m[2]}] = true
+		}
+	}
+	for _, page := range UsersPages(t) {
+		for _, b := range Parse(page.Text) {
+			if b.Language == "sh" && !b.IsExample() && !taken[[2]string{page.Path, b.Heading}] {
+				t.Errorf("%s, %q: type this block in a test with docpage.Procedure, or begin it with the line \"# example\":\n%s", page.Path, b.Heading, b.Text)
+			}
+		}
+	}
+}
+
+// Commands in a block of any other language would escape the test above.
+var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "go", "lua", "json"}
+
+func TestBlocksHaveALanguageAndParse(t *testing.T) {
+	for _, page := range UsersPages(t) {
+		for _, b := range Parse(page.Text) {
+			if !slices.Contains(languages, b.Language) {
+				t.Errorf("%s, %q: a block has the language %q, want one of %v", page.Path, b.Heading, b.Language, languages)
+			}
+			if b.Language != "sh" {
+				continue
+			}
+			if out, err := exec.Command("bash", "-n", "-c", b.Text).CombinedOutput(); err != nil || len(out) > 0 {
+				t.Errorf("%s, %q: bash cannot parse a block (%v): %s", page.Path, b.Heading, err, out)
+			}
+		}
+	}
+}
+
+func TestUsersPagesAreShort(t *testing.T) {
+	const limit = 30000
+	words := 0
+	for _, page := range UsersPages(t) {
+		if page.Path != "docs/command-line.md" && page.Path != "docs/metrics.md" {
+			words += len(strings.Fields(page.Text))
+		}
+	}
+	if t.Logf("%d words", words); words > limit {
+		t.Errorf("the users' pages have %d words, over the limit of %d: move details to docs/internals", words, limit)
+	}
+}
+
+var forContributors = regexp.MustCompile(`\bgo\s+test\b|\bTest[A-Z]\w*|[Ee]arlier\s+release`)
+
+func TestUsersPagesOmitTestsAndHistory(t *testing.T) {
+	for _, page := range UsersPages(t) {
+		for _, found := range forContributors.FindAllString(page.Text, -1) {
+			if page.Path != "README.md" || found != "go test" {
+				t.Errorf("%s has %q: tests belong in docs/internals, and versions by their numbers in docs/upgrade.md", page.Path, found)
+			}
+		}
+	}
+}
+
+// recorder is a test that only records its failures.
+type recorder struct {
+	testing.TB
+	end      func()
+	failures int
+}
+
+func (r *recorder) Cleanup(f func())      { r.end = f }
+func (r *recorder) Errorf(string, ...any) { r.failures++ }
+
+func TestProcedureRequiresEveryBlock(t *testing.T) {
+	steps := len(Section(t, "deploy.md", "Three machines"))
+	for typed := range steps + 1 {
+		r := &recorder{TB: t}
+		for _, b := range Procedure(r, "deploy.md", "Three machines").With("10.0.0.", "192.0.2.")[:typed] {
+			b.Type()
+		}
+		if r.end(); r.failures != steps-typed {
+			t.Errorf("%d of %d blocks are typed: %d failures", typed, steps, r.failures)
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package manual
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+func TestGettingStarted(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		m, steps := s.newMachine(1), docpage.Procedure(t, "start.md", "One machine")
+		_, said := m.start(m.shell(t.Context(), steps[0].Type()))
+		harness.Await(t, 20*time.Second, "the group is ready", func() error { return lacks(said.String(), "ready") })
+		out := s.do(steps[1:])
+		if wants(t, out, "OK\n", "whole: yes"); !strings.HasSuffix(out, "\nhahahahah\n") {
+			t.Error("the key is lost")
+		}
+		m.await("holdfast cli -p 26379 info sentinel", "cause=down")
+	})
+}
+
+// startStore starts the S3 server that stands in for s3.example.com.
+func (s *site) startStore() {
+	const addr = gateway + ":9000"
+	store := testkit.StartS3(s.t, "--port", addr)
+	s.values = append(s.values, "https://s3.example.com", "http://"+addr, "=KEY_ID", "="+store.AccessKey, "=SECRET_KEY", "="+store.SecretKey)
+}
+
+// deploy sets up a group on three new machines, with TLS and a backup. It has the key abc.
+func (s *site) deploy() (a, b, c *machine) {
+	s.t.Helper()
+	a, b, c = s.newMachine(1), s.newMachine(2), s.newMachine(3)
+	wants(s.t, s.do(docpage.Procedure(s.t, "deploy.md", "Three machines")), "whole: yes", "\nOK\n")
+	a.await("holdfast status", "backup: ok")
+	c.expect("hahahahah", "get abc")
+	return a, b, c
+}
+
+func (m *machine) password() string { return strings.TrimSpace(m.run("cat /etc/holdfast/password")) }
+
+// An application connects in two ways, and continues when a machine dies. That machine is replaced, and then the group
+// moves from it to a fourth.
+func TestApplicationAndMachines(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		testkit.RequireProgram(t, "haproxy")
+		testkit.Require(t, "python-redis", exec.Command(debianPython, "-c", "import redis").Run())
+		s.startStore()
+		a, _, _ := s.deploy()
+		wants(t, s.do(docpage.Procedure(t, "connect.md", "Password and certificate")), "PONG")
+
+		app := s.newMachine(9)
+		app.run("scp -p 10.0.0.1:/home/ca.crt .; scp -p 10.0.0.1:/etc/holdfast/{password,group-ca.pem} /etc/holdfast; chown -R holdfast /etc/holdfast")
+		app.write("/etc/holdfast/proxy.toml", docpage.Section(t, "connect.md", "On the application host")[0].Text)
+		app.run("systemctl enable --now holdfast-proxy")
+		const local = "-h 127.0.0.1 -p 6380 --password-file /etc/holdfast/password "
+		app.await("holdfast cli "+local+"get abc", "hahahahah")
+
+		lost := loseMachineBehindBalancer(app, a.password())
+		app.expect("written", local+"get afterwards")
+		app.lose()
+
+		other := s.machines[lost.number%3+1]
+		successor := s.newMachine(lost.number)
+		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Replace a machine").With("10.0.0.3", lost.ip, "10.0.0.1", other.ip)), "whole: yes")
+		successor.expect("written", "-p 6379 get afterwards")
+
+		added := s.newMachine(4)
+		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Add a machine")), "10.0.0.4:6379", "whole: yes")
+		added.expect("written", "-p 6379 get afterwards")
+
+		s.do(docpage.Procedure(t, "maintenance.md", "Remove a machine"))
+		s.machines[3].await("systemctl is-active holdfast || echo stopped", "stopped")
+		s.members = []int{1, 2, 4}
+		s.each("systemctl reload holdfast")
+		if status := s.whole(); strings.Contains(status, "\n10.0.0.3:") {
+			t.Error("the removed machine is still in the group")
+		}
+		added.expect("hahahahah", "get abc")
+	})
+}
+
+const debianPython = "/usr/bin/python3"
+
+// continuation follows the manual's Python program. It names its proxy, and writes again when it gets a line.
+const continuation = `
+print("proxy", r.client_info()["laddr"], flush=True)
+input()
+r.set("afterwards", "written")
+print("read", r.get("abc"))
+`
+
+// loseMachineBehindBalancer runs the manual's Python program behind its HAProxy, and kills the machine that it uses.
+func loseMachineBehindBalancer(app *machine, password string) (lost *machine) {
+	t := app.t
+	app.write("haproxy.cfg", docpage.Section(t, "connect.md", "Behind a load balancer")[0].Text)
+	app.start(app.shell(t.Context(), "haproxy -db -f haproxy.cfg"))
+	app.await("holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt -a "+password+" ping", "PONG")
+
+	app.write("app.py", docpage.Section(t, "connect.md", "Client timeouts").With("SECRET", password)[0].Text+continuation)
+	python := app.shell(t.Context(), debianPython+" app.py")
+	input, err := python.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, said := app.start(python)
+	harness.Await(t, 20*time.Second, "the program has connected", func() error { return lacks(said.String(), "proxy 10.0.0.", ":6381") })
+	lost = app.site.machineIn(said.String())
+	lost.lose()
+	if _, err := input.Write([]byte("\n")); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, 20*time.Second, "the program continues", func() error { return lacks(said.String(), "read b'hahahahah'") })
+	return lost
+}
+
+func TestRoutineChanges(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		s.startStore()
+		a, b, c := s.deploy()
+
+		wants(t, s.do(docpage.Procedure(t, "security.md", "Users")), "OK\nhahahahah\n")
+		c.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
+
+		old := a.password()
+		change := docpage.Procedure(t, "security.md", "Change the password").With("SECRET", old)
+		for i := range change {
+			s.do(change[i : i+1])
+			for _, port := range []string{"6379", "6380", "26379"} {
+				ping := func(password string) string { return "-p " + port + " -a " + password + " ping" }
+				if b.expect("PONG", ping("NEW")); i < len(change)-1 {
+					b.expect("PONG", ping(old))
+				} else {
+					b.refuses("holdfast cli "+ping(old), "WRONGPASS")
+				}
+			}
+		}
+
+		first := s.master()
+		s.do(docpage.Procedure(t, "maintenance.md", "Switch the master"))
+		first.await("holdfast cli -p 6379 role", "slave")
+		wants(t, s.whole(), "whole: yes")
+		wants(t, s.do(docpage.Procedure(t, "operations.md", "Check the status")), "whole: yes", "from="+first.ip, "OK 3 usable")
+
+		node := a.info("6379", "run_id")
+		a.run(`sed -i '1i loglevel = "verbose"' /etc/holdfast/holdfast.toml`)
+		s.do(docpage.Procedure(t, "maintenance.md", "Reload"))
+		if a.expect("loglevel verbose", "-p 6379 config get loglevel"); a.info("6379", "run_id") != node {
+			t.Error("the reload has restarted the node")
+		}
+
+		s.do(docpage.Procedure(t, "maintenance.md", "Change settings"))
+		before := s.nodeIDs()
+		s.do(docpage.Procedure(t, "maintenance.md", "Restart"))
+		if slices.ContainsFunc(s.nodeIDs(), func(id string) bool { return slices.Contains(before, id) }) {
+			t.Error("a node has not restarted")
+		}
+		c.expect("maxmemory-policy allkeys-lru", "-p 6379 config get maxmemory-policy")
+		wants(t, c.run("holdfast cli -p 26379 sentinel master mymaster"), "write-acks-policy\nstrict")
+		c.expect("hahahahah", "--user app -a APP_PASSWORD get abc")
+	})
+}
+
+func (s *site) nodeIDs() (ids []string) {
+	for _, number := range s.members {
+		ids = append(ids, s.machines[number].info("6379", "run_id"))
+	}
+	return ids
+}
+
+func TestUpgrade(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		s.installProgram(harness.ReleasesWith(t, harness.Serve)[0])
+		a, _, c := s.newMachine(1), s.newMachine(2), s.newMachine(3)
+		s.each(`printf '%s\n' 'peers = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]' 'password = "SECRET"' >/etc/holdfast/holdfast.toml
+			systemctl enable --now holdfast`)
+		a.await("holdfast cli -a SECRET -p 6380 set abc hahahahah", "OK")
+		s.whole()
+		const version = "holdfast cli -a SECRET -p 6379 info server | grep holdfast_version"
+		released := a.run(version)
+
+		s.installProgram(harness.Program())
+		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
+		for _, m := range s.machines {
+			if m.run(version) == released {
+				t.Errorf("%s still runs %s", m.ip, released)
+			}
+		}
+		c.expect("hahahahah", "get abc")
+	})
+}

@@ -1,0 +1,259 @@
+// Package manual types the manual's procedures for `holdfast serve`. Each test has a network of its own, in which a
+// machine is a set of namespaces. So the machines have the manual's addresses, ports, paths and users.
+package manual
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// gateway is the address of the test's own process.
+const gateway = "10.0.0.254"
+
+// site is a network of machines. The machine 10.0.0.N has the number N.
+type site struct {
+	t        *testing.T
+	dir      string
+	machines map[int]*machine
+	members  []int    // the machines that "each machine" means
+	values   []string // pairs of a placeholder in the manual and its value
+}
+
+// story runs a test at a site without machines.
+func story(t *testing.T, play func(*testing.T, *site)) {
+	testkit.Long(t)
+	t.Parallel()
+	harness.Sandboxed(t, func(t *testing.T) {
+		s := &site{t: t, dir: t.TempDir(), machines: map[int]*machine{}, members: []int{1, 2, 3}}
+		s.script(`ip link add lan type bridge; ip address add "$2/24" dev lan; ip link set lan up
+			install -D --target-directory="$1/bin" testdata/*`, s.dir, gateway)
+		s.installProgram(harness.Program())
+		play(t, s)
+	})
+}
+
+// script runs commands outside the machines.
+func (s *site) script(commands string, args ...string) {
+	s.t.Helper()
+	harness.MustRun(s.t, "bash", append([]string{"-euc", "umask 022; " + commands, "script"}, args...)...)
+}
+
+// installProgram replaces the executable on all machines.
+func (s *site) installProgram(path string) { s.script(`install "$1" "$2/bin/holdfast"`, path, s.dir) }
+
+// do types blocks on the machines that they name, and returns what they printed.
+func (s *site) do(blocks docpage.Blocks) (said string) {
+	s.t.Helper()
+	for _, b := range blocks.With(s.values...) {
+		for _, number := range b.Machines(s.members...) {
+			said += s.machines[number].run(b.Type())
+		}
+	}
+	return said
+}
+
+// each runs commands on every member.
+func (s *site) each(commands string) {
+	s.t.Helper()
+	s.do(docpage.Blocks{docpage.Commands("# on each machine\n" + commands)})
+}
+
+// whole waits until the group is whole, and returns its status.
+func (s *site) whole() string {
+	s.t.Helper()
+	return s.machines[s.members[0]].run("holdfast status --wait 1m")
+}
+
+func (s *site) master() *machine {
+	s.t.Helper()
+	s.whole()
+	return s.machineIn(s.machines[s.members[0]].run("holdfast cli -p 26379 sentinel get-master-addr-by-name mymaster"))
+}
+
+// machineIn returns the first machine whose address is in text.
+func (s *site) machineIn(text string) *machine {
+	s.t.Helper()
+	var number int
+	_, rest, _ := strings.Cut(text, "10.0.0.")
+	if fmt.Sscanf(rest, "%d", &number); s.machines[number] == nil {
+		s.t.Fatalf("%q names no machine", text)
+	}
+	return s.machines[number]
+}
+
+type machine struct {
+	t       *testing.T
+	site    *site
+	number  int
+	ip, dir string
+	init    *child.Process // process 1 of the machine; all others end with it
+}
+
+// boot is the script of a machine's process 1. Its arguments are the directories of the machine and of the site.
+const boot = `mount -t proc proc /proc; mount -t tmpfs run /run; ip link set lo up
+mount --bind "$2/bin" /usr/local/bin; mount --bind "$1/lib" /var/lib; mount --bind "$1/etc" /etc
+echo booted; sleep infinity`
+
+// newMachine boots a machine on which the package has just been installed. It replaces any with the same address.
+func (s *site) newMachine(number int) *machine {
+	s.t.Helper()
+	m := &machine{t: s.t, site: s, number: number, ip: fmt.Sprint("10.0.0.", number)}
+	m.dir = filepath.Join(s.dir, m.ip)
+	if old := s.machines[number]; old != nil {
+		old.lose()
+	}
+	s.machines[number] = m
+	s.script(`rm -rf "$1"/{etc,lib,home}; mkdir -p "$1"/{etc,lib,home}; cd "$1"
+		printf '%s\n' root:x:0:0::/root:/bin/bash holdfast:x:999:999::/var/lib/holdfast:/usr/sbin/nologin >etc/passwd
+		printf '%s\n' root:x:0: holdfast:x:999: >etc/group
+		echo 127.0.0.1 localhost >etc/hosts
+		install -d -o 999 -g 999 -m 750 etc/holdfast lib/holdfast
+		install -o 999 -g 999 -m 640 "$2"/conf/*.toml etc/holdfast`, m.dir, harness.Repository(s.t))
+
+	cmd := exec.Command("bash", "-euc", boot+" & wait", "init", m.dir, s.dir)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS}
+	var said *harness.SafeBuffer
+	m.init, said = m.start(cmd)
+	harness.Await(s.t, 10*time.Second, m.ip+" boots", func() error { return lacks(said.String(), "booted") })
+	s.script(`ip link add "cable$1" type veth peer name eth0 address "02:00:00:00:00:0$1" netns "$2"
+		ip link set "cable$1" master lan up`, strconv.Itoa(number), strconv.Itoa(m.init.PID))
+	m.run("ip address add " + m.ip + "/24 dev eth0; ip link set eth0 up; ip route add default via " + gateway)
+	s.t.Cleanup(func() {
+		if log, _ := os.ReadFile(m.journal()); s.t.Failed() && s.machines[number] == m {
+			s.t.Logf("the journal of %s ends with:\n%s", m.ip, log[max(0, len(log)-8000):])
+		}
+	})
+	return m
+}
+
+func (m *machine) journal() string { return filepath.Join(m.dir, "journal") }
+
+// lose cuts the machine's power: its peers get no notice.
+func (m *machine) lose() {
+	if m.init.Running() {
+		m.site.script("ip link delete " + fmt.Sprint("cable", m.number))
+		m.init.Signal(syscall.SIGKILL)
+		<-m.init.Done()
+	}
+}
+
+// start starts a process that is killed at the end of the test, and returns it with its output.
+func (m *machine) start(cmd *exec.Cmd) (*child.Process, *harness.SafeBuffer) {
+	m.t.Helper()
+	said := new(harness.SafeBuffer)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = said, said, 100*time.Millisecond
+	p, err := child.Start(cmd)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() {
+		p.Signal(syscall.SIGKILL)
+		if <-p.Done(); m.t.Failed() {
+			m.t.Logf("on %s, %q said:\n%s", m.ip, cmd.Args[len(cmd.Args)-1], said)
+		}
+	})
+	return p, said
+}
+
+// shell returns a shell of root on the machine, which ends at the first command that fails. It has no password in its
+// environment, because the tools must find that by themselves.
+func (m *machine) shell(ctx context.Context, commands string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.init.PID), "--mount", "--net", "--pid",
+		"bash", "-euo", "pipefail", "-c", "umask 022; cd\n"+commands)
+	cmd.Env = []string{
+		"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + filepath.Join(m.dir, "home"),
+		"MACHINES=" + m.site.dir, "JOURNAL=" + m.journal(), "UNITS=" + filepath.Join(harness.Repository(m.t), "conf/systemd"),
+	}
+	cmd.WaitDelay = time.Second
+	return cmd
+}
+
+func (m *machine) try(commands string) (string, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 2*time.Minute)
+	defer cancel()
+	out, err := m.shell(ctx, commands).CombinedOutput()
+	return string(out), err
+}
+
+func (m *machine) run(commands string) string {
+	m.t.Helper()
+	began := time.Now()
+	out, err := m.try(commands)
+	m.t.Logf("%s, %v:\n%s\n%s", m.ip, time.Since(began).Round(time.Millisecond), commands, out)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return out
+}
+
+// await repeats commands until they print all the texts, whether or not they succeed.
+func (m *machine) await(commands string, texts ...string) {
+	m.t.Helper()
+	began := time.Now()
+	harness.Await(m.t, 20*time.Second, m.ip+": "+commands, func() error {
+		out, _ := m.try(commands)
+		if err := lacks(out, texts...); err != nil {
+			harness.Sleep(100) // each attempt starts processes
+			return err
+		}
+		return nil
+	})
+	m.t.Logf("%s, %v until %q:\n%s", m.ip, time.Since(began).Round(time.Millisecond), texts, commands)
+}
+
+// expect checks the reply of `holdfast cli`, with spaces in place of its line breaks.
+func (m *machine) expect(want, args string) {
+	m.t.Helper()
+	if got := strings.Join(strings.Fields(m.run("holdfast cli "+args)), " "); got != want {
+		m.t.Fatalf("%s: got %q, want %q", args, got, want)
+	}
+}
+
+func (m *machine) refuses(commands, saying string) {
+	m.t.Helper()
+	if out, err := m.try(commands); err == nil || !strings.Contains(out, saying) {
+		m.t.Fatalf("%s: %s: want a failure with %q, got %v\n%s", m.ip, commands, saying, err, out)
+	}
+}
+
+func (m *machine) write(name, text string) {
+	m.t.Helper()
+	m.run("cat >" + name + " <<'END'\n" + text + "END")
+}
+
+// info returns a field of INFO at a port.
+func (m *machine) info(port, field string) string {
+	m.t.Helper()
+	return strings.TrimSpace(m.run("holdfast cli -p " + port + " info | sed -n 's/^" + field + "://p'"))
+}
+
+func lacks(text string, wanted ...string) error {
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			return fmt.Errorf("no %q in:\n%s", want, text)
+		}
+	}
+	return nil
+}
+
+func wants(t *testing.T, text string, wanted ...string) {
+	t.Helper()
+	if err := lacks(text, wanted...); err != nil {
+		t.Fatal(err)
+	}
+}
