@@ -41,7 +41,7 @@ var sentinelCommands = []*Command{
 		native("outage", 4, 0),
 		native("report", 3, 0),
 		native("verdict", 4, 0),
-		native("watch", 3, 0),
+		native("watch", -3, 0),
 	}},
 }
 

@@ -30,7 +30,10 @@ and how to resolve it. It gives four verdicts, each with its reason:
 
 It exits 0 if the group is whole, or if it is serving, a failover is possible and no problem
 is reported. With --wait it waits until the group is whole, and exits 0 only then.
-It also shows the state and the age of the backup, which do not change the exit status.
+It also shows the state and the age of the backup, each component's version, and whether an
+upgrade is complete: all nodes, all sentinels and all proxies that are connected to the
+sentinels run the same version, and this program is not newer. None of these changes the
+exit status.
 
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.

@@ -9,6 +9,7 @@ import (
 // Facts holds the replies of a group's components.
 type Facts struct {
 	Group     string
+	Version   string             // the caller's own version of Holdfast
 	Topology  *topology.Topology // nil if no sentinel has reported one
 	Nodes     []Node             // a node of Topology that is not listed counts as silent
 	Sentinels []Sentinel         // one may be listed under several addresses
@@ -53,6 +54,7 @@ func (s *Sentinel) reply(i int) resp.Value {
 type Proxy struct {
 	Addr       string // "" for the caller itself
 	Err        error  // why the proxy did not answer
+	Version    string // "" if unknown
 	Refusal    string // why a write through the proxy failed; "" if it succeeded or none was sent
 	Conditions protocol.Conditions
 }

@@ -17,6 +17,7 @@ import (
 type group struct {
 	Facts
 	council
+	reported bool // Topology comes from a sentinel, and is no placeholder
 	master   node
 	replicas []node
 	outside  []node // nodes that the caller expects in the group, and that the sentinels do not know
@@ -31,7 +32,7 @@ type node struct {
 var errNotAsked = errors.New("it was not asked")
 
 func readGroup(f Facts) *group {
-	g := &group{Facts: f, council: readCouncil(f)}
+	g := &group{Facts: f, council: readCouncil(f), reported: f.Topology != nil}
 	if f.Topology == nil {
 		g.Topology = &topology.Topology{Group: f.Group, Phase: topology.Failover, Reason: "no sentinel reports the group's topology"}
 	}

@@ -37,6 +37,7 @@ type Verdicts struct {
 	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
 	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
 	Backup   Backup  `json:"backup"`
+	Upgrade  Upgrade `json:"upgrade"`
 
 	// Healthy is set if the group needs no attention: it is whole, or else it serves, would survive the loss of its
 	// master's machine, and has no problem.
@@ -57,7 +58,9 @@ type Finding struct {
 
 // Judge returns the verdicts on a group.
 func Judge(f Facts) Verdicts {
-	v := readGroup(f).judge()
+	g := readGroup(f)
+	v := g.judge()
+	v.Upgrade = g.upgrade()
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f)
 	return v
 }

@@ -27,7 +27,7 @@ func askEndpoint(ctx context.Context, addrs []string) endpointStatus {
 			p = view.InspectProxy(ctx, addr)
 		}
 		if p.Err == nil && p.BackEnd == "" {
-			p.Err = errNoShards
+			p.Err, p.Version = errNoShards, ""
 		}
 		return p
 	})

@@ -24,12 +24,14 @@ func TestSummaryOfAGroup(t *testing.T) {
 			{From: "sentinel s1", Condition: problem}, {From: "sentinel s2", Condition: problem},
 		}},
 	}
+	p.verdicts.Upgrade = verdict.Upgrade{State: "unknown", Reason: "who"}
 	const want = `group g: stable but impaired, epoch 0, master a, write-acks 0
   serving: yes (good)
   quorum: yes (good)
   failover possible: no (two lines)
   whole: no (two lines)
   backup: ok (age 1s)
+  upgrade: unknown (who)
   problem (kind) from sentinel s1, sentinel s2: what
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `

@@ -111,6 +111,7 @@ func printGroup(w io.Writer, p *groupStatus) {
 	printVerdict(w, "failover possible", v.Failover)
 	printVerdict(w, "whole", v.Whole)
 	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
+	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
 	p.findings().print(w)
 	printLastFailover(w, p, time.Now())
 }

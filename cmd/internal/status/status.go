@@ -133,6 +133,7 @@ func report(w io.Writer, p *groupStatus, state *up.State) {
 	if len(p.Proxies) > 0 {
 		printProxies(w, state.Proxies, p.Proxies)
 	}
+	printListedProxies(w, p.verdicts.Upgrade.Proxies)
 }
 
 // processes converts addresses to processes with an unknown PID.

@@ -14,6 +14,7 @@ import (
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
+	"holdfast/election/verdict"
 )
 
 func table(w io.Writer, head string) *tabwriter.Writer {
@@ -53,15 +54,15 @@ func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
 	for _, n := range nodes {
 		zones.note(n.Addr, n.Zone)
 	}
-	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS"+zones.head())
+	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS"+zones.head()+"\tVERSION")
 	for _, n := range nodes {
 		if n.Err != nil {
 			state, why, _ := strings.Cut(describeFailure(n.Err), ": ")
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\n", n.Addr, pid(components, n.Addr), state, why, zones.cell(n.Addr))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\t–\n", n.Addr, pid(components, n.Addr), state, why, zones.cell(n.Addr))
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
-			n.Epoch, n.Offset, behind(n, head), n.Keys, zones.cell(n.Addr))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\t%s\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
+			n.Epoch, n.Offset, behind(n, head), n.Keys, zones.cell(n.Addr), n.Software())
 	}
 	t.Flush()
 	printWaits(w, nodes)
@@ -113,10 +114,10 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 	for _, s := range sentinels {
 		zones.note(s.Addr, s.Zone)
 	}
-	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM"+zones.head())
+	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM"+zones.head()+"\tVERSION")
 	for _, s := range sentinels {
 		if s.Err != nil {
-			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–%s\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err), zones.cell(s.Addr))
+			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–%s\t–\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err), zones.cell(s.Addr))
 			continue
 		}
 		leader := s.Leader
@@ -126,21 +127,31 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 		case s.ID:
 			leader = "itself"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d%s\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term, zones.cell(s.Addr))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d%s\t%s\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term, zones.cell(s.Addr), s.Software())
 	}
 	t.Flush()
 }
 
 func printProxies(w io.Writer, components []up.Process, proxies []view.Proxy) {
-	t := table(w, "PROXY\tPID\tANSWERS")
+	t := table(w, "PROXY\tPID\tANSWERS\tVERSION")
 	for _, p := range proxies {
 		answers := fmt.Sprintf("in %.1f ms", float64(p.Took.Microseconds())/1000)
 		if p.Err != nil {
 			answers = describeFailure(p.Err)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\n", p.Addr, pid(components, p.Addr), answers)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", p.Addr, pid(components, p.Addr), answers, cmp.Or(p.Version, "–"))
 	}
 	t.Flush()
+}
+
+// printListedProxies prints the proxies that are connected to the sentinels. Those of other machines appear nowhere else.
+func printListedProxies(w io.Writer, listed []verdict.Proxies) {
+	if len(listed) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, p := range listed {
+		fmt.Fprintf(w, "the sentinels see proxies of %s: %s\n", p.Version, p.Names())
+	}
 }
 
 // pid returns the process ID of the component at addr, which only `holdfast up` records.

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/election/verdict"
 )
@@ -107,7 +108,7 @@ func (g *Group) isStranger(addr string) bool {
 
 // Judge returns the verdicts on the group.
 func (g *Group) Judge() verdict.Verdicts {
-	f := verdict.Facts{Group: g.Name, Topology: g.Topology}
+	f := verdict.Facts{Group: g.Name, Version: conf.Version, Topology: g.Topology}
 	for _, n := range g.Nodes {
 		f.Nodes = append(f.Nodes, verdict.Node{Addr: n.Addr, Err: n.Err, Info: n.info})
 	}
@@ -117,7 +118,7 @@ func (g *Group) Judge() verdict.Verdicts {
 		}
 	}
 	for _, p := range g.Proxies {
-		f.Proxies = append(f.Proxies, verdict.Proxy{Addr: p.Addr, Err: p.Err, Refusal: p.Refusal, Conditions: p.Conditions})
+		f.Proxies = append(f.Proxies, verdict.Proxy{Addr: p.Addr, Err: p.Err, Version: p.Version, Refusal: p.Refusal, Conditions: p.Conditions})
 	}
 	return verdict.Judge(f)
 }

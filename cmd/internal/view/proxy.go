@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -28,7 +29,7 @@ func InspectProxy(ctx context.Context, addr string) Proxy {
 	if p.Err != nil && reported.Err == nil { // the proxy is up, but forwarded the PING to a busy master
 		p = reported
 	}
-	p.Conditions, p.BackEnd, p.Shards = reported.Conditions, reported.BackEnd, reported.Shards
+	p.Conditions, p.BackEnd, p.Shards, p.Version = reported.Conditions, reported.BackEnd, reported.Shards, reported.Version
 	if p.Err == nil && !served && p.Conditions.Err() == nil {
 		p.Conditions.Problemf("no-master", "the master did not answer a request through this proxy within %v: check the master, and the network between the two", Patience)
 	}
@@ -43,6 +44,9 @@ func DescribeProxy(ctx context.Context, addr string) Proxy {
 		info, err := InfoOf(ctx, c, "INFO", protocol.ProxySection)
 		p.Took, p.Conditions = time.Since(start), protocol.ParseConditions(info)
 		p.BackEnd, p.Shards = info["backend"], parseShards(info)
+		if err == nil {
+			p.Version = cmp.Or(info["proxy_version"], protocol.SilentVersion)
+		}
 		return err
 	})
 	return p

@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
+	"holdfast/election/verdict"
 )
 
 // Patience is the timeout for all queries to one component.
@@ -36,7 +37,7 @@ type Node struct {
 	Epoch    int64  // epoch of the node's data; 0 for plain Redis
 	Replicas int    // number of connected replicas
 	Keys     int64  // number of keys in all databases
-	Version  string
+	Version  string // of Holdfast; "" for Redis and Valkey
 	Zone     string
 	WaitsFor string // why the node cannot take its role in a group yet; "" if it can
 
@@ -84,6 +85,7 @@ type Proxy struct {
 	// AskProxy leaves these fields empty.
 	Conditions protocol.Conditions // the proxy's problems and notices
 	BackEnd    string              // such as "cluster"; earlier releases do not report it
+	Version    string
 	Shards     []Shard
 	Refusal    string // why a write through the proxy failed; only TryWrite sets it
 }
@@ -130,6 +132,12 @@ func (n *Node) fromInfo(info resp.Info) {
 	n.Offset, _ = strconv.ParseInt(offset, 10, 64)
 	n.Keys = info.KeyCount()
 }
+
+// Software returns the version for display, such as "0.2.0" or "redis 7.0.15".
+func (n Node) Software() string { return verdict.VersionOf(n.info) }
+
+// Software is like Node.Software.
+func (s Sentinel) Software() string { return verdict.VersionOf(s.info) }
 
 // AskSentinel queries the state of the sentinel at addr.
 func AskSentinel(ctx context.Context, addr string) Sentinel { return inspectSentinel(ctx, addr, nil) }
@@ -219,7 +227,7 @@ func CompareTopologies(ctx context.Context, sentinels []string, group string) (_
 		err      error
 	}) {
 		answer.err = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-			if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects)...); c.Broken() != nil { // stop only if the connection broke: the ACL user may be denied this command but allowed the next
+			if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects, protocol.CapVersions)...); c.Broken() != nil { // stop only if the connection broke: the ACL user may be denied this command but allowed the next
 				return err
 			}
 			v, err := c.Do(ctx, protocol.WatchGroupArgs(group)...)

@@ -33,6 +33,7 @@ type conn struct {
 	knowsProgress  bool // the peer declared the capability protocol.CapProgress, so it is also sent group and raft IDs
 	knowsRedirects bool // the peer declared the capability protocol.CapRedirects
 	knowsCursors   bool // the peer declared the capability protocol.CapCursors
+	knowsVersions  bool // the peer declared the capability protocol.CapVersions
 	native         bool // the peer has used a HOLDFAST command
 	idle           idleState
 

@@ -23,8 +23,8 @@ func holdfast(c *conn, args [][]byte) {
 	switch sub := strings.ToUpper(string(args[0])); {
 	case sub == "HELLO" && len(args) >= 2:
 		c.nativeHello(stringsOf(args[1:]))
-	case sub == "WATCH" && len(args) == 2:
-		c.watch(string(args[1]))
+	case sub == "WATCH" && (len(args) == 2 || len(args) == 4):
+		c.watch(string(args[1]), c.watcher(stringsOf(args[2:])))
 	case sub == "FAILOVERS" && len(args) == 2:
 		c.failovers(string(args[1]))
 	case sub == "REPORT" && len(args) == 2:
@@ -52,9 +52,10 @@ func (c *conn) nativeHello(args []string) {
 	c.knowsProgress = protocol.Declares(args, protocol.CapProgress)
 	c.knowsRedirects = protocol.Declares(args, protocol.CapRedirects)
 	c.knowsCursors = protocol.Declares(args, protocol.CapCursors)
+	c.knowsVersions = protocol.Declares(args, protocol.CapVersions)
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
-		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry)
+		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry+" "+protocol.CapVersions)
 		if claims := c.server.Raft.Claims(); len(claims) > 0 && protocol.Declares(args, protocol.CapMachines) {
 			fields = append(fields, protocol.ClaimsField, protocol.FormatClaims(claims))
 		}
@@ -68,7 +69,7 @@ func (c *conn) nativeHello(args []string) {
 
 // watch streams a group's topology until the client disconnects. The connection accepts no further
 // commands.
-func (c *conn) watch(name string) {
+func (c *conn) watch(name string, from proxy) {
 	s := c.server
 	if !s.Machine.HasGroup(name) && !s.configured(name) {
 		c.fail("ERR No such master with that name")
@@ -78,8 +79,8 @@ func (c *conn) watch(name string) {
 	if !c.flush() {
 		return
 	}
-	c.server.watchers.add(name, 1)
-	defer c.server.watchers.add(name, -1)
+	c.server.watchers.add(name, c, from)
+	defer c.server.watchers.remove(name, c)
 	gone := make(chan struct{})
 	c.feeding.Add(1)
 	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(io.Discard, c.nc) }()

@@ -115,7 +115,7 @@ func infoSentinel(c *conn) string {
 	for _, j := range scripts {
 		running += bit(j.Running)
 	}
-	var outside []string
+	var outside, proxies []string
 	snap := c.server.Local.Snapshot(state.Names()...)
 	since := -1
 	if snap.Tilt {
@@ -130,6 +130,7 @@ func infoSentinel(c *conn) string {
 		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s,slaves=%d,sentinels=%d\r\n",
 			i, name, masterStatus(snap, g), addr, len(g.Nodes)-1, len(state.Sentinels))
 		outside = append(outside, snap.Groups[name].Refused...)
+		proxies = append(proxies, s.watchers.describe(name)...)
 	}
 	fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())
@@ -154,6 +155,9 @@ func infoSentinel(c *conn) string {
 	}
 	for i, line := range outside {
 		fmt.Fprintf(&b, "holdfast_outside%d:%s\r\n", i, line)
+	}
+	for i, line := range proxies {
+		fmt.Fprintf(&b, "holdfast_proxies%d:%s\r\n", i, line)
 	}
 	return b.String()
 }

@@ -2,37 +2,12 @@ package api
 
 import (
 	"strconv"
-	"sync"
 
 	"holdfast/backend/protocol"
 )
 
 // Sentinels probe a node's control port, which does not show whether clients can reach its data port. The
 // leader learns of data port outages from its own checks and from the proxies.
-
-// watchers counts, for each group, the proxy connections that subscribe to its topology with HOLDFAST
-// WATCH.
-type watchers struct {
-	mu      sync.Mutex
-	byGroup map[string]int
-}
-
-func (w *watchers) add(group string, delta int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.byGroup == nil {
-		w.byGroup = map[string]int{}
-	}
-	if w.byGroup[group] += delta; w.byGroup[group] == 0 {
-		delete(w.byGroup, group)
-	}
-}
-
-func (w *watchers) count(group string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.byGroup[group]
-}
 
 // outage handles HOLDFAST OUTAGE, with which a proxy reports that it cannot use the master. Any
 // sentinel forwards the report to the leader, because the proxy may be cut off from the leader too.

@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -206,6 +209,19 @@ func (s *Source) dialSentinel(ctx context.Context, addr string, timeout time.Dur
 	return dial.Dial(ctx, addr, dial.Options{User: s.cfg.SentinelUser, Password: s.cfg.SentinelPass, Timeout: timeout, TLS: s.tls})
 }
 
+// ownAddr returns the address by which an operator can find this proxy; nobody dials it. local is the IP address from
+// which the proxy reaches a sentinel. It stands in for a bind address that is the same on every machine.
+func ownAddr(cfg *conf.ProxyConfig, local string) string {
+	host := local
+	for _, bind := range cfg.Bind {
+		if ip := net.ParseIP(bind); ip != nil && !ip.IsUnspecified() && ip.IsLoopback() == net.ParseIP(local).IsLoopback() {
+			host = ip.String()
+			break
+		}
+	}
+	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(cfg.Port, cfg.TLS.Port)))
+}
+
 // followTopology connects to a sentinel and takes every topology that it reports. A sentinel that does
 // not know HOLDFAST WATCH is followed as a Redis Sentinel.
 func (s *Source) followTopology(ctx context.Context, addr string) error {
@@ -215,10 +231,15 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 	}
 	defer c.Close()
 	defer s.setLeaderless(addr, "")
-	if _, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects, protocol.CapCursors)...); c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
+	hello, err := c.Do(ctx, append(protocol.DeclareArgs(), protocol.CapRedirects, protocol.CapCursors, protocol.CapVersions)...)
+	if c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
 		return err
 	}
-	c.Send(protocol.WatchGroupArgs(s.cfg.Group)...)
+	watch := protocol.WatchGroupArgs(s.cfg.Group)
+	if slices.Contains(strings.Fields(hello.Pairs()["capa"].Text), protocol.CapVersions) {
+		watch = append(watch, conf.Version, ownAddr(s.cfg, c.LocalHost()))
+	}
+	c.Send(watch...)
 	for began := time.Now(); ; {
 		v, err := c.Receive(ctx)
 		switch {

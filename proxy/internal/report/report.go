@@ -46,7 +46,7 @@ type Report struct {
 // Info returns the text of INFO proxy, which `holdfast status` reads. It does not block.
 func (r *Report) Info() string {
 	var b strings.Builder
-	b.WriteString("# Proxy\r\nbackend:" + r.backEnd() + "\r\n")
+	b.WriteString("# Proxy\r\nbackend:" + r.backEnd() + "\r\nproxy_version:" + conf.Version + "\r\n")
 	for i, s := range r.Monitor.Shards() {
 		fmt.Fprintf(&b, "shard%d:id=%d,master=%s,serving=%d,slots=%d,moving=%d,replicas=%s,replicas_down=%s\r\n",
 			i, s.Index, s.Master.Addr, zeroOrOne(s.Trouble == nil), s.Slots, s.Moving,

@@ -63,6 +63,7 @@ type Node struct {
 	Syncing     bool   `json:"syncing,omitempty"`     // the node is in a full resync, or loads its files
 	NeverMaster bool   `json:"neverMaster,omitempty"` // the node's replica-priority is 0
 	Usage       *Usage `json:"usage,omitempty"`
+	Version     string `json:"version,omitempty"` // such as "0.2.0" or "redis 7.0.15"
 }
 
 // Usage is the amount of data on one node or several.
@@ -74,9 +75,10 @@ type Usage struct {
 
 // Sentinel is a Holdfast sentinel or a Redis Sentinel. The survey sets all fields but Addr.
 type Sentinel struct {
-	Addr   string `json:"addr"`
-	Up     bool   `json:"up"`
-	Leader bool   `json:"leader"`
+	Addr    string `json:"addr"`
+	Up      bool   `json:"up"`
+	Leader  bool   `json:"leader"`
+	Version string `json:"version,omitempty"`
 
 	runID  string
 	quorum string // the reply to SENTINEL CKQUORUM

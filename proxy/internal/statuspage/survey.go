@@ -40,7 +40,7 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	asking.Go(func() {
 		answers = v.sentinels.Ask(ctx, addrs, append([][]string{{"INFO"}}, verdict.SentinelQueries(s.Group)...)...)
 	})
-	facts := verdict.Facts{Group: s.Group, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
+	facts := verdict.Facts{Group: s.Group, Version: s.Version, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
 	asking.Wait()
 	for i, a := range answers {
 		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
@@ -88,6 +88,7 @@ func (n *Node) take(a nodeconn.Answer) protocol.Conditions {
 	}
 	info := resp.ParseInfo(a.Replies[0].Text)
 	n.AnswersMS = cmp.Or(n.AnswersMS, float64(a.Took.Microseconds())/1000) // the proxy does not poll a master without replicas
+	n.Version = verdict.VersionOf(info)
 	n.Syncing = info["master_sync_in_progress"] == "1" || info["loading"] == "1"
 	n.NeverMaster = info["slave_priority"] == "0" && info["cluster_enabled"] != "1" // a cluster ignores the priority
 	if info["used_memory"] != "" {
@@ -103,7 +104,7 @@ func (s *Sentinel) take(a nodeconn.Answer) protocol.Conditions {
 	}
 	info := resp.ParseInfo(a.Replies[0].Text)
 	s.Leader = info["holdfast_raft_id"] != "" && info["holdfast_raft_id"] == info["holdfast_raft_leader"]
-	s.runID, s.quorum = info["run_id"], a.Replies[1].Text
+	s.Version, s.runID, s.quorum = verdict.VersionOf(info), info["run_id"], a.Replies[1].Text
 	cs := protocol.ParseConditions(info)
 	if why := info["holdfast_trouble"]; why != "" {
 		cs.Noticef("leaderless", "%s", why)

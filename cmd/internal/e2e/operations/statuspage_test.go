@@ -29,6 +29,7 @@ func TestStatusPage(t *testing.T) {
 	harness.MustDo(t, c.Proxy(), "MSET", "a", "1", "b", "2")
 	sample := shows("history.json", `"at":\d+[^}]*"keys":2,`)
 	shows("live.json", `"leader":true.*"possible":"yes".*2 replicas.*"keys":2,`)
+	shows("live.json", `"leader":true,"version":"\d.*"upgrade":{"state":"complete","reason":"all 7 `)
 	shows("metrics", `(holdfast_proxy_verdict{.*} 1\n){4}`)
 
 	harness.ReplaceProxy(t, c.State().Proxies[0].PID, c.Opts.Dir+"/p1/log")

@@ -1,10 +1,12 @@
 package operations
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,9 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
+	"holdfast/conf"
 )
 
 var upgradeAll = flag.Bool("upgrade.all", false, "upgrade from every release in every order, and kill the master after every step")
@@ -52,7 +57,9 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
 				t.Parallel()
 				u := newUpgrade(t, released, order.args)
+				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; 0.1.0: nodes ")
 				u.moveTo(harness.Program(), order.steps)
+				u.checkLeftOverProxy()
 				u.moveTo(released, order.steps)
 				u.OnlyErrors(u.Verify(), nil)
 			})
@@ -98,6 +105,7 @@ func (u *upgrade) moveTo(target, steps string) {
 			u.SwitchOver()
 			u.settle()
 			u.checkNewerReads()
+			u.checkVersions()
 		}
 		if step == "kill" || *upgradeAll {
 			u.preferReleasedLeader()
@@ -107,6 +115,41 @@ func (u *upgrade) moveTo(target, steps string) {
 		}
 		u.AwaitWrites(20)
 	}
+}
+
+// awaitUpgrade waits for the upgrade line of this build's status to begin with the words. The status exits 0
+// whatever that line says. It is given only the sentinels, as on a machine without a proxy.
+func (u *upgrade) awaitUpgrade(words string) {
+	u.T.Helper()
+	awaitOutput(u.Cluster, 0, "\n  upgrade: "+words, "status", "--sentinel", strings.Join(up.Addrs(u.State().Sentinels), ","))
+}
+
+// checkVersions checks that the upgrade is complete exactly if every component runs this build.
+func (u *upgrade) checkVersions() {
+	u.T.Helper()
+	if slices.ContainsFunc(u.Components(), func(p up.Process) bool { return !u.upgraded[p.Addr] }) {
+		u.awaitUpgrade("incomplete (")
+	} else {
+		u.awaitUpgrade("complete (all 7 components run " + conf.Version + ")")
+	}
+}
+
+// checkLeftOverProxy runs a released proxy beside the upgraded group for a moment, as on an application's host.
+func (u *upgrade) checkLeftOverProxy() {
+	file := filepath.Join(u.T.TempDir(), "proxy.toml")
+	settings := fmt.Sprintf("port = %d\nadmin = \"\"\ngroup = %q\nsentinels = [%q]\n", freeport.Port(u.T), up.Group, u.State().Sentinels[0].Addr)
+	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+		u.T.Fatal(err)
+	}
+	proxy, err := child.Start(exec.Command(u.released, "proxy", file))
+	if err != nil {
+		u.T.Fatal(err)
+	}
+	stop := func() { proxy.Stop(context.Background(), time.Minute) }
+	defer stop()
+	u.awaitUpgrade("incomplete (0.1.0: proxy on 127.0.0.1; " + conf.Version + ": nodes ")
+	stop()
+	u.checkVersions()
 }
 
 // replace has the component of that name, such as n2, run target.

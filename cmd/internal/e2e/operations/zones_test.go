@@ -196,7 +196,7 @@ func TestZonesInStatus(t *testing.T) {
 		t.Error("the replica in the master's zone is a holder")
 	}
 	s.do(master, "sentinel", "SENTINEL", "SET", "mymaster", "write-acks-policy", "strict")
-	master.awaitStatus(`KEYS +ZONE\n`, `TERM +ZONE\n`, outside.addr("node")+`.* b\n`, "the zone a has 2 of 3 sentinels", "whole: no .*outside the master's zone")
+	master.awaitStatus(`KEYS +ZONE +VERSION\n`, `TERM +ZONE +VERSION\n`, outside.addr("node")+`.* b +[\d.]+\n`, "the zone a has 2 of 3 sentinels", "whole: no .*outside the master's zone")
 	if _, complaint, _ := harness.Execute(t, time.Minute, "remove", "--dir", filepath.Join(master.dir, "data"), outside.host); !strings.Contains(complaint, "one zone") {
 		t.Errorf("the removal of the second zone: %s", complaint)
 	}
@@ -224,7 +224,7 @@ func TestZonesInStatus(t *testing.T) {
 		return outside.metric("holdfast_sentinel_leader") == 1
 	})
 	s.underLoad("restart of the other zone", []*servedMachine{outside}, func() { outside.process.Stop(t.Context(), time.Minute) })
-	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b\n`)
+	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b +–\n`)
 	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
 		t.Error("+zone-degraded is not in the log")
 	}

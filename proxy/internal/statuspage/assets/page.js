@@ -18,6 +18,7 @@ const backups = {
   ok: ["good", "Current"], starting: ["plain", "Starting"], behind: ["warn", "Behind"], failing: ["bad", "Failing"],
   stopped: ["bad", "Stopped"], none: ["plain", "None"], unknown: ["plain", "Unknown"],
 };
+const upgrades = { complete: ["good", "Complete"], incomplete: ["warn", "Incomplete"], unknown: ["plain", "Unknown"] };
 
 const shown = (answers, v) => [...answers[v.answer], sentence(v.reason)];
 
@@ -48,6 +49,7 @@ function summary(s) {
     tile("Memory", "", u ? bytes(u.memory) : "–", u ? limit : "Not reported"),
     tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
     ...s.verdicts ? [tile("Backup", ...backups[s.verdicts.backup.state], sentence(s.verdicts.backup.reason))] : [],
+    ...s.verdicts ? [tile("Upgrade", ...upgrades[s.verdicts.upgrade.state], sentence(s.verdicts.upgrade.reason))] : [],
   ];
 }
 

@@ -5,8 +5,9 @@ import { bytes, count, dotted, duration, whole } from "./format.js";
 
 export function picture(s) {
   if (s.shards) return s.shards.map(shard);
-  const proxy = card("proxy", "This proxy", null, count(s.clients, "client"), `${count(s.held, "request")} held`);
-  return [tree(proxy, s.nodes, s.trouble), ...(s.sentinels ? [sentinels(s)] : [])];
+  const proxy = card("proxy", dotted("This proxy", s.version), null, count(s.clients, "client"), `${count(s.held, "request")} held`);
+  const listed = s.verdicts?.upgrade.proxies;
+  return [tree(proxy, s.nodes, s.trouble), ...(s.sentinels ? [sentinels(s)] : []), ...(listed ? [proxies(listed)] : [])];
 }
 
 // stateOf returns the tone and the word for a node's state.
@@ -46,7 +47,7 @@ function lagOf(replica) {
 }
 
 function nodeCard(n) {
-  const label = n.role === "master" ? "Master" : dotted("Replica", n.neverMaster && "priority 0");
+  const label = n.role === "master" ? dotted("Master", n.version) : dotted("Replica", n.version, n.neverMaster && "priority 0");
   const usage = n.usage && dotted(count(n.usage.keys, "key"), bytes(n.usage.memory));
   return card(n.role, label, stateOf(n), n.addr, n.silent ? "Does not answer this proxy" : dotted(usage, `RTT ${duration(n.answersMs)}`));
 }
@@ -62,6 +63,15 @@ function sentinels({ sentinels: all, backend }) {
   const summary = dotted(`${all.filter(s => s.up).length} of ${all.length} up`, raft && !led && "no leader");
   return html("div.sentinels", html("p", html("b", "Sentinels"), html("span.note", summary)), ...all.map(s => {
     const state = s.up ? html("span.state.good", s.leader ? "Leader" : led ? "Follower" : "Up") : html("span.state.bad", "No answer");
-    return html(s.leader ? "div.sentinel.leader" : "div.sentinel", html("span", s.addr), state);
+    return html(s.leader ? "div.sentinel.leader" : "div.sentinel", html("span", s.addr), s.version && html("span.note", s.version), state);
   }));
+}
+
+// proxies shows the proxies that are connected to the sentinels, by version.
+function proxies(listed) {
+  const chips = listed.flatMap(p => {
+    const more = p.count - p.addrs.length, names = more ? [...p.addrs, `${whole(more)} more`] : p.addrs;
+    return names.map(name => html("div.sentinel", html("span", name), html("span.note", p.version)));
+  });
+  return html("div.sentinels", html("p", html("b", "Proxies"), html("span.note", "connected to the sentinels")), ...chips);
 }

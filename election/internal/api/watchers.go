@@ -1,0 +1,93 @@
+package api
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"holdfast/backend/protocol"
+)
+
+// watchers holds, for each group, the connections that subscribe to its topology with HOLDFAST WATCH. Every proxy
+// of the group keeps such a connection to every sentinel.
+type watchers struct {
+	mu      sync.Mutex
+	byGroup map[string]map[*conn]proxy
+}
+
+// proxy describes the sender of HOLDFAST WATCH. It is zero for a tool, such as `holdfast status`.
+type proxy struct {
+	version string
+	addr    string // host:port; only the host if the proxy has not named itself
+}
+
+// infoWord matches what may stand in a list of INFO without changing its structure.
+var infoWord = regexp.MustCompile(`^[\w.:%+\[\]-]{1,100}$`)
+
+// watcher identifies the sender by the arguments after the group's name in HOLDFAST WATCH.
+func (c *conn) watcher(args []string) proxy {
+	switch {
+	case len(args) == 2 && infoWord.MatchString(args[0]) && infoWord.MatchString(args[1]):
+		return proxy{version: args[0], addr: args[1]}
+	case len(args) == 0 && c.knowsVersions:
+		return proxy{}
+	}
+	host, _, err := net.SplitHostPort(c.nc.RemoteAddr().String())
+	if err != nil { // a Unix socket
+		host = "localhost"
+	}
+	return proxy{version: protocol.SilentVersion, addr: host}
+}
+
+func (w *watchers) add(group string, c *conn, p proxy) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byGroup == nil {
+		w.byGroup = map[string]map[*conn]proxy{}
+	}
+	if w.byGroup[group] == nil {
+		w.byGroup[group] = map[*conn]proxy{}
+	}
+	w.byGroup[group][c] = p
+}
+
+func (w *watchers) remove(group string, c *conn) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if delete(w.byGroup[group], c); len(w.byGroup[group]) == 0 {
+		delete(w.byGroup, group)
+	}
+}
+
+func (w *watchers) count(group string) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.byGroup[group])
+}
+
+// maxNamedProxies limits the addresses in a line of INFO. Every proxy may poll that line, so without a limit the
+// traffic would grow with the square of their number.
+const maxNamedProxies = 16
+
+// describe returns a line of INFO for each version that proxies of the group run. It counts addresses and not
+// connections, because a proxy may know this sentinel under two names.
+func (w *watchers) describe(group string) (lines []string) {
+	byVersion := map[string][]string{}
+	w.mu.Lock()
+	for _, p := range w.byGroup[group] {
+		if p.version != "" {
+			byVersion[p.version] = append(byVersion[p.version], p.addr)
+		}
+	}
+	w.mu.Unlock()
+	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
+		addrs := slices.Compact(slices.Sorted(slices.Values(byVersion[version])))
+		named := strings.Join(addrs[:min(len(addrs), maxNamedProxies)], " ")
+		lines = append(lines, fmt.Sprintf("name=%s,version=%s,count=%d,addrs=%s", group, version, len(addrs), named))
+	}
+	return lines
+}
