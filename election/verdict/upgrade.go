@@ -225,7 +225,7 @@ func (g *group) upgrade() Upgrade {
 	case len(doubts) > 0 || len(own) == 0:
 		return result("unknown", doubts)
 	case len(versions) > 1:
-		return result("complete", []string{fmt.Sprintf("all %d components of Holdfast run %s", c[goal].count(), goal)}, lists[1:])
+		return result("complete", []string{"all components of Holdfast run " + goal}, lists[1:])
 	}
 	return result("complete", []string{fmt.Sprintf("all %d components run %s", c[goal].count(), goal)})
 }

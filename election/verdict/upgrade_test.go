@@ -64,7 +64,7 @@ func TestUpgrade(t *testing.T) {
 		{"Redis and Valkey", func(w *world) {
 			w.nodeInfo[1] = resp.Info{"holdfast_version": "", "redis_version": "7.0.15"}
 			w.nodeInfo[2] = resp.Info{"holdfast_version": "", "redis_version": "7.2.4", "valkey_version": "8.1.0"}
-		}, "complete (all 7 components of Holdfast run 0.2.0; redis 7.0.15: node m1:7001; valkey 8.1.0: node m2:7002)"},
+		}, "complete (all components of Holdfast run 0.2.0; redis 7.0.15: node m1:7001; valkey 8.1.0: node m2:7002)"},
 	} {
 		w := machines(3)
 		w.proxy = Proxy{Addr: "127.0.0.1:6380", Version: "0.2.0"}
