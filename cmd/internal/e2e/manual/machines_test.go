@@ -34,10 +34,15 @@ type site struct {
 	values   []string // pairs of a placeholder in the manual and its value
 }
 
+// playing limits the stories that run at a time. More would finish no sooner, and use more processor time.
+var playing = make(chan struct{}, 3)
+
 // story runs a test at a site without machines.
 func story(t *testing.T, play func(*testing.T, *site)) {
 	testkit.Long(t)
 	t.Parallel()
+	playing <- struct{}{}
+	defer func() { <-playing }()
 	harness.Sandboxed(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir(), machines: map[int]*machine{}, members: []int{1, 2, 3}}
 		s.script(`ip link add lan type bridge; ip address add "$2/24" dev lan; ip link set lan up
@@ -177,6 +182,7 @@ func (m *machine) shell(ctx context.Context, commands string) *exec.Cmd {
 		"bash", "-euo", "pipefail", "-c", "umask 022; cd\n"+commands)
 	cmd.Env = []string{
 		"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + filepath.Join(m.dir, "home"),
+		"GOMAXPROCS=1", // all machines share the host's processors, so spinning threads would only waste time
 		"MACHINES=" + m.site.dir, "JOURNAL=" + m.journal(), "UNITS=" + filepath.Join(harness.Repository(m.t), "conf/systemd"),
 	}
 	cmd.WaitDelay = time.Second
@@ -208,7 +214,7 @@ func (m *machine) await(commands string, texts ...string) {
 	harness.Await(m.t, 20*time.Second, m.ip+": "+commands, func() error {
 		out, _ := m.try(commands)
 		if err := lacks(out, texts...); err != nil {
-			harness.Sleep(100) // each attempt starts processes
+			harness.Sleep(250) // each attempt starts processes
 			return err
 		}
 		return nil

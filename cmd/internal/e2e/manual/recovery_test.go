@@ -138,8 +138,8 @@ func TestMostSentinelsAndNodesAreLost(t *testing.T) {
 		for _, m := range []*machine{b, c} {
 			m.run("systemctl stop holdfast; rm -r /var/lib/holdfast/data/sentinel/{raft.db,snapshots}")
 		}
+		a.await("holdfast status", "no sentinel leads") // a leader that has not noticed would send them its log
 		s.each("systemctl start holdfast")
-		a.await("holdfast status", "no sentinel leads")
 		s.do(docpage.Procedure(t, "recovery.md", "Most sentinels are lost"))
 		c.expect("hahahahah", "get abc")
 
