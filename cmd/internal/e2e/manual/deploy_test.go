@@ -179,16 +179,13 @@ func TestUpgrade(t *testing.T) {
 			systemctl enable --now holdfast`)
 		a.await("holdfast cli -a SECRET -p 6380 set abc hahahahah", "OK")
 		s.whole()
-		const version = "holdfast cli -a SECRET -p 6379 info server | grep holdfast_version"
-		released := a.run(version)
 
 		s.installProgram(harness.Program())
-		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
-		for _, m := range s.machines {
-			if m.run(version) == released {
-				t.Errorf("%s still runs %s", m.ip, released)
-			}
+		if status := s.whole(); strings.Contains(status, "upgrade: complete") {
+			t.Error("the upgrade is complete before any restart")
 		}
+		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
+		c.await("holdfast status", "upgrade: complete")
 		c.expect("hahahahah", "get abc")
 	})
 }
