@@ -76,7 +76,7 @@ the file belongs to the owner of its directory.`,
 			} else if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "created %s: copy it to every machine, and start each with --tls-group-ca %[1]s\n", args[0])
+			fmt.Fprintf(cmd.OutOrStdout(), "created %s: copy it to every machine, and set tls-group-ca to its path there\n", args[0])
 			return nil
 		},
 	}

@@ -58,15 +58,16 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 		cfg.Log = slog.Default()
 	}
 	d := &Dir{cfg: cfg, disk: cfg.Disk, path: filepath.Join(cfg.Root, cfg.Dir)}
-	text, err := d.read(d.file(cfg.Name + manifestSuffix))
+	manifest := d.file(cfg.Name + manifestSuffix)
+	text, err := d.read(manifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return d, nil
 	}
-	if err == nil {
-		d.m, err = ParseManifest(text)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if d.m, err = ParseManifest(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", manifest, err)
 	}
 	if d.m.Base != nil {
 		d.baseSeq = d.m.Base.Seq

@@ -89,7 +89,8 @@ func (m *machine) depart(ctx context.Context) error {
 	if m.services[conf.Node].Current() == nil {
 		return removedError(p.dir)
 	}
-	m.log.Warn("This machine was removed from its group, and stops. Its data remains in " + p.dir)
+	m.log.Warn("This machine was removed from its group, and stops. Its data remains in " + p.dir +
+		"; to add the machine again, move that directory aside and start it with --join")
 	if err := m.withdrawNode(m.loggedIn(ctx)); err != nil {
 		m.log.Warn("The group may still list this machine's node: run holdfast remove "+p.self+" on another machine", "error", err.Error())
 	}

@@ -107,7 +107,7 @@ func TestFilesAreRepairedAndLoaded(t *testing.T) {
 		a.run("grep -q nonsense before.rdb")
 
 		b.run("systemctl stop holdfast; echo damaged >" + nodeDir + "/appendonlydir/appendonly.aof.manifest")
-		b.failsToLoad("Invalid AOF manifest")
+		b.failsToLoad("appendonly.aof.manifest: the AOF manifest, line 1")
 		s.do(docpage.Procedure(t, "recovery.md", "Damaged files"))
 		b.expect("hahahahah", "-p 6379 get abc")
 
