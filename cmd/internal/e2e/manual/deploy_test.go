@@ -51,17 +51,18 @@ func TestApplicationAndMachines(t *testing.T) {
 		testkit.RequireProgram(t, "haproxy")
 		testkit.Require(t, "python-redis", exec.Command(debianPython, "-c", "import redis").Run())
 		s.startStore()
-		a, _, _ := s.deploy()
-		wants(t, s.do(docpage.Procedure(t, "connect.md", "Password and certificate")), "PONG")
-
+		_, b, _ := s.deploy()
 		app := s.newMachine(9)
-		app.run("scp -p 10.0.0.1:/home/ca.crt .; scp -p 10.0.0.1:/etc/holdfast/{password,group-ca.pem} /etc/holdfast; chown -R holdfast /etc/holdfast")
+		wants(t, s.do(docpage.Procedure(t, "connect.md", "Password and certificate")), "PONG")
+		b.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
+
+		app.run("scp -p 10.0.0.1:/etc/holdfast/{password,group-ca.pem} /etc/holdfast; chown -R holdfast /etc/holdfast")
 		app.write("/etc/holdfast/proxy.toml", docpage.Section(t, "connect.md", "On the application host")[0].Text)
 		app.run("systemctl enable --now holdfast-proxy")
 		const local = "-h 127.0.0.1 -p 6380 --password-file /etc/holdfast/password "
 		app.await("holdfast cli "+local+"get abc", "hahahahah")
 
-		lost := loseMachineBehindBalancer(app, a.password())
+		lost := loseMachineBehindBalancer(app)
 		app.expect("written", local+"get afterwards")
 		app.lose()
 
@@ -96,13 +97,13 @@ print("read", r.get("abc"))
 `
 
 // loseMachineBehindBalancer runs the manual's Python program behind its HAProxy, and kills the machine that it uses.
-func loseMachineBehindBalancer(app *machine, password string) (lost *machine) {
+func loseMachineBehindBalancer(app *machine) (lost *machine) {
 	t := app.t
 	app.write("haproxy.cfg", docpage.Section(t, "connect.md", "Behind a load balancer")[0].Text)
 	app.start(app.shell(t.Context(), "haproxy -db -f haproxy.cfg"))
-	app.await("holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt -a "+password+" ping", "PONG")
+	app.await("holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD ping", "PONG")
 
-	app.write("app.py", docpage.Section(t, "connect.md", "Client timeouts").With("SECRET", password)[0].Text+continuation)
+	app.write("app.py", docpage.Section(t, "connect.md", "Client timeouts")[0].Text+continuation)
 	python := app.shell(t.Context(), debianPython+" app.py")
 	input, err := python.StdinPipe()
 	if err != nil {
@@ -124,8 +125,7 @@ func TestRoutineChanges(t *testing.T) {
 		s.startStore()
 		a, b, c := s.deploy()
 
-		wants(t, s.do(docpage.Procedure(t, "security.md", "Users")), "OK\nhahahahah\n")
-		c.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
+		a.expect("OK", "acl setuser app on '>APP_PASSWORD' allkeys +get")
 
 		old := a.password()
 		change := docpage.Procedure(t, "security.md", "Change the password").With("SECRET", old)
@@ -171,9 +171,12 @@ func (s *site) nodeIDs() (ids []string) {
 	return ids
 }
 
+// A group is upgraded, gets a backup, and goes back.
 func TestUpgrade(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
-		s.installProgram(harness.ReleasesWith(t, harness.Serve)[0])
+		released := harness.ReleasesWith(t, harness.Serve)[0]
+		s.installProgram(released)
+		s.startStore()
 		a, _, c := s.newMachine(1), s.newMachine(2), s.newMachine(3)
 		s.each(`printf '%s\n' 'peers = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]' 'password = "SECRET"' >/etc/holdfast/holdfast.toml
 			systemctl enable --now holdfast`)
@@ -187,5 +190,18 @@ func TestUpgrade(t *testing.T) {
 		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
 		c.await("holdfast status", "upgrade: complete")
 		c.expect("hahahahah", "get abc")
+
+		s.do(docpage.Procedure(t, "backup.md", "Turn it on"))
+		c.await("holdfast status", "backup: ok")
+		c.expect("OK", "config set backup-retention 30d")
+		c.expect("OK", "config rewrite")
+		c.expect("OK", "set def later")
+
+		s.installProgram(released)
+		s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
+		for _, m := range s.machines {
+			m.await("holdfast cli -a SECRET -p 6379 info server", "holdfast_version:0.1.0")
+			m.expect("hahahahah later", "-a SECRET -p 6380 mget abc def")
+		}
 	})
 }
