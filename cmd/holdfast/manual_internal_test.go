@@ -15,11 +15,14 @@ import (
 	"holdfast/conf"
 )
 
+// commandPrefix matches the words after which a command follows. Elsewhere, holdfast may name the unit or the user.
+const commandPrefix = `(?:\b(?:if|while|until|do|then|else|exec|time|timeout \S+|sudo(?: -u \S+)?)| --) `
+
 var (
 	codeSpan = regexp.MustCompile("`([^`]+)`")
 	// invocation matches the program where a shell expects a command, or by its path. Its arguments end with the command.
-	invocation = regexp.MustCompile(`(?m)(?:(?:^|^\$ |[|;&(]|\b(?:do|until|then|exec) |\b[A-Z_]+=\S* ) *|(?:[ .]|/bin|run \./cmd)/)` +
-		`holdfast((?: +(?:'[^']*'|"[^"]*"|[^\s|;&()<>#'"])+)+)`)
+	invocation = regexp.MustCompile(`(?m)(?:(?:^|^\$ |[|;&(!]|` + commandPrefix + `|\b[A-Z_]+=\S* ) *|(?:[ .]|/bin|run \./cmd)/)` +
+		`holdfast((?: +(?:'[^']*'|"[^"]*"|[<>]+ *[^\s|;&()]+|[^\s|;&()<>#'"])+)+)`)
 	quotedWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
 	flagWord   = regexp.MustCompile(`^--?[a-zA-Z][\w.-]*`)
 )

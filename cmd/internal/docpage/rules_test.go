@@ -31,8 +31,14 @@ func TestEveryCommandIsTypedOrAnExample(t *testing.T) {
 // Commands in a block of any other language would escape the test above.
 var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "go", "lua", "json"}
 
+// otherBlock matches the beginning of a block that Parse does not see: one between tildes, or an indented command.
+var otherBlock = regexp.MustCompile(`(?m)^ *~~~.*|^\n {4,}(?:\$|holdfast|systemctl) .*`)
+
 func TestBlocksHaveALanguageAndParse(t *testing.T) {
 	for _, page := range UsersPages(t) {
+		for _, found := range otherBlock.FindAllString(page.Prose(), -1) {
+			t.Errorf("%s: put %q between lines of three backquotes", page.Path, strings.TrimSpace(found))
+		}
 		for _, b := range Parse(page.Text) {
 			if !slices.Contains(languages, b.Language) {
 				t.Errorf("%s, %q: a block has the language %q, want one of %v", page.Path, b.Heading, b.Language, languages)

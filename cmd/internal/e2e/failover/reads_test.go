@@ -34,7 +34,7 @@ func TestReadsReachReplicasAndMissNoOwnWrite(t *testing.T) {
 	}
 }
 
-// WAIT through a proxy covers all writes of its session, on any upstream connection, and respects
+// WAIT through a proxy covers all writes of its session, on any node connection, and respects
 // its timeout.
 func TestWaitThroughAProxy(t *testing.T) {
 	t.Parallel()

@@ -215,7 +215,7 @@ func (s *Scenario) compareNodes() {
 }
 
 // checkNoLeak checks that the proxies use no more resources than before the first load. It
-// allows for a few upstream connections, which are opened on demand.
+// allows for a few node connections, which are opened on demand.
 func (s *Scenario) checkNoLeak() {
 	s.T.Helper()
 	slack := 10 * len(s.admins)

@@ -136,7 +136,7 @@ func TestProxyClosesTheClientsThatTakeItsMemory(t *testing.T) {
 	mb := strings.Repeat("x", 1<<20)
 	request := func(args ...string) string { return string(resp.AppendCommand(nil, args...)) }
 	harness.MustDo(t, plain, "SET", "k", mb)
-	for range 50 { // each leaves an empty buffer in its dedicated upstream
+	for range 50 { // each leaves an empty buffer in its dedicated node queue
 		conn := sendUnread(t, plain, nil, "WATCH w\r\n", request("EXISTS", mb[:900_000]), 1)
 		if _, err := io.ReadFull(conn, make([]byte, len("+OK\r\n:0\r\n"))); err != nil {
 			t.Fatalf("a client that holds no memory: %v", err)
