@@ -16,6 +16,7 @@ import (
 type conn struct {
 	server *Server
 	nc     net.Conn
+	tcp    *net.TCPConn // the socket under nc; nil for a Unix socket
 	slot   *admission.Slot
 	id     int64
 	since  time.Time

@@ -112,6 +112,7 @@ func (c *conn) watch(name string, from proxy) {
 		case <-changed:
 		case <-again.C:
 			again.Next()
+			s.watchers.add(name, c, from.unlessSilent(c.tcp))
 		case <-gone:
 			return
 		case <-s.Stopped:

@@ -172,10 +172,11 @@ func (s *Server) accept(ln listener) {
 			continue
 		}
 		netio.KeepAlive(nc, s.Settings.Config().TCPKeepalive)
+		tcp, _ := nc.(*net.TCPConn)
 		if ln.tls != nil {
 			nc = netio.AcceptTLS(nc, ln.tls, s.Log)
 		}
-		c := &conn{server: s, nc: nc, id: s.nextID.Add(1), proto: 2, user: s.Users.Default(), authed: s.Users.Open(), since: time.Now()}
+		c := &conn{server: s, nc: nc, tcp: tcp, id: s.nextID.Add(1), proto: 2, user: s.Users.Default(), authed: s.Users.Open(), since: time.Now()}
 		s.counters.connections.Add(1)
 		if refused := s.admit(c); refused != "" {
 			s.wg.Go(func() { // Write first completes the TLS handshake, which waits for the client

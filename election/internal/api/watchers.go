@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"holdfast/backend/protocol"
 )
@@ -43,6 +46,27 @@ func (c *conn) watcher(args []string) proxy {
 	return proxy{version: protocol.SilentVersion, addr: host}
 }
 
+// maxSilence is how long a proxy's host may leave the topology unacknowledged before INFO omits the proxy. The
+// connection of a host that has lost power stays open for many minutes.
+const maxSilence = 3 * watchInterval
+
+// unlessSilent returns p, or the zero proxy if the host at the other end of socket has stopped acknowledging.
+func (p proxy) unlessSilent(socket *net.TCPConn) proxy {
+	if socket == nil {
+		return p
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // it fails only if the connection has ended
+			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+			if err == nil && info.Retransmits > 0 && time.Duration(info.Last_ack_recv)*time.Millisecond > maxSilence {
+				p = proxy{}
+			}
+		})
+	}
+	return p
+}
+
+// add records a connection, or replaces its description.
 func (w *watchers) add(group string, c *conn, p proxy) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
