@@ -55,6 +55,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		app := s.newMachine(9)
 		wants(t, s.do(docpage.Procedure(t, "connect.md", "Password and certificate")), "PONG")
 		b.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
+		b.refuses("holdfast cli --user app -a APP_PASSWORD flushall", "NOPERM")
 
 		app.run("scp -p 10.0.0.1:/etc/holdfast/{password,group-ca.pem} /etc/holdfast; chown -R holdfast /etc/holdfast")
 		app.write("/etc/holdfast/proxy.toml", docpage.Section(t, "connect.md", "On the application host")[0].Text)
@@ -83,6 +84,7 @@ func TestApplicationAndMachines(t *testing.T) {
 			t.Error("the removed machine is still in the group")
 		}
 		added.expect("hahahahah", "get abc")
+		added.await("holdfast status", "upgrade: complete (all 9 components") // without the proxies of the lost hosts
 	})
 }
 
@@ -127,6 +129,9 @@ func TestRoutineChanges(t *testing.T) {
 
 		a.expect("OK", "acl setuser app on '>APP_PASSWORD' allkeys +get")
 
+		s.do(docpage.Procedure(t, "security.md", "Require TLS"))
+		b.refuses("holdfast cli -h 127.0.0.1 -p 6380 ping", "refused")
+
 		old := a.password()
 		change := docpage.Procedure(t, "security.md", "Change the password").With("SECRET", old)
 		for i := range change {
@@ -135,7 +140,7 @@ func TestRoutineChanges(t *testing.T) {
 				b.expect("PONG", "-a "+old+" ping")
 			}
 		}
-		for _, port := range []string{"6379", "6380", "26379"} {
+		for _, port := range []string{"6379", "6381", "26379"} {
 			b.refuses("holdfast cli -p "+port+" -a "+old+" ping", "WRONGPASS")
 		}
 
@@ -169,39 +174,4 @@ func (s *site) nodeIDs() (ids []string) {
 		ids = append(ids, s.machines[number].info("6379", "run_id"))
 	}
 	return ids
-}
-
-// A group is upgraded, gets a backup, and goes back.
-func TestUpgrade(t *testing.T) {
-	story(t, func(t *testing.T, s *site) {
-		released := harness.ReleasesWith(t, harness.Serve)[0]
-		s.installProgram(released)
-		s.startStore()
-		a, _, c := s.newMachine(1), s.newMachine(2), s.newMachine(3)
-		s.each(`printf '%s\n' 'peers = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]' 'password = "SECRET"' >/etc/holdfast/holdfast.toml
-			systemctl enable --now holdfast`)
-		a.await("holdfast cli -a SECRET -p 6380 set abc hahahahah", "OK")
-		s.whole()
-
-		s.installProgram(harness.Program())
-		if status := s.whole(); strings.Contains(status, "upgrade: complete") {
-			t.Error("the upgrade is complete before any restart")
-		}
-		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
-		c.await("holdfast status", "upgrade: complete")
-		c.expect("hahahahah", "get abc")
-
-		s.do(docpage.Procedure(t, "backup.md", "Turn it on"))
-		c.await("holdfast status", "backup: ok")
-		c.expect("OK", "config set backup-retention 30d")
-		c.expect("OK", "config rewrite")
-		c.expect("OK", "set def later")
-
-		s.installProgram(released)
-		s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
-		for _, m := range s.machines {
-			m.await("holdfast cli -a SECRET -p 6379 info server", "holdfast_version:0.1.0")
-			m.expect("hahahahah later", "-a SECRET -p 6380 mget abc def")
-		}
-	})
 }

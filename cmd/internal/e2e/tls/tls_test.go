@@ -54,7 +54,7 @@ func TestManual(t *testing.T) {
 			}
 			m.must(lacks(m.run("holdfast status"), "tls-optional"))
 			if m == g[1] { // the load is at the TLS endpoints while their machines become strict
-				m.must(lacks(g.follow(docpage.Procedure(t, "connect.md", "Password and certificate")[0], nil), "PONG"))
+				g[0].run("holdfast ca cert " + caFile + " > ca.crt")
 				g[0].run("REDISCLI_AUTH=SECRET holdfast cli -h 10.0.0.1 -p 6381 --tls --cacert ca.crt set abc hahahahah")
 				g[0].app = g[0].application()
 			}

@@ -1,0 +1,62 @@
+package manual
+
+import (
+	"testing"
+
+	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back.
+func TestUpgrade(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		released := harness.ReleasesWith(t, harness.Serve)[0]
+		s.installProgram(released)
+		s.startStore()
+		_, _, c, app := s.newMachine(1), s.newMachine(2), s.newMachine(3), s.newMachine(9)
+		s.each(`printf '%s\n' 'peers = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]' 'password = "SECRET"' >/etc/holdfast/holdfast.toml
+			systemctl enable --now holdfast`)
+		app.write("/etc/holdfast/proxy.toml", `sentinels = ["10.0.0.1:26379", "10.0.0.2:26379", "10.0.0.3:26379"]
+			group = "mymaster"
+			password = "SECRET"
+`)
+		app.run("systemctl enable --now holdfast-proxy")
+		const endpoint = "-h 127.0.0.1 -p 6380 -a SECRET "
+		app.await("holdfast cli "+endpoint+"set abc hahahahah", "OK")
+		s.whole()
+
+		s.installProgram(harness.Program())
+		wants(t, s.whole(), "upgrade: incomplete")
+		s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
+		c.await("holdfast status", "upgrade: incomplete (0.1.0: proxy on 10.0.0.9;")
+		app.run(`echo 'consistency = "fresh"' >>/etc/holdfast/proxy.toml; systemctl reload holdfast-proxy`)
+		c.await("holdfast status", "upgrade: complete (all 10 components")
+
+		// One round of restarts turns on both TLS and the backup, which saves time.
+		on, off := docpage.Section(t, "security.md", "Turn TLS on"), docpage.Section(t, "security.md", "Turn TLS off")
+		atProxy := docpage.Procedure(t, "security.md", "Proxies on other hosts")
+		s.do(on[:1])
+		s.do(atProxy[:1])
+		s.do(on[1:].With("systemctl restart holdfast\n", ""))
+		s.do(docpage.Procedure(t, "backup.md", "Turn it on"))
+		app.await("holdfast cli -h 10.0.0.1 -p 6379 ping", "TLS")
+		app.expect("1", endpoint+"incr steps")
+		s.do(atProxy[1:2])
+		app.expect("2", endpoint+"incr steps")
+		c.await("holdfast status", "backup: ok")
+		c.expect("OK", "config set backup-retention 30d")
+		c.expect("OK", "config rewrite")
+
+		s.do(off[:1])
+		s.do(atProxy[2:])
+		s.do(off[1:])
+		app.expect("3", endpoint+"incr steps")
+
+		s.installProgram(released)
+		s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
+		for _, m := range s.machines {
+			m.expect("hahahahah 3", endpoint+"mget abc steps")
+		}
+		s.each("holdfast cli -a SECRET -p 6379 info server | grep holdfast_version:0.1.0")
+	})
+}
