@@ -73,6 +73,9 @@ func checkInvocation(args string) error {
 		return nil // a placeholder or a variable stands for the subcommand
 	}
 	for _, word := range words {
+		if cmd.Name() == "cli" && word == "setuser" {
+			break // the rest are ACL rules, such as -flushall
+		}
 		if flag := flagWord.FindString(word); flag != "" && flag != "--help" && !hasFlag(cmd, flag) {
 			return fmt.Errorf("%s has no flag %s", cmd.CommandPath(), flag)
 		}

@@ -32,24 +32,19 @@ func TestUpgrade(t *testing.T) {
 		app.run(`echo 'consistency = "fresh"' >>/etc/holdfast/proxy.toml; systemctl reload holdfast-proxy`)
 		c.await("holdfast status", "upgrade: complete (all 10 components")
 
-		// One round of restarts turns on both TLS and the backup, which saves time.
-		on, off := docpage.Section(t, "security.md", "Turn TLS on"), docpage.Section(t, "security.md", "Turn TLS off")
-		atProxy := docpage.Procedure(t, "security.md", "Proxies on other hosts")
-		s.do(on[:1])
-		s.do(atProxy[:1])
-		s.do(on[1:].With("systemctl restart holdfast\n", ""))
+		// One round of restarts turns on both TLS and the backup, which saves time. Package tls restarts for TLS alone.
+		turnOn := docpage.Procedure(t, "security.md", "Turn TLS on").With("systemctl restart holdfast\n", "")
+		s.do(turnOn[:3])
 		s.do(docpage.Procedure(t, "backup.md", "Turn it on"))
 		app.await("holdfast cli -h 10.0.0.1 -p 6379 ping", "TLS")
 		app.expect("1", endpoint+"incr steps")
-		s.do(atProxy[1:2])
+		s.do(turnOn[3:])
 		app.expect("2", endpoint+"incr steps")
 		c.await("holdfast status", "backup: ok")
 		c.expect("OK", "config set backup-retention 30d")
 		c.expect("OK", "config rewrite")
 
-		s.do(off[:1])
-		s.do(atProxy[2:])
-		s.do(off[1:])
+		s.do(docpage.Procedure(t, "security.md", "Turn TLS off"))
 		app.expect("3", endpoint+"incr steps")
 
 		s.installProgram(released)

@@ -33,10 +33,18 @@ func (m *machine) connect(app *tls.Config) (*x509.Certificate, error) {
 	return conn.ConnectionState().PeerCertificates[0], nil
 }
 
+// stepsAtMachines returns a section of security.md without the steps for a proxy on another host, which package manual
+// types.
+func stepsAtMachines(t *testing.T, heading string) docpage.Blocks {
+	return slices.DeleteFunc(docpage.Section(t, "security.md", heading), func(b docpage.Block) bool {
+		return strings.HasPrefix(b.Text, "# on 10.0.0.9")
+	})
+}
+
 // A running group follows the manual from a password only to TLS, to a new CA, and back.
 func TestManual(t *testing.T) {
 	story(t, func(t *testing.T, g group) {
-		turnOn := docpage.Procedure(t, "security.md", "Turn TLS on")
+		turnOn := stepsAtMachines(t, "Turn TLS on")
 		texts, _, plain := inspect(capture(t, func() {
 			g.start()
 			g.follow(turnOn[0], nil)
@@ -103,7 +111,7 @@ func TestManual(t *testing.T) {
 		for _, m := range g {
 			m.run("sed -i /proxy.port/d etc/holdfast.toml; holdfast reload $PID")
 		}
-		for _, b := range docpage.Procedure(t, "security.md", "Turn TLS off") {
+		for _, b := range stepsAtMachines(t, "Turn TLS off") {
 			g.follow(b, nil)
 		}
 		for _, m := range g {
