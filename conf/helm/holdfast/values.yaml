@@ -202,7 +202,7 @@ metrics:
 
 backup:
   # Where the master keeps a continuous backup: s3://bucket/prefix?endpoint=https://s3.example.com, or file:///directory
-  # on a ReadWriteMany volume in node.extraVolumeMounts. Empty: nowhere. Images of earlier releases refuse it.
+  # on a ReadWriteMany volume in node.extraVolumeMounts. Empty: nowhere. Images of 0.1.0 refuse it.
   url: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become environment variables.
   existingSecret: ""
