@@ -25,6 +25,21 @@ func TestGettingStarted(t *testing.T) {
 	})
 }
 
+func TestWithoutSystemd(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		serve := docpage.Procedure(t, "deploy.md", "Without systemd")[0]
+		for _, number := range serve.Machines(s.members...) {
+			m := s.newMachine(number)
+			m.write("password", "SECRET\n")
+			m.foreground(serve)
+		}
+		s.machines[1].await("ls data/node", "appendonlydir")
+		wants(t, s.whole(), "whole: yes")
+		s.machines[2].expect("OK", "set abc hahahahah")
+		s.machines[3].expect("hahahahah", "get abc")
+	})
+}
+
 // startStore starts the S3 server that stands in for s3.example.com.
 func (s *site) startStore() {
 	const addr = gateway + ":9000"

@@ -207,6 +207,16 @@ func (m *machine) run(commands string) string {
 	return out
 }
 
+// foreground types a command that keeps its terminal. It returns a function that stops the command.
+func (m *machine) foreground(b docpage.Block) (stop func()) {
+	m.t.Helper()
+	m.start(m.shell(m.t.Context(), "echo $$ >foreground.pid\n"+b.Type())) // bash replaces itself with its last command
+	return func() {
+		m.run("kill $(<foreground.pid)")
+		m.await("kill -0 $(<foreground.pid) || echo stopped", "stopped")
+	}
+}
+
 // await repeats commands until they print all the texts, whether or not they succeed.
 func (m *machine) await(commands string, texts ...string) {
 	m.t.Helper()

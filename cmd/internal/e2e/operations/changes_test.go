@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -86,6 +87,7 @@ func TestManualForMoving(t *testing.T) {
 	s.begin(harness.Program())
 	s.wantClosed("wrong", "SECRET")
 	s.set(1, "abc", "hahahahah")
+	s.monitorAnotherGroup()
 
 	address := func(machine int) string { return fmt.Sprint("10.0.0.", machine) }
 	for m := 4; m <= 6; m++ {
@@ -143,4 +145,14 @@ func (s *site) lists(from, machine int) {
 		}
 		return nil
 	})
+}
+
+// monitorAnotherGroup has the sentinels monitor a node that is not theirs, and then forget it.
+func (s *site) monitorAnotherGroup() {
+	s.t.Helper()
+	node := harness.StartServer(s.t, exec.Command(harness.Program(), "node", "--requirepass", "PASSWORD"))
+	s.others = append(s.others, fmt.Sprint("10.0.1.1 ", s.ports), strings.Replace(node, ":", " ", 1))
+	s.do(docpage.Procedure(s.t, "separate-units.md", "Monitor several groups"), 1)
+	s.eventually(docpage.Blocks{docpage.Commands("# on each machine\nholdfast cli -p 26379 info sentinel | grep name=orders,status=ok")}, 1, 2, 3)
+	s.shell(2, s.here(2, "holdfast cli -p 26379 sentinel remove orders"))
 }

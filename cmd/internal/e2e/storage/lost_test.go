@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -161,22 +162,20 @@ func TestReturningMasterKeepsWhatItLost(t *testing.T) {
 				t.Errorf("lost_writes_total is %s", got)
 			}
 			file := filepath.Join(master.dir, "lost-1.aof")
-			if out, stderr, status := harness.Execute(t, 20*time.Second, "check-aof", file); status != 0 {
-				t.Errorf("check-aof: %d: %s%s", status, out, stderr)
-			}
-			replayed := replay(t, file)
 			want := map[string]string{"GET only": "old", "LRANGE list 0 -1": "x y", "GET counter": "1", "GET later": "z", "DBSIZE": "4"}
-			for command, want := range want {
-				if got := replayed(command); got != want {
-					t.Errorf("%s of what was lost: %q, want %q", command, got, want)
+			for how, node := range map[string]*killable{"loaded": loadLost(t, file), "replayed": replayLost(t, file)} {
+				for command, want := range want {
+					if got := node.reply(command); got != want {
+						t.Errorf("%s of what was lost and %s: %q, want %q", command, how, got, want)
+					}
 				}
 			}
 		})
 	}
 }
 
-// replay starts a node that has a lost file as its append-only file, and asks it.
-func replay(t *testing.T, file string) func(command string) string {
+// loadLost starts a node that has a lost file as its append-only file.
+func loadLost(t *testing.T, file string) *killable {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -187,23 +186,41 @@ func replay(t *testing.T, file string) func(command string) string {
 		t.Fatal(err)
 	}
 	k.start("")
-	return func(command string) string {
-		v, err := harness.Do(t, 20*time.Second, k.addr(), strings.Fields(command)...)
-		if err != nil {
-			t.Fatal(err)
-		}
-		switch v.Kind {
-		case ':':
-			return strconv.FormatInt(v.Int, 10)
-		case '*':
-			var words []string
-			for _, e := range v.Elems {
-				words = append(words, e.Text)
-			}
-			return strings.Join(words, " ")
-		}
-		return v.Text
+	return k
+}
+
+// replayLost starts an empty node, and gives it a lost file by the commands of the manual.
+func replayLost(t *testing.T, file string) *killable {
+	t.Helper()
+	k := newKillable(t, "")
+	k.start("")
+	for _, b := range docpage.Procedure(t, "recovery.md", "Discarded writes").With(
+		"/var/lib/holdfast/data/node/lost-6.aof", file,
+		"holdfast cli", fmt.Sprint(harness.Program(), " cli -h 127.0.0.1 -p ", k.port),
+		"holdfast ", harness.Program()+" ") {
+		harness.MustRun(t, "bash", "-euo", "pipefail", "-c", b.Type())
 	}
+	return k
+}
+
+// reply returns the node's reply to a command as text, with spaces between the elements of an array.
+func (k *killable) reply(command string) string {
+	k.t.Helper()
+	v, err := harness.Do(k.t, 20*time.Second, k.addr(), strings.Fields(command)...)
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	switch v.Kind {
+	case ':':
+		return strconv.FormatInt(v.Int, 10)
+	case '*':
+		var words []string
+		for _, e := range v.Elems {
+			words = append(words, e.Text)
+		}
+		return strings.Join(words, " ")
+	}
+	return v.Text
 }
 
 // Killing masters under load loses no acknowledged write, and their unacknowledged writes are

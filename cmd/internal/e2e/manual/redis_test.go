@@ -1,0 +1,73 @@
+package manual
+
+import (
+	"fmt"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/docpage"
+)
+
+// startRedis starts a Redis server that other machines can reach, and waits until it listens. The arguments begin with
+// its configuration file, if it has one.
+func (m *machine) startRedis(port int, args string) {
+	m.t.Helper()
+	testkit.RequireProgram(m.t, "redis-server")
+	m.start(m.shell(m.t.Context(), fmt.Sprintf("redis-server %s --port %d --protected-mode no", args, port)))
+	m.await(fmt.Sprintf("redis-cli -p %d ping && echo listening", port), "listening") // -NOAUTH also shows that
+}
+
+func TestProxyInFrontOfRedis(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		a, b, c := s.newMachine(1), s.newMachine(2), s.newMachine(3)
+		a.startRedis(6379, "--repl-diskless-sync-delay 0")
+		b.startRedis(6379, "--replicaof 10.0.0.1 6379")
+		for _, m := range s.machines {
+			m.write("sentinel.conf", "sentinel monitor mymaster 10.0.0.1 6379 2\n")
+			m.startRedis(26379, "sentinel.conf --sentinel")
+		}
+
+		for key, procedure := range map[string]docpage.Blocks{
+			"sentinels": docpage.Procedure(t, "redis-sentinel.md", "The proxy in front of Redis Sentinel"),
+			"fixed":     docpage.Procedure(t, "redis-sentinel.md", "A fixed master"),
+		} {
+			interrupt := c.foreground(procedure[0])
+			c.await("redis-cli -p 6380 set "+key+" written", "OK")
+			c.await("redis-cli -p 6380 info proxy", "10.0.0.2:6379")
+			b.await("redis-cli get "+key, "written")
+			interrupt()
+		}
+	})
+}
+
+// The data of a Redis server moves to a new group. Later the group's proxies move on to a Redis Cluster.
+func TestFromRedisToCluster(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		s.startStore()
+		old := s.newMachine(9)
+		old.startRedis(6379, "--requirepass OLD --repl-diskless-sync-delay 0")
+		old.run("REDISCLI_AUTH=OLD redis-cli -e mset order:1 a order:2 b")
+		for port := 7000; port <= 7002; port++ {
+			old.startRedis(port, fmt.Sprintf("--cluster-enabled yes --cluster-config-file %d.conf --cluster-require-full-coverage no", port))
+		}
+		old.run("redis-cli --cluster create 10.0.0.9:{7000..7002} --cluster-yes")
+
+		a, b, _ := s.deploy()
+		wants(t, s.do(docpage.Procedure(t, "migration.md", "Check the server")), "can move to Holdfast")
+		wants(t, s.do(docpage.Procedure(t, "migration.md", "Move to three machines")), "Restored 2 keys")
+		b.expect("a b", "mget order:1 order:2 abc")
+
+		old.await("redis-cli -p 7000 cluster info", "cluster_state:ok")
+		start := docpage.Procedure(t, "cluster.md", "Start a proxy")
+		interrupt := old.foreground(start[0])
+		old.await(start[1].Type(), "OK")
+		interrupt()
+
+		old.run("for port in {7000..7002}; do redis-cli -e -p $port config set requirepass " + a.password() + "; done")
+		toCluster := docpage.Procedure(t, "cluster.md", "If the group runs under holdfast serve")
+		wants(t, s.do(toCluster.With("10.0.1.1:7000", "10.0.0.9:7000", "10.0.1.2:7000", "10.0.0.9:7001")), "serving, 3 shards")
+		for _, number := range s.members {
+			old.expect("1 2", fmt.Sprintf("-h 10.0.0.%d -p 6380 -a %s mget a b", number, a.password()))
+		}
+	})
+}
