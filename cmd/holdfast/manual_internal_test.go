@@ -21,7 +21,7 @@ const commandPrefix = `(?:\b(?:if|while|until|do|then|else|exec|time|timeout \S+
 var (
 	codeSpan = regexp.MustCompile("`([^`]+)`")
 	// invocation matches the program where a shell expects a command, or by its path. Its arguments end with the command.
-	invocation = regexp.MustCompile(`(?m)(?:(?:^|^\$ |[|;&(!]|` + commandPrefix + `|\b[A-Z_]+=\S* ) *|(?:[ .]|/bin|run \./cmd)/)` +
+	invocation = regexp.MustCompile(`(?m)(?:(?:^|[|;&(!]|` + commandPrefix + `|\b[A-Z_]+=\S* ) *|(?:[ .]|/bin|run \./cmd)/)` +
 		`holdfast((?: +(?:'[^']*'|"[^"]*"|[<>]+ *[^\s|;&()]+|[^\s|;&()<>#'"])+)+)`)
 	quotedWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
 	flagWord   = regexp.MustCompile(`^--?[a-zA-Z][\w.-]*`)
@@ -33,7 +33,7 @@ func TestManualNamesRealCommandsAndFlags(t *testing.T) {
 	for _, page := range docpage.UsersPages(t) {
 		var code []string
 		for _, b := range docpage.Parse(page.Text) {
-			if b.Language == "sh" || b.Language == "ini" || strings.HasPrefix(b.Text, "$ ") {
+			if b.Language == "sh" || b.Language == "ini" {
 				code = append(code, strings.ReplaceAll(b.Text, "\\\n", ""))
 			}
 		}

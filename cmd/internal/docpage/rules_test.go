@@ -31,8 +31,15 @@ func TestEveryCommandIsTypedOrAnExample(t *testing.T) {
 // Commands in a block of any other language would escape the test above.
 var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "go", "lua", "json"}
 
-// otherBlock matches the beginning of a block that Parse does not see: one between tildes, or an indented command.
-var otherBlock = regexp.MustCompile(`(?m)^ *~~~.*|^\n {4,}(?:\$|holdfast|systemctl) .*`)
+// commandLine matches a line that begins with a prompt, or with one of the programs that the manual uses.
+const commandLine = `(?:[A-Z_]+=\S* +)*(?:\$|sudo|holdfast|systemctl|journalctl|redis-cli|kubectl|helm|docker|apt|go|sed|scp|curl) .*`
+
+var (
+	// otherBlock matches the beginning of a block that Parse does not see: one between tildes, or an indented command.
+	otherBlock = regexp.MustCompile(`(?m)^ *~~~.*|^\n {4,}` + commandLine)
+	// misplacedCommand matches a command in a block for output or for a file, which no test would type.
+	misplacedCommand = regexp.MustCompile(`(?m)^ *` + commandLine)
+)
 
 func TestBlocksHaveALanguageAndParse(t *testing.T) {
 	for _, page := range UsersPages(t) {
@@ -44,6 +51,9 @@ func TestBlocksHaveALanguageAndParse(t *testing.T) {
 				t.Errorf("%s, %q: a block has the language %q, want one of %v", page.Path, b.Heading, b.Language, languages)
 			}
 			if b.Language != "sh" {
+				for _, found := range misplacedCommand.FindAllString(b.Text, -1) {
+					t.Errorf("%s, %q: put %q in a block of the language sh", page.Path, b.Heading, found)
+				}
 				continue
 			}
 			if out, err := exec.Command("bash", "-n", "-c", b.Text).CombinedOutput(); err != nil || len(out) > 0 {
