@@ -31,14 +31,15 @@ func TestEveryCommandIsTypedOrAnExample(t *testing.T) {
 // Commands in a block of any other language would escape the test above.
 var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "go", "lua", "json"}
 
-// commandLine matches a line that begins with a prompt, or with one of the programs that the manual uses.
-const commandLine = `(?:[A-Z_]+=\S* +)*(?:\$|sudo|holdfast|systemctl|journalctl|redis-cli|kubectl|helm|docker|apt|go|sed|scp|curl) .*`
+// commandLine matches a prompt or a common program, with its arguments.
+const commandLine = `(?:[A-Z_]+=\S* +)*(?:\./)?(?:\$|sudo|holdfast|systemctl|journalctl|redis-cli|kubectl|helm|docker|apt|dnf|go|` +
+	`cat|cd|chown|cp|curl|mv|rm|scp|sed|tail|tar) .*`
 
 var (
 	// otherBlock matches the beginning of a block that Parse does not see: one between tildes, or an indented command.
 	otherBlock = regexp.MustCompile(`(?m)^ *~~~.*|^\n {4,}` + commandLine)
 	// misplacedCommand matches a command in a block for output or for a file, which no test would type.
-	misplacedCommand = regexp.MustCompile(`(?m)^ *` + commandLine)
+	misplacedCommand = regexp.MustCompile(`(?m)(?:^|\| |&& ) *` + commandLine)
 )
 
 func TestBlocksHaveALanguageAndParse(t *testing.T) {

@@ -33,7 +33,7 @@ func TestWithoutSystemd(t *testing.T) {
 			m.write("password", "SECRET\n")
 			m.foreground(serve)
 		}
-		s.machines[1].await("ls data/node", "appendonlydir")
+		s.machines[1].await("ls data/node", "appendonlydir") // the tools find the group through ./data
 		wants(t, s.whole(), "whole: yes")
 		s.machines[2].expect("OK", "set abc hahahahah")
 		s.machines[3].expect("hahahahah", "get abc")

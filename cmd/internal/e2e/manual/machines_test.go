@@ -210,10 +210,12 @@ func (m *machine) run(commands string) string {
 // foreground types a command that keeps its terminal. It returns a function that stops the command.
 func (m *machine) foreground(b docpage.Block) (stop func()) {
 	m.t.Helper()
-	m.start(m.shell(m.t.Context(), "echo $$ >foreground.pid\n"+b.Type())) // bash replaces itself with its last command
+	m.write("foreground.sh", "echo $$ >foreground.pid\n"+b.Type())
+	m.start(m.shell(m.t.Context(), "setsid --wait bash -euo pipefail foreground.sh"))
 	return func() {
-		m.run("kill $(<foreground.pid)")
-		m.await("kill -0 $(<foreground.pid) || echo stopped", "stopped")
+		const group = "-$(<foreground.pid)" // a terminal also signals the whole process group
+		m.run("kill -- " + group)
+		m.await("kill -0 -- "+group+" || echo stopped", "stopped")
 	}
 }
 

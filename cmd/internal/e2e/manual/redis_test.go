@@ -27,11 +27,11 @@ func TestProxyInFrontOfRedis(t *testing.T) {
 			m.startRedis(26379, "sentinel.conf --sentinel")
 		}
 
-		for key, procedure := range map[string]docpage.Blocks{
-			"sentinels": docpage.Procedure(t, "redis-sentinel.md", "The proxy in front of Redis Sentinel"),
-			"fixed":     docpage.Procedure(t, "redis-sentinel.md", "A fixed master"),
+		for i, procedure := range []docpage.Blocks{
+			docpage.Procedure(t, "redis-sentinel.md", "The proxy in front of Redis Sentinel"),
+			docpage.Procedure(t, "redis-sentinel.md", "A fixed master"),
 		} {
-			interrupt := c.foreground(procedure[0])
+			key, interrupt := fmt.Sprint("key", i), c.foreground(procedure[0])
 			c.await("redis-cli -p 6380 set "+key+" written", "OK")
 			c.await("redis-cli -p 6380 info proxy", "10.0.0.2:6379")
 			b.await("redis-cli get "+key, "written")
@@ -55,7 +55,8 @@ func TestFromRedisToCluster(t *testing.T) {
 		a, b, _ := s.deploy()
 		wants(t, s.do(docpage.Procedure(t, "migration.md", "Check the server")), "can move to Holdfast")
 		wants(t, s.do(docpage.Procedure(t, "migration.md", "Move to three machines")), "Restored 2 keys")
-		b.expect("a b", "mget order:1 order:2 abc")
+		b.expect("a b", "mget order:1 order:2")
+		b.expect("0", "exists abc")
 
 		old.await("redis-cli -p 7000 cluster info", "cluster_state:ok")
 		start := docpage.Procedure(t, "cluster.md", "Start a proxy")

@@ -153,6 +153,8 @@ func (s *site) monitorAnotherGroup() {
 	node := harness.StartServer(s.t, exec.Command(harness.Program(), "node", "--requirepass", "PASSWORD"))
 	s.others = append(s.others, fmt.Sprint("10.0.1.1 ", s.ports), strings.Replace(node, ":", " ", 1))
 	s.do(docpage.Procedure(s.t, "separate-units.md", "Monitor several groups"), 1)
-	s.eventually(docpage.Blocks{docpage.Commands("# on each machine\nholdfast cli -p 26379 info sentinel | grep name=orders,status=ok")}, 1, 2, 3)
+	// A sentinel learns the node's run id only with the right password.
+	const loggedIn = "# on each machine\nholdfast cli -p 26379 sentinel master orders | grep -A1 -x runid | grep -Ex '[0-9a-f]{40}'"
+	s.eventually(docpage.Blocks{docpage.Commands(loggedIn)}, 1, 2, 3)
 	s.shell(2, s.here(2, "holdfast cli -p 26379 sentinel remove orders"))
 }

@@ -1,9 +1,10 @@
-package main
+package serve
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,16 +13,16 @@ import (
 	"testing"
 
 	"holdfast/cmd/internal/docpage"
-	"holdfast/cmd/internal/serve"
 	"holdfast/conf"
 )
 
 var (
-	// componentFile matches the first line of a text that is for the file of one component.
-	componentFile = regexp.MustCompile(`\A[^\n]*/(node|sentinel|proxy)\.toml`)
+	// namedFile matches a first line that says which file the text is for.
+	namedFile = regexp.MustCompile(`\A[^\n]*/(holdfast|node|sentinel|proxy)\.toml`)
 	// writtenFile matches a command that writes a TOML file, and the file's text.
 	writtenFile = regexp.MustCompile(`(?ms)^(cat [^\n]*\.toml <<[^\n]*\n.*?)^END$`)
-	assignment  = regexp.MustCompile(`^[\w.-]+ = `)
+	assignment  = regexp.MustCompile(`^[\w.-]+ = `) // without the spaces, it is a field of INFO or a variable
+	codeSpan    = regexp.MustCompile("`([^`]+)`")
 )
 
 // No test starts a component with the fragments of files, or with the settings within sentences. The program must at
@@ -42,6 +43,7 @@ func TestManualNamesRealSettings(t *testing.T) {
 	for _, wrong := range []string{
 		"max-memory = 1", `maxmemory = "plenty"`, "consistency = fresh", `read-policy = "closest"`, "[proxy]\nappendonly = true",
 		"# /etc/holdfast/proxy.toml\nappendonly = true", "# /etc/holdfast/node.toml\npeers = []", "[[monitor]]\nname = \"a\"\nqorum = 2",
+		`metrics = "perhaps"`, `port-offset = "x"`, "# /etc/holdfast/holdfast.toml\n[proxy]\ncluster = []",
 	} {
 		if checkTOML(t, wrong) == nil {
 			t.Errorf("%q passes the check", wrong)
@@ -67,41 +69,45 @@ func settingsOf(page docpage.Page) (texts []string) {
 	return texts
 }
 
-// checkTOML returns an error if the text has invalid syntax, an unknown key or an invalid value.
+// checkTOML returns an error if the text has invalid syntax, an unknown key or an invalid value. A text that does not name
+// its file must be valid for a machine, or for one of the components.
 func checkTOML(t *testing.T, text string) error {
 	file := filepath.Join(t.TempDir(), "manual.toml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	component := ""
-	if m := componentFile.FindStringSubmatch(text); m != nil {
-		component = m[1]
-	}
 	entries, err := conf.ReadEntries(file)
-	for _, e := range entries {
-		if problem := checkEntry(component, e); problem != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", e.Key, problem))
-		}
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// checkEntry checks an entry of the named component's file. Without a name, the entry may be for any file.
-func checkEntry(component string, e conf.Entry) error {
-	if component == "" && slices.Contains(serve.Flags(), "--"+e.Key) {
+	problems := map[string]error{"holdfast": checkEach(entries, new(options).take)}
+	for _, kind := range kinds {
+		problems[kind.String()] = checkEach(entries, func(e conf.Entry) error { return checkDirective(kind, e) })
+	}
+	if m := namedFile.FindStringSubmatch(text); m != nil {
+		return problems[m[1]]
+	}
+	if slices.Contains(slices.Collect(maps.Values(problems)), nil) {
 		return nil
 	}
-	for name, part := range componentOf {
-		key := e.Key
-		if component == "" {
-			key = strings.TrimPrefix(key, name+".")
-		} else if component != name {
-			continue
-		}
-		if d := cmp.Or(conf.Lookup(part, key), conf.Lookup(part, "monitor."+key)); d != nil {
-			_, err := e.Text(d)
-			return err
+	return problems["holdfast"]
+}
+
+func checkEach(entries []conf.Entry, check func(conf.Entry) error) error {
+	for _, e := range entries {
+		if err := check(e); err != nil {
+			return fmt.Errorf("%s: %w", e.Key, err)
 		}
 	}
-	return errors.New("unknown key")
+	return nil
+}
+
+// checkDirective checks an entry of a component's own file. A sentence may name a key of a monitor without its table.
+func checkDirective(kind conf.Part, e conf.Entry) error {
+	d := cmp.Or(conf.Lookup(kind, e.Key), conf.Lookup(kind, "monitor."+e.Key))
+	if d == nil {
+		return errors.New("unknown key")
+	}
+	_, err := e.Text(d)
+	return err
 }
