@@ -75,7 +75,28 @@ func (g *generator) changeCached() {
 	g.change(key.name, key.readAt)
 }
 
-func (g *generator) changeUnderPrefix() { g.change(g.unique(pick(g, g.prefixes...)), g.next()) }
+func (g *generator) changeUnderPrefix() { g.changeUnder(pick(g, g.prefixes...)) }
+
+// changeUnder changes a new key under a tracked prefix. An idle connection may reach a new master later than the writer,
+// and then gets an invalidation of all keys. That is permitted only during the event, so after one a probe waits until
+// tracking is restored. A cluster needs none, because it may always invalidate all keys.
+func (g *generator) changeUnder(prefix string) {
+	key := g.unique(prefix)
+	if g.moved && !(eventList{g.event}).masterChanged() && g.script.kind != Cluster {
+		g.moved = false
+		g.settle()
+		g.add(step{op: opProbe, role: g.receiver(), since: g.next(), key: g.split(key)[0]})
+	}
+	g.change(key, g.next())
+}
+
+// receiver returns the connection that gets the invalidations.
+func (g *generator) receiver() role {
+	if g.redirected {
+		return listener
+	}
+	return subject
+}
 
 // change generates steps that write a key, wait for any invalidation, and read the key again. The
 // second argument is the index of the step from which the main connection may have cached the key.
@@ -86,10 +107,6 @@ func (g *generator) change(key string, since int) {
 	} else {
 		g.send(writer, "INCR", key)
 	}
-	receiver := subject
-	if g.redirected {
-		receiver = listener
-	}
-	g.readEffect(receiver, key, since)
+	g.readEffect(g.receiver(), key, since)
 	g.cover("read after an invalidation")
 }

@@ -45,6 +45,7 @@ type generator struct {
 
 	sequences map[int]sequence // by database: the unfinished series of steps that uses commands of Redis 7.4 or later
 	keyspace  bool             // the main connection has subscribed to keyspace events, and no reply has confirmed the end of that
+	moved     bool             // the master has changed, and no probe has shown since then that tracking is restored
 	listens   bool             // the session's extra subscriber connection (the listener role) is open
 }
 
@@ -172,7 +173,7 @@ func (g *generator) verify() {
 		g.changeCached()
 	}
 	for _, prefix := range g.prefixes {
-		g.change(g.unique(prefix), g.next())
+		g.changeUnder(prefix)
 	}
 	g.inspect()
 	g.settle()
@@ -192,6 +193,7 @@ func (g *generator) during(e Event, steps func()) {
 	g.settle()
 	g.event = ""
 	g.add(step{op: opEndEvent, event: e})
+	g.moved = g.moved || eventList{e}.masterChanged()
 	if g.redirected { // the event may have caused an "invalidate all keys" message; read it now, or it would mask invalidations lost later
 		g.call(listener, "PING")
 	}

@@ -43,7 +43,7 @@ func (p *player) play(ctx context.Context) transcript {
 			if s.op == opReceive && p.awaitsReply(s.role) {
 				e.request = p.conns[s.role].pending[0]
 			}
-			listenerWaits := s.op == opCollect && s.role == listener && strings.HasPrefix(e.text, describe(os.ErrDeadlineExceeded))
+			listenerWaits := (s.op == opCollect || s.op == opProbe) && s.role == listener && strings.HasPrefix(e.text, describe(os.ErrDeadlineExceeded))
 			if listenerWaits && p.script.keyspaceAtCrash(i) >= 0 && p.subjectIsClosed() {
 				s.role, e.text = subject, closed // its redirected invalidations have ended with it
 			}
@@ -87,6 +87,8 @@ func (p *player) run(ctx context.Context, s step) error {
 		return p.collect(s)
 	case opAwaitClose:
 		return p.awaitClose(s)
+	case opProbe:
+		return p.probe(s)
 	case opPause:
 		if !p.atReference() {
 			time.Sleep(s.pause)
@@ -271,6 +273,37 @@ func (p *player) awaitMessage(e entry, since int) error {
 		}
 	}
 	return nil
+}
+
+// probe writes a key with the prefix of s.key until its invalidation arrives. It writes on a connection of its own, so the
+// proxy must restore tracking without a request from the tracking client. There is nothing to wait for unless the
+// reference has invalidated s.key, which it does not for a RESP2 client, for example.
+func (p *player) probe(s step) error {
+	if !slices.ContainsFunc(p.want, func(e entry) bool { return e.kind == invalidation && strings.HasSuffix(e.text, s.key) }) {
+		return nil
+	}
+	key := s.key + ownKeys + "probe"
+	c, err := Dial(p.addrs[p.script.proxies[writer]%len(p.addrs)], p.patience)
+	if err != nil {
+		return err
+	}
+	defer c.Abort()
+	for deadline := time.Now().Add(p.patience); time.Now().Before(deadline); {
+		if err := c.Send(resp.AppendCommand(nil, "INCR", key), p.patience); err != nil {
+			return err
+		}
+		v, err := p.conns[s.role].ReadFrame(lossWait)
+		switch {
+		case errors.Is(err, os.ErrDeadlineExceeded):
+		case err != nil:
+			return err
+		case !p.recordMessage(s.role, v):
+			return fmt.Errorf("reply without a request: %s", Format(v))
+		case strings.Contains(Format(v), key):
+			return nil
+		}
+	}
+	return fmt.Errorf("%s in place of the invalidation of %s", describe(os.ErrDeadlineExceeded), key)
 }
 
 func (p *player) awaitClose(s step) error {

@@ -75,6 +75,7 @@ const (
 	opReceiveOne                  // read the first outstanding reply
 	opCollect                     // read the pub/sub messages and invalidations that the script's earlier requests have triggered
 	opAwaitClose                  // read until the server closes the connection
+	opProbe                       // wait until a tracked prefix causes invalidations
 	opPause
 	opBeginEvent // wait for the other sessions, then start the disruption (such as a crash)
 	opEndEvent   // wait until the disruption (such as a crash) is over
@@ -87,6 +88,7 @@ type step struct {
 	since    int           // for opCollect: index of the first step at which a disruption can affect the awaited messages
 	messages int           // for opCollect: minimum number of messages to wait for; for opAwaitClose: number of RESP frames in the complete output, if not 0
 	pause    time.Duration // opPause: how long to sleep
+	key      string        // opProbe: the key that the next steps change
 	event    Event         // opBeginEvent, opEndEvent: the event that begins or ends
 	keyspace bool          // the server may have the main connection as a subscriber to keyspace events
 	blocked  bool          // for opBeginEvent: the session's main connection is in a blocking command
