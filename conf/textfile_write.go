@@ -53,8 +53,8 @@ func WriteText(file, text string) error {
 // separately, because an unprivileged process may be allowed to set only the group.
 func copyOwner(to *os.File, from fs.FileInfo) {
 	if owner, ok := from.Sys().(*syscall.Stat_t); ok {
-		_ = to.Chown(-1, int(owner.Gid))
-		_ = to.Chown(int(owner.Uid), -1)
+		_ = SetOwner(to, -1, int(owner.Gid))
+		_ = SetOwner(to, int(owner.Uid), -1)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/conf"
 )
 
 // Batch switches all threads of the process to SCHED_BATCH (sched(7)), so that arriving input no longer
@@ -24,6 +26,9 @@ func Batch() error {
 
 // switchPolicy changes the policy of all threads that have the policy from.
 func switchPolicy(from, to uint32) error {
+	if err := conf.CheckSystemCall(unix.SYS_SCHED_SETATTR); err != nil {
+		return err
+	}
 	for {
 		if changed, err := switchThreads(from, to); err != nil || !changed {
 			return err

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/conf"
 )
 
 // Scheduler applies the policy of Batch only while the process receives many commands at a time. Under a light
@@ -24,7 +26,13 @@ type Scheduler struct {
 const batchRate = 10_000
 
 // NewScheduler returns nil if the process does not have the default policy, because its operator has chosen another.
+// It also returns nil if changing the policy may kill the process. That check can start a child process, so it must not
+// be left to the first Adjust under load.
 func NewScheduler(log *slog.Logger) *Scheduler {
+	if err := conf.CheckSystemCall(unix.SYS_SCHED_SETATTR); err != nil {
+		log.Info("Running without adaptive-scheduling: " + err.Error())
+		return nil
+	}
 	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_NORMAL {
 		return nil
 	}

@@ -216,7 +216,7 @@ func createFile(name string, text []byte, mode fs.FileMode) error {
 	}
 	if dir, err := os.Stat(filepath.Dir(name)); err == nil && os.Geteuid() == 0 {
 		owner := dir.Sys().(*syscall.Stat_t)
-		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // some file systems have no owners
+		_ = conf.SetOwner(f, int(owner.Uid), int(owner.Gid)) // some file systems have no owners
 	}
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
