@@ -174,7 +174,7 @@ func TestValuesReachTheirFields(t *testing.T) {
 	m := render(t, "a", everything, "--set=image.repository=quay.io/shop/holdfast,backup.restore={--to=latest}")
 	for name, template := range m.templates() {
 		spec := template.Spec
-		if spec.Containers[0].Image != "mirror.test:5000/shop/holdfast:0.2.0" || len(spec.ImagePullSecrets) != 2 || (spec.ServiceAccountName == "") != (name == "a-holdfast-check") {
+		if spec.Containers[0].Image != "mirror.test:5000/shop/holdfast:0.3.0" || len(spec.ImagePullSecrets) != 2 || (spec.ServiceAccountName == "") != (name == "a-holdfast-check") {
 			t.Errorf("%s lacks the registry, a pull secret or the account: %+v", name, spec)
 		}
 	}
@@ -185,14 +185,14 @@ func TestValuesReachTheirFields(t *testing.T) {
 		node.StartupProbe.HTTPGet.Path, claim.Labels, claim.Spec.AccessModes, set.PersistentVolumeClaimRetentionPolicy.WhenScaled,
 		service.Labels["edge"], service.Spec.Ports[0].NodePort, service.Spec.LoadBalancerSourceRanges,
 		named[*corev1.ServiceAccount](t, m, "a-holdfast").Annotations, named[*corev1.ConfigMap](t, m, "a-extra").Data)
-	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.2.0/24] map[role:shop] map[a:b]\n"; got != want {
+	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.3.0/24] map[role:shop] map[a:b]\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
 }
 
 func TestRegistryIsNotRepeated(t *testing.T) {
 	m := render(t, "a", "--set=global.imageRegistry=mirror.test/shop/,image.repository=mirror.test/shop/holdfast")
-	if got := m.templates()["a-holdfast-node"].Spec.Containers[0].Image; got != "mirror.test/shop/holdfast:0.2.0" {
+	if got := m.templates()["a-holdfast-node"].Spec.Containers[0].Image; got != "mirror.test/shop/holdfast:0.3.0" {
 		t.Errorf("the image is %s", got)
 	}
 }

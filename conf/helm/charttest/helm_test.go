@@ -29,7 +29,7 @@ const (
 	chart     = "../holdfast"
 	root      = "../../.."
 	namespace = "shop"
-	released  = "b02a6a6" // the commit of the previous chart, and the tag of its image
+	released  = "b02a6a6" // the commit of the chart 0.1.0, whose pods are updated differently, and the tag of its image
 )
 
 func must(t *testing.T, err error) {
@@ -88,7 +88,7 @@ func buildProgram(t *testing.T, dir string) string {
 	return program
 }
 
-// checkOutReleased puts the source of the previous release into a new directory, and returns its path.
+// checkOutReleased puts the source of 0.1.0 into a new directory, and returns its path.
 func checkOutReleased(t *testing.T) string {
 	dir := t.TempDir()
 	_, err := run("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, released, dir)
@@ -96,7 +96,7 @@ func checkOutReleased(t *testing.T) string {
 	return dir
 }
 
-// buildReleased is like buildProgram for the previous release.
+// buildReleased is like buildProgram for 0.1.0.
 func buildReleased(t *testing.T, dir string) string {
 	program := filepath.Join(dir, "holdfast")
 	for _, prebuilt := range filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")) {

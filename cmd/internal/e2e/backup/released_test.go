@@ -13,12 +13,12 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Each release ignores the record hf:backup, in the stream and in its append-only file. While it is the master,
+// Each build of 0.1.0 ignores the record hf:backup, in the stream and in its append-only file. While it is the master,
 // nothing is backed up: `status` says so, and that time is a gap.
 func TestReleasesInAGroupThatBacksUp(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	for _, released := range harness.ReleasedPrograms(t) {
+	for _, released := range harness.ReleasesWithout(t, harness.Backup) {
 		t.Run(filepath.Base(released), func(t *testing.T) {
 			t.Parallel()
 			g := startGroup(t, groupOptions{released: released})

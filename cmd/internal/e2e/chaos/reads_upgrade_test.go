@@ -17,7 +17,7 @@ import (
 )
 
 // withoutFresh returns the newest release that refuses consistency "fresh".
-func withoutFresh(t *testing.T) string { return harness.ReleasesWith(t, harness.Serve)[0] }
+func withoutFresh(t *testing.T) string { return harness.NewestWithout(t, harness.FreshReads) }
 
 // install points a symbolic link to a program, as the installation of a package replaces the executable.
 func install(t *testing.T, link, program string) {

@@ -44,9 +44,7 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 		all.each(all.awaitFreshReads)
 		loads = append(loads, all.underLoad("a machine is added and removed", nil, func() { all.addAndRemove(hub) }))
 		moveTo(released)
-		if released == withoutFresh(t) {
-			all.each(all.checkMasterReads)
-		}
+		all.each(all.awaitFreshReads)
 		for i, v := range loads {
 			if audit := all.audit(v); !audit.Clean() {
 				t.Errorf("at the end, the writes of step %d: %v", i+1, audit)

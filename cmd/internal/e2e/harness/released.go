@@ -18,6 +18,12 @@ const (
 	Reload        Feature = 1 // a proxy hands its clients over to a new process
 	FeatureLevels Feature = 2
 	Serve         Feature = 2
+	Backup        Feature = 3
+	CertLogin     Feature = 3 // a proxy logs a client in by its certificate
+	FreshReads    Feature = 3
+	NoMessageLog  Feature = 3 // the append-only file omits messages
+	Versions      Feature = 3 // a proxy names its version to the sentinels
+	Zones         Feature = 3
 )
 
 // ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest
@@ -42,6 +48,19 @@ func ReleasesWithout(t *testing.T, f Feature) []string {
 	t.Helper()
 	all := ReleasedPrograms(t)
 	return all[:min(int(f), len(all))]
+}
+
+// NewestWithout returns the last of the ReleasedPrograms that lack a feature.
+func NewestWithout(t *testing.T, f Feature) string {
+	t.Helper()
+	ReleasesWith(t, f-1) // requires that the list reaches that release
+	return ReleasedPrograms(t)[f-1]
+}
+
+// VersionOf returns the version of one of the ReleasedPrograms.
+func VersionOf(t *testing.T, released string) string {
+	t.Helper()
+	return []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0"}[slices.Index(ReleasedPrograms(t), released)]
 }
 
 // OldestAndNewest returns the first and the last of the programs, so that a test does not take longer with

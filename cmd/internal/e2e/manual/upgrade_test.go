@@ -7,10 +7,11 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back.
+// A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back one version
+// at a time.
 func TestUpgrade(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
-		released := harness.ReleasesWith(t, harness.Serve)[0]
+		released, previous := harness.NewestWithout(t, harness.Backup), harness.ReleasesWith(t, harness.Backup)[0]
 		s.installProgram(released)
 		s.startStore()
 		_, _, c, app := s.newMachine(1), s.newMachine(2), s.newMachine(3), s.newMachine(9)
@@ -47,8 +48,12 @@ func TestUpgrade(t *testing.T) {
 		s.do(docpage.Procedure(t, "security.md", "Turn TLS off"))
 		app.expect("3", endpoint+"incr steps")
 
-		s.installProgram(released)
+		s.installProgram(previous)
 		s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
+		c.await("holdfast status", "upgrade: complete (all 10 components run 0.2.0)", "backup: ok")
+
+		s.installProgram(released)
+		s.do(docpage.Procedure(t, "upgrade.md", "Go back to 0.1.0"))
 		for _, m := range s.machines {
 			m.expect("hahahahah 3", endpoint+"mget abc steps")
 		}

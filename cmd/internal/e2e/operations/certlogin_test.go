@@ -165,7 +165,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 		do("NOPERM", "HOLDFAST", "LOGIN", "default")
 	})
 	t.Run("an earlier release", func(t *testing.T) {
-		p, port := behind(t, harness.ReleasedPrograms(t)[2], "auth-pass secret")
+		p, port := behind(t, harness.NewestWithout(t, harness.CertLogin), "auth-pass secret")
 		do := certifiedClient(t, port, certify(t, ca, time.Hour, "admin"))
 		do("NOAUTH", "PING") // which the proxy answers itself
 		do("OK", "AUTH", "secret")

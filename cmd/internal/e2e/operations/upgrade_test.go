@@ -57,7 +57,7 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
 				t.Parallel()
 				u := newUpgrade(t, released, order.args)
-				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; 0.1.0: nodes ")
+				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.VersionOf(t, released) + ": nodes ")
 				u.moveTo(harness.Program(), order.steps)
 				u.checkLeftOverProxy()
 				u.moveTo(released, order.steps)
@@ -136,8 +136,8 @@ func (u *upgrade) checkVersions() {
 
 // checkLeftOverProxy runs a released proxy beside the upgraded group for a moment, as on an application's host.
 func (u *upgrade) checkLeftOverProxy() {
-	file := filepath.Join(u.T.TempDir(), "proxy.toml")
-	settings := fmt.Sprintf("port = %d\nadmin = \"\"\ngroup = %q\nsentinels = [%q]\n", freeport.Port(u.T), up.Group, u.State().Sentinels[0].Addr)
+	file, port := filepath.Join(u.T.TempDir(), "proxy.toml"), freeport.Port(u.T)
+	settings := fmt.Sprintf("port = %d\nadmin = \"\"\ngroup = %q\nsentinels = [%q]\n", port, up.Group, u.State().Sentinels[0].Addr)
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		u.T.Fatal(err)
 	}
@@ -147,7 +147,11 @@ func (u *upgrade) checkLeftOverProxy() {
 	}
 	stop := func() { proxy.Stop(context.Background(), time.Minute) }
 	defer stop()
-	u.awaitUpgrade("incomplete (0.1.0: proxy on 127.0.0.1; " + conf.Version + ": nodes ")
+	name := harness.Local(port)
+	if slices.Contains(harness.ReleasesWithout(u.T, harness.Versions), u.released) {
+		name = "on 127.0.0.1"
+	}
+	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.VersionOf(u.T, u.released), name, conf.Version))
 	stop()
 	u.checkVersions()
 }

@@ -234,7 +234,7 @@ func TestZonesInStatus(t *testing.T) {
 func TestZonesWithAnEarlierRelease(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	released := harness.ReleasesWith(t, harness.Serve)[0]
+	released := harness.NewestWithout(t, harness.Zones)
 	s := &scene{t: t, zones: "aab"}
 	s.serve(3)
 	args := map[*servedMachine][]string{}

@@ -8,14 +8,13 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Messages reach no append-only file. The group still restarts without a full resync, and an earlier release
+// Messages reach no append-only file. The group still restarts without a full resync, and 0.1.0
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
 	t.Parallel()
 	const args, message = "--nodes 2 --sentinels 1", "a-message-that-no-file-has"
 	c := harness.StartCluster(t, args)
-	programs := harness.ReleasedPrograms(t)
-	for i, next := range []string{harness.Program(), programs[len(programs)-1], harness.Program()} {
+	for i, next := range []string{harness.Program(), harness.NewestWithout(t, harness.NoMessageLog), harness.Program()} {
 		c.AwaitHealthy()
 		harness.MustDo(t, c.Proxy(), "PUBLISH", "channel", message)
 		wantIncrement(c, 2*i+1)
