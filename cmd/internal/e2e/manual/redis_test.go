@@ -54,7 +54,11 @@ func TestFromRedisToCluster(t *testing.T) {
 
 		a, b, _ := s.deploy()
 		wants(t, s.do(docpage.Procedure(t, "migration.md", "Check the server")), "can move to Holdfast")
-		wants(t, s.do(docpage.Procedure(t, "migration.md", "Move to three machines")), "Restored 2 keys")
+		move := docpage.Procedure(t, "migration.md", "Move to three machines")
+		wants(t, s.do(move), "Restored 2 keys")
+		b.expect("OK", "set order:1 later")
+		a.refuses("set +e\n"+move.With("=OLD", "=WRONG")[0].Text, "WRONGPASS") // an operator's shell continues after a failure
+		b.expect("later", "getset order:1 a")                                  // the first copy has not been restored again
 		b.expect("a b", "mget order:1 order:2")
 		b.expect("0", "exists abc")
 
