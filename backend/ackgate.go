@@ -22,7 +22,7 @@ import (
 const maxPending = 8 << 20
 
 // ackGate delays replies until the changes that they expose are confirmed: acknowledged by enough replicas
-// and, with appendfsync always, written to disk. Its atomic fields need no lock.
+// and, with appendfsync always or without holders, in the append-only file. Its atomic fields need no lock.
 type ackGate struct {
 	stats      ackgate.WaitStats
 	waiting    atomic.Int64  // number of clients whose replies are being delayed
@@ -30,7 +30,7 @@ type ackGate struct {
 	announcing atomic.Bool   // a call of announceNow, which tells the replicas the confirmed offset, is scheduled
 	masterDisk atomic.Bool   // true if this master has told its replicas that a write is confirmed only once it is on the master's disk too
 	readable   atomic.Uint64 // replication offset up to which this node may show data to readers while it is not a master
-	dropping   atomic.Int32  // number of event loops that have yet to close their waiting clients (see DropPending)
+	dropping   atomic.Int32  // number of event loops that have yet to close or fail their waiting clients (see abandon)
 
 	lease lease
 
@@ -159,12 +159,30 @@ func loopState(l *netio.Loop) *perLoop {
 
 // endTurn runs at the end of an event loop iteration. It sends the writes executed during the
 // iteration to the replicas in one batch.
-func (p *perLoop) endTurn(n *Node) {
+func (p *perLoop) endTurn(n *Node, l *netio.Loop) {
 	if p.published {
 		p.published = false
 		n.Feeds.Flush()
 	}
+	if len(p.waiting) > 0 {
+		n.gate.releaseWritten(l)
+	}
 	n.clients.recount(p)
+}
+
+// releaseWritten writes the append-only file if replies wait for that, and sends those of loop l. A master that
+// acknowledges writes alone thus wakes no other thread for a write.
+func (g *ackGate) releaseWritten(l *netio.Loop) {
+	log := g.durable.Awaited()
+	if log == nil {
+		return
+	}
+	before := log.Pos()
+	g.durable.CatchUp()
+	g.releasePending(l)
+	if log.Pos() > before {
+		g.onAckProgress() // other loops may wait for the same bytes
+	}
 }
 
 func (p *perLoop) addWaiting(s *session) {
@@ -247,14 +265,20 @@ func (g *ackGate) onAckProgress() {
 // offset in the new replication history could release a reply that waits for the same offset in the
 // old history.
 func (g *ackGate) DropPending() {
+	g.abandon(func(s *session) {
+		s.pending.Drop()
+		s.conn.Close()
+	})
+}
+
+// abandon calls f with every client that has delayed replies, on its event loop. No delayed reply is sent until
+// all loops have done so.
+func (g *ackGate) abandon(f func(*session)) {
 	loops := g.ports.server.Loops()
 	g.dropping.Add(int32(len(loops)))
 	for _, l := range loops {
 		l.Post(func() {
-			loopState(l).each(func(s *session) {
-				s.pending.Drop()
-				s.conn.Close()
-			})
+			loopState(l).each(f)
 			if g.dropping.Add(-1) == 0 {
 				g.onAckProgress()
 			}
@@ -266,9 +290,5 @@ func (g *ackGate) DropPending() {
 // waiting for that file to reach the disk get an error instead.
 func (g *ackGate) failUnsynced(err error) {
 	synced, text := g.durable.Releasable(), aofErrorText(err)
-	for _, l := range g.ports.server.Loops() {
-		l.Post(func() {
-			loopState(l).each(func(s *session) { s.failPending(synced, text) })
-		})
-	}
+	g.abandon(func(s *session) { s.failPending(synced, text) })
 }

@@ -84,7 +84,7 @@ func (g *ackGate) announceCommits() {
 // does not depend on the role, so it is still right while a master resigns. The engine lock is held.
 func (g *ackGate) committedOffset() uint64 {
 	offset := min(max(g.Confirm.Confirmed(), g.Confirm.Reached()), g.Stream.Published())
-	if g.masterDisk.Load() { // after a crash, this node may become the master again with only what is on its disk
+	if g.masterDisk.Load() || g.durable.Awaited() != nil { // after a crash, this node may become the master again with only what is on its disk
 		return min(offset, g.durable.Releasable())
 	}
 	return offset

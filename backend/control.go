@@ -369,7 +369,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 		reply.Incarnation = n.identity.Incarnation()
 	}
 	if r.KnowsProgress {
-		reply.Predecessors = n.identity.Predecessors()
+		reply.Predecessors, reply.Alone = n.identity.Predecessors(), n.alone.Inherited()
 		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.Joined.Load()
 	}
 	if r.KnowsMachines {

@@ -138,6 +138,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.tick()
 		n.clock.announceStep()
 		n.pauseForDisk()
+		n.alone.Update()
 		n.hz.Store(int32(cronFrequency(n.Config(), len(n.clients.all))))
 		took := time.Since(began)
 		if tidying {

@@ -63,6 +63,7 @@ func (n *Node) Start() error {
 		if err := n.identity.Verify(); err != nil {
 			return err
 		}
+		n.alone.Inherit()
 	}
 	if err := n.listen(cfg); err != nil {
 		return err

@@ -189,7 +189,7 @@ func (n *Node) accept(c *netio.Conn) netio.Session {
 	}
 	if l := c.Loop(); l.OnTurnEnd == nil {
 		l.OnFlush = n.aof.Durable.CatchUp
-		l.OnTurnEnd = func() { loopState(l).endTurn(n) }
+		l.OnTurnEnd = func() { loopState(l).endTurn(n, l) }
 	}
 	now := time.Now().UnixMilli()
 	s := &session{

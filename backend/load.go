@@ -20,6 +20,7 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
 	n.keeper.NoteSnapshot(name)
+	n.alone.Inherit()
 	n.keeper.Look()
 	err := n.aof.OpenDir(cfg)
 	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {

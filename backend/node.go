@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/internal/alone"
 	"holdfast/backend/internal/backup"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
@@ -58,6 +59,7 @@ type Node struct {
 	ports         ports
 	roles         rolechange.Manager
 	identity      identity.Identity
+	alone         alone.Keeper
 	joiner        join.Joiner
 	logins        componentLogins
 	upstream      upstream

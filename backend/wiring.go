@@ -2,6 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/acl"
+	"holdfast/backend/internal/alone"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/backup"
 	"holdfast/backend/internal/engine"
@@ -92,6 +93,7 @@ func (n *Node) wireGroup(state *engine.State) {
 		State: state, Home: n.dirs.Home(), AOF: &n.aof, HeldOffset: n.gate.heldOffset, Renewed: n.gate.ResetReadable,
 		Intact: func() bool { return !n.scripts.dead && !n.Loading.Load() },
 	}
+	n.alone.Deps = alone.Deps{State: state, Home: n.dirs.Home(), AOF: &n.aof}
 	n.joiner.Deps = join.Deps{
 		State: state, Users: n.users, NodeID: n.identity.NodeID, Dial: n.dialMaster, Rename: n.roles.RenewIdentity,
 		ControlPort: func() int { return n.ports.control.Port() },
@@ -113,7 +115,7 @@ func (n *Node) wireReplication(state *engine.State) {
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
-		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole() }, InheritPause: n.pause.inherit,
+		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{

@@ -74,27 +74,30 @@ func cut(name string, at int64, confirmed bool) (kept string, err error) {
 	return kept, aof.OS.Truncate(name, at)
 }
 
-// disprove durably removes aof.ProofFile, a marker file that states that the node's append-only files
-// contain every write that it acknowledged. The marker is in the parent of the given append-only
-// file's directory. A file with the marker's name but unrelated contents is kept.
+// disprove durably removes the marker files that state that the node's append-only files contain every
+// write that it acknowledged. They are in the parent of the given append-only file's directory.
 func disprove(file string) error {
 	file, err := filepath.Abs(file)
 	if err != nil {
 		return err
 	}
 	dir := filepath.Dir(filepath.Dir(file))
-	proof := filepath.Join(dir, aof.ProofFile)
-	text, err := conf.ReadText(proof)
+	return errors.Join(removeMarker(dir, aof.ProofFile, "incarnation"), removeMarker(dir, aof.AloneFile, "holders_version"))
+}
+
+// removeMarker durably removes a file in dir. It keeps one that lacks this JSON field, since that only has the
+// marker's name.
+func removeMarker(dir, name, field string) error {
+	marker := filepath.Join(dir, name)
+	text, err := conf.ReadText(marker)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var says struct {
-		Incarnation string `json:"incarnation"`
-	}
-	if err != nil || json.Unmarshal([]byte(text), &says) != nil || says.Incarnation == "" {
+	var fields map[string]any
+	if err != nil || json.Unmarshal([]byte(text), &fields) != nil || fields[field] == nil {
 		return err
 	}
-	if err := os.Remove(proof); err != nil {
+	if err := os.Remove(marker); err != nil {
 		return err
 	}
 	return fsync.Dir(dir)

@@ -34,8 +34,9 @@ type SealReply struct {
 	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
 
-	Data DataSet
-	Zone string // availability-zone; sent only to sentinels with the capability CapZones
+	Alone Alone
+	Data  DataSet
+	Zone  string // availability-zone; sent only to sentinels with the capability CapZones
 }
 
 // Succeeds reports whether the node is proven to have all data of the earlier process runID, that is,
@@ -133,6 +134,7 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.number("offset", s.Offset)
 	w.fitness(s)
 	w.dataSet(s.Data)
+	w.alone(s.Alone)
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
@@ -176,6 +178,7 @@ func (r *fieldReader) sealReply() SealReply {
 		Restarted:   r.optional("restarted") == "1",
 
 		Predecessors: r.optional("predecessors"),
+		Alone:        r.alone(),
 		Data:         r.dataSet(),
 		Zone:         r.optional("zone"),
 	}

@@ -7,6 +7,10 @@ import "fmt"
 // possibly acknowledged write is truncated from them.
 const ProofFile = "incarnation"
 
+// AloneFile is the name of a file beside ProofFile. It states the same of the writes that a master has
+// acknowledged alone.
+const AloneFile = "alone"
+
 // CutAt truncates the named file at offset, which must be the end of a command or transaction, and
 // removes all later files. If the name is empty, only the base is kept. After a crash, either nothing
 // has changed, or the later files are gone and the named file may or may not be truncated. No Log may

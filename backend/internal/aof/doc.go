@@ -41,7 +41,7 @@
 // Replies wait for a sync only with appendfsync always. A power failure may lose the last second of
 // writes with everysec, and more with appendfsync no. With those two policies, a process that is
 // killed during a sync or at the start of a rewrite also loses the writes that it answered meanwhile
-// but had not yet written to the file.
+// but had not yet written to the file. DurableOffset.AwaitWrites prevents that.
 //
 // If another server has appended to the files, they still load, but the replication position is then
 // off by the length of the appended writes, and the node should get a full resync. A Log does not

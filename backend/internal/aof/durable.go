@@ -33,6 +33,7 @@ func PolicyOf(word string) Policy {
 type DurableOffset struct {
 	synced     atomic.Uint64
 	releasable atomic.Uint64
+	awaited    atomic.Bool // see AwaitWrites
 
 	mu    sync.Mutex // held while the other fields change
 	owner atomic.Pointer[Log]
@@ -48,8 +49,24 @@ func NewDurableOffset() *DurableOffset {
 
 // Releasable returns the replication offset up to which writes may be answered. With appendfsync
 // always, that is the offset synced to disk. With the other policies replies do not wait for a sync,
-// and the result is math.MaxUint64.
-func (d *DurableOffset) Releasable() uint64 { return d.releasable.Load() }
+// and the result is math.MaxUint64 or, after AwaitWrites, the offset written to the file.
+func (d *DurableOffset) Releasable() uint64 {
+	if l := d.Awaited(); l != nil {
+		return min(d.releasable.Load(), l.Pos())
+	}
+	return d.releasable.Load()
+}
+
+// AwaitWrites sets whether replies wait until their writes are in the file, whatever the policy.
+func (d *DurableOffset) AwaitWrites(on bool) { d.awaited.Store(on) }
+
+// Awaited returns the Log whose writes the replies wait for, or nil.
+func (d *DurableOffset) Awaited() *Log {
+	if !d.awaited.Load() {
+		return nil
+	}
+	return d.owner.Load()
+}
 
 // Synced returns the replication offset up to which the append-only file is synced to disk, and so
 // survives even a power failure.
@@ -58,7 +75,7 @@ func (d *DurableOffset) Synced() uint64 { return d.synced.Load() }
 // CatchUp appends the unwritten part of the replication stream to the file. Call it before sending
 // replies, so that the answered writes survive a crash of the process. CatchUp never waits for a sync,
 // so while a sync is running or a rewrite is starting, replies may be sent before their writes are in
-// the file. With appendfsync always it does nothing, because replies then wait for Releasable.
+// the file, unless AwaitWrites holds them back. With appendfsync always it does nothing, because replies then wait for Releasable.
 func (d *DurableOffset) CatchUp() {
 	if l := d.owner.Load(); l != nil {
 		l.catchUp()

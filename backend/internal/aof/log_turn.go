@@ -73,6 +73,9 @@ func (l *Log) turn() (idle bool, err error) {
 	if err := l.write(min(end, l.nextTask())); err != nil {
 		return false, err
 	}
+	if l.cfg.Durable.Awaited() == l {
+		l.cfg.Moved()
+	}
 	l.runTasks()
 	if err := l.syncIfDue(); err != nil {
 		return false, err
@@ -96,6 +99,9 @@ func (l *Log) slowDown() {
 	pace := writePace
 	if l.background != nil {
 		pace = overtakenPace
+	}
+	if l.exclusive.Load() && l.cfg.Durable.Awaited() == l {
+		pace = 0 // event loops cannot write, so replies wait for this goroutine
 	}
 	rest := pace - time.Since(l.lastPut)
 	l.fileMu.Unlock()

@@ -43,6 +43,7 @@ type AOF struct {
 	ended   <-chan struct{} // closed when the previous writer has closed its file; nil if there was none
 	delay   atomic.Int64    // DEBUG AOF-FLUSH-SLEEP: pause before each write, ns
 	failed  error           // the current write error, or nil
+	awaited bool            // see AwaitWrites
 	loaded  uint64          // stream offset at the end of the loaded files
 	drift   uint64          // aof.Messages.Drift of the loaded files
 	stamped bool            // the loaded files have timestamps
@@ -72,6 +73,14 @@ func (a *AOF) Lagging() bool { return a.log != nil && a.Stream.Offset()-a.log.Po
 
 // Err returns the error that prevents writing the append-only file, or nil.
 func (a *AOF) Err() error { return a.failed }
+
+// AwaitWrites sets whether a reply waits until its write is in the file. That is suspended while the file cannot
+// be written: writes are refused then, and reads must not wait for the failed ones.
+func (a *AOF) AwaitWrites(on bool) {
+	if a.awaited = on; !on || a.failed == nil {
+		a.Durable.AwaitWrites(on)
+	}
+}
 
 // Dir returns the directory opened by OpenDir.
 func (a *AOF) Dir() *aof.Dir { return a.dir }
@@ -149,11 +158,13 @@ func (a *AOF) writerChanged() {
 		a.failingSince = time.Now()
 	}
 	a.failed = err
+	a.AwaitWrites(a.awaited)
 	a.Disk.Set(byLog, err)
 	a.RefreshFlags()
 	a.Mu.Unlock()
 	if err != nil {
 		a.Failed(err)
+		a.Durable.AwaitWrites(false) // only now, or the replies that Failed replaces could be sent
 	}
 }
 

@@ -184,6 +184,20 @@ func (c *Confirm) Version() (current, pending uint64, ready bool) {
 // (N = 0). The master may then serve only while it holds a lease.
 func (c *Confirm) NeedsLease() bool { return c.confirmed.Load()&leased != 0 }
 
+// Alone returns the version of the pending or else the current quorum if it has no members, and otherwise 0. The
+// master then acknowledges writes alone. A group that is set to write-acks 0 lists the replicas that it has.
+func (c *Confirm) Alone() (version uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch t := &c.tally; {
+	case t.pending != nil && len(t.pending.Members) == 0:
+		return t.pending.Version
+	case t.current != nil && len(t.current.Members) == 0:
+		return t.current.Version
+	}
+	return 0
+}
+
 // N returns the number of replicas that must acknowledge a write, according to the current quorum or
 // the count given to Standalone. It returns 0 if the node is not a master.
 func (c *Confirm) N() int {

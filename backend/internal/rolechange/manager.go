@@ -39,6 +39,7 @@ type Deps struct {
 
 	BeforeChange     func(next role.Kind)          // called before Role is replaced
 	AfterChange      func()                        // called after Role is replaced
+	HoldersProposed  func()                        // called after a master has got new holders
 	InheritPause     func(dataEpoch uint64)        // at a promotion, continues the CLIENT PAUSE of the previous master
 	UnblockClients   func(text string)             // ends all blocking commands with an error
 	BeginExpiryGrace func(epoch uint64)            // suspends expiry on a new master

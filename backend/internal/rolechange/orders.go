@@ -135,6 +135,7 @@ func (m *Manager) Promote(group string, epoch uint64, runID string, h repl.Holde
 	// Redis replica would be disconnected twice, and then pause before retrying.
 	m.Feeds.DropAll("this node was promoted")
 	m.Stream.Publish()
+	m.HoldersProposed()
 	m.Mu.Unlock()
 	m.Stream.Wake()
 	m.Log.Info("Promoted: master of a new epoch, waiting for replicas and sentinels to confirm the promotion before this node serves clients", "epoch", epoch, "offset", end)
@@ -220,6 +221,7 @@ func (m *Manager) ChangeHolders(group string, epoch uint64, h repl.Holders) erro
 	if m.Confirm.Change(h, m.Stream.Offset()) { // Change needs the offset from before the new replica set is announced, because the set applies from that offset
 		m.Gate.AnnounceHolders()
 		m.Stream.Publish()
+		m.HoldersProposed()
 	}
 	return nil
 }

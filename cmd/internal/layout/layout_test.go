@@ -70,6 +70,7 @@ var directions = []struct {
 	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/fsync", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
 	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
 	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
+	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/fsync", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/ackgate", []string{"backend/internal/latency"}},
