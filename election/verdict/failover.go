@@ -7,7 +7,7 @@ import "cmp"
 //
 //  1. The sentinels are a majority and a quorum, and one of them reaches the others and the replicas.
 //  2. A replica that may be promoted can seal.
-//  3. Unless write-acks is 0, so many holders can seal that one of them has every acknowledged write.
+//  3. Unless write-acks is set to 0, so many holders can seal that one of them has every acknowledged write.
 //  4. The new master has enough replicas for write-acks-policy strict, and for min-replicas-to-write.
 func (g *group) failover(quorum Verdict) Verdict {
 	t, lost := g.Topology, g.machineOf(&g.master)
@@ -45,6 +45,8 @@ func (g *group) failover(quorum Verdict) Verdict {
 	switch {
 	case candidates == 0:
 		return No.because("no replica could become the master%s", g.excuses(func(n *node) string { return cmp.Or(excuse(n), "has replica-priority 0") }))
+	case t.WriteAcks == 0 && g.writeAcks > 0 && !g.available:
+		return No.because("the master acknowledges writes alone, so a failover would wait for it%s", g.excuses(excuse))
 	case t.WriteAcks > 0 && !lossless && !g.available:
 		return No.because("to lose no acknowledged write, a failover needs %d of the %s that confirm writes, and would have %d%s", needed, count(g.holders, "replica"), sealing, g.excuses(excuse))
 	case g.strict && candidates-1 < g.writeAcks:

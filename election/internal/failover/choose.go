@@ -38,21 +38,23 @@ type sealedNode struct {
 //     served also counts after a restart, if it can show that its disk lost no data (restartedMaster).
 //  3. Every known node has sealed, so no newer data exists anywhere. Possible data loss is announced if
 //     neither 1 nor 2 holds.
-//  4. N = 0 and any node has sealed. Possible data loss is announced unless the old master has sealed,
-//     or has stopped accepting writes for a switchover, and the chosen node has all its data. If no
-//     member of H has sealed, the choice waits for nodes that are loading their files. It also waits
-//     for a master that may have stopped cleanly with writes that no other node has (shutdown.go).
+//  4. N = 0, the users have chosen write-acks 0 or promotion = available, and any node has sealed. Possible
+//     data loss is announced unless the old master has sealed, or has stopped accepting writes for a
+//     switchover, and the chosen node has all its data. If no member of H has sealed, the choice waits for
+//     nodes that are loading their files. It also waits for a master that may have stopped cleanly with
+//     writes that no other node has (shutdown.go). If N was only lowered to 0, lowered.go applies instead.
 //  5. An operator forces the failover, or the promotion setting is "available" and failover-timeout has
 //     passed. Possible data loss is announced.
 //
 // A node that is loading data, or that failed to apply a replicated command, still reports its
-// replication position in its reply to SEAL. It is never chosen as master (see witness.go).
+// replication position in its reply to SEAL. It is never chosen as master (see witness.go). Nor is a node
+// that has never had the data, while another may have it (firstcopy.go).
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
 // newest epoch, the highest replication offset, a disk that has not failed recently (disks.go), being
 // the preferred node of this failover (Attempt.Prefer), the lowest priority, a clock that agrees with the
-// last master's (otherwise keys expire early or late), and the smallest run ID. If N = 0 and no node is
-// preferred, priority comes before the offset. A node that has never had data comes last. A new group has
+// last master's (otherwise keys expire early or late), and the smallest run ID. Under rule 4, if no node
+// is preferred, priority comes before the offset. A node that has never had data comes last. A new group has
 // its own rules (firstmaster.go), and so does a raft log that the nodes contradict (stalelog.go).
 //
 // A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
@@ -75,10 +77,18 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
 	}
-	best, overruled, reason := pick(g, sealed)
-	loss = cmp.Or(loss, overruled)
+	best, forced, reason := pick(g, sealed)
+	loss = cmp.Or(loss, forced)
 	if reason == "" {
 		best, reason = withoutStalled(g, a, sealed, withStoppedWrites(g, a, sealed, best), waited)
+	}
+	if reason == "" {
+		reason = awaitsData(g, a, sealed, best, waited)
+	}
+	if reason == "" {
+		var lacks string
+		lacks, reason = checkSuccessor(g, a, counted, best, waited)
+		loss = cmp.Or(loss, lacks)
 	}
 	if reason != "" {
 		return nil, reason + witnessesText(answered)
@@ -86,9 +96,6 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	n, members, reason := firstHolders(g, a, best, sealed, waited)
 	if reason != "" {
 		return nil, best.addr + " could be the master, but " + reason + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
-	}
-	if loss == "" && g.Holders.N == 0 && g.Opened.Epoch > 0 && !holdsAllOfOld(g, a, best, counted) && !a.drained.into(g, best) {
-		loss = "asynchronous replication (write-acks 0)"
 	}
 	return &group.Choose{
 		Epoch: g.Epoch, Addr: best.addr, RunID: best.RunID, Offset: best.Offset,
@@ -110,6 +117,8 @@ func firstHolders(g *group.Group, a *Answers, best sealedNode, sealed []sealedNo
 	switch rule := zoneRuleFor(g, a, best.addr, n); {
 	case len(members) < n:
 		return 0, nil, fmt.Sprintf("write-acks %d needs %d replicas, and only %d have answered", n, n, len(members))
+	case n == 0 && g.Settings.WriteAcks > 0:
+		return 0, nil, "" // a master without holders knows that it is alone (lowered.go)
 	case !rule.unmet(members):
 		return n, rule.admit(members), ""
 	case waits:
@@ -177,7 +186,7 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 		return "", "no node has answered"
 	case h.N >= 1 && len(h.Members) > 0 && have >= need:
 		return "", ""
-	case oldSealed(g, sealed) != nil:
+	case oldSealed(g, sealed) != nil, lowered(g) && a.drainedInto(g, sealed):
 		return "", ""
 	case restartedMaster(g, a, sealed) != nil && !moreMayCome(g, a, sealed, waited):
 		return "", "" // the restarted master has its data; in case its disk was restored from a backup, the other nodes were given time to report newer data
@@ -187,14 +196,23 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 		return "", "a node with acknowledged writes is not in the sentinels' configuration: start it, or add it there"
 	case all:
 		return "every node answered, but those that held the last writes were restarted", ""
-	case h.N == 0 && g.Opened.Epoch > 0 && (have > 0 || !loading) && !awaitsStopped(g, a, sealed):
+	case asynchronous(g) && g.Opened.Epoch > 0 && (have > 0 || !loading) && !awaitsStopped(g, a, sealed):
 		return "", ""
-	case g.Attempt.Cause == group.ForForce:
-		return "forced by an operator", ""
-	case g.Settings.Available && waited > g.Settings.FailoverTimeout:
-		return "promotion = available and failover-timeout has passed", ""
+	case overruled(g, waited) != "":
+		return overruled(g, waited), ""
 	}
 	return "", waitsFor(g, a, sealed, have, need)
+}
+
+// overruled returns why the users want a master now, even if writes are lost, or "" if they do not.
+func overruled(g *group.Group, waited time.Duration) string {
+	switch {
+	case g.Attempt.Cause == group.ForForce:
+		return "forced by an operator"
+	case g.Settings.Available && waited > g.Settings.FailoverTimeout:
+		return "promotion = available and failover-timeout has passed"
+	}
+	return ""
 }
 
 // memberCount counts the replicas that take part in a failover. The field here lists the incarnations of the nodes that
@@ -230,6 +248,9 @@ func waitsFor(g *group.Group, a *Answers, sealed []sealedNode, have, need int) s
 	if g.Opened.Epoch == 0 {
 		return "the first master is chosen once every known node has answered" + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
+	if lowered(g) {
+		return loweredWait(g, a, sealed)
+	}
 	if awaitsStopped(g, a, sealed) {
 		return "promotion = safe: waiting for the last master, " + g.Opened.Addr + ", which may have stopped with writes that no other node has" +
 			missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
@@ -243,6 +264,10 @@ func recoveryAdvice(g *group.Group, a *Answers, waitedFor []string) string {
 	if !slices.ContainsFunc(waitedFor, func(addr string) bool { return a.node(addr).down || a.node(addr).refused > 0 }) {
 		return ""
 	}
+	return forceAdvice(g)
+}
+
+func forceAdvice(g *group.Group) string {
 	return ". Start them again, and the group continues by itself with the newest data. If they are permanently lost, " +
 		"run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel: the group continues without them, and writes that only they have are lost"
 }
@@ -318,11 +343,6 @@ func oldSealed(g *group.Group, sealed []sealedNode) *sealedNode {
 	return nil
 }
 
-func holdsAllOfOld(g *group.Group, a *Answers, best sealedNode, sealed []sealedNode) bool {
-	old := cmp.Or(oldSealed(g, sealed), restartedMaster(g, a, sealed))
-	return old != nil && compareHistory(best, *old) >= 0
-}
-
 // into reports whether the old master stopped accepting writes for a switchover (DRAIN), and node n
 // has replicated everything up to its final offset.
 func (d drained) into(g *group.Group, n sealedNode) bool {
@@ -377,7 +397,7 @@ func better(g *group.Group, a, b sealedNode) int {
 		return -1
 	case y && !x:
 		return 1
-	case g.Holders.N == 0 && g.Attempt.Prefer == "":
+	case asynchronous(g) && g.Attempt.Prefer == "":
 		return cmp.Or(epoch, priority, offset, rested, clock, runID)
 	}
 	return cmp.Or(epoch, offset, rested, prefer, priority, clock, runID)

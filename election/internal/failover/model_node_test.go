@@ -38,6 +38,7 @@ type modelNode struct {
 	loadUntil   time.Time // it is loading its files, and obeys nothing
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
+	store    modelStore
 	links    modelLinks
 	uploader modelUploader
 	ailment  ailment
@@ -95,10 +96,11 @@ func (n *modelNode) dataEpoch() uint64 {
 // start begins a new process, which knows what its disk has.
 func (n *modelNode) start() {
 	name, history, runs := n.name, n.history, append(slices.Clone(n.runs), n.runID())
-	*n = modelNode{w: n.w, addr: n.addr, promised: n.promised, disk: n.disk, run: n.run + 1, alive: true, role: protocol.RoleNone, acks: map[string]ack{}}
+	*n = modelNode{w: n.w, addr: n.addr, promised: n.promised, disk: n.disk, store: n.store, run: n.run + 1, alive: true, role: protocol.RoleNone, acks: map[string]ack{}}
 	if n.w.durable {
 		n.name, n.history, n.runs = name, history, runs
 	}
+	n.load()
 	if n.name == "" {
 		n.rename()
 	}
@@ -171,7 +173,7 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 			n.rename()
 		}
 		sealed = n.position()
-		sealed.Predecessors = strings.Join(n.runs, ",")
+		sealed.Predecessors, sealed.Alone = strings.Join(n.runs, ","), n.store.inherited
 		return sealed, 0, nil
 	case c.Command == protocol.Promote:
 		return sealed, 0, n.promote(c.Epoch, c.RunID, holders)
@@ -268,7 +270,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 		p.HoldersVersion = version
 	}
 	if n.pending != nil {
-		p.HoldersPending, p.HoldersReady = n.pending.version, n.confirmed(*n.pending, n.pending.noted) || n.w.fault == readyAtOnce
+		p.HoldersPending, p.HoldersReady = n.pending.version, n.confirmed(*n.pending, n.pending.noted) && n.recorded() || n.w.fault == readyAtOnce
 	}
 	p.Loading = n.loading() || n.resyncing() || n.recovering
 	switch {
@@ -317,10 +319,11 @@ func (n *modelNode) release() {
 		case n.w.fault == heedsNewPairAlone && n.pending != nil:
 			old = true
 		}
-		if !old || !next {
+		if !old || !next || n.awaitsFile(at) {
 			return
 		}
 		n.released = at
+		n.noteAlone(n.history[at-1])
 		n.w.answered(n, n.history[at-1], at)
 	}
 }

@@ -28,8 +28,9 @@ type world struct {
 	began     time.Time
 	now       time.Time
 	fault     fault
-	durable   bool // what a node confirms is on its disk, and its incarnation outlives the process
-	slowLoads bool // a restarted node takes a while to load its files, and to resync
+	durable   bool       // what a node confirms is on its disk, and its incarnation outlives the process
+	files     modelFiles // otherwise: what a node finds after a crash
+	slowLoads bool       // a restarted node takes a while to load its files, and to resync
 	wire      []*event
 	numbers   int
 
@@ -53,6 +54,7 @@ type world struct {
 	losses int      // announced
 	moves  int      // planned switchovers
 	lossy  uint64   // epoch that the last of them was announced with
+	promise
 	trace  []string
 	backup modelBackup
 
@@ -162,7 +164,8 @@ func (w *world) apply(c group.Command) {
 		w.checkRelease(c)
 		if c.Loss != "" {
 			w.losses++
-			w.kept, w.backup.lasting, w.lossy = nil, nil, c.Epoch
+			w.backup.lasting, w.lossy = nil, c.Epoch
+			w.excuse(c)
 		}
 	case *group.Seal:
 		w.checkID()
@@ -211,8 +214,8 @@ func (w *world) answered(n *modelNode, r record, at int) {
 		return
 	}
 	w.acknowledged = append(w.acknowledged, modelMessage{r.id, modelPosition{n.acted, at}})
-	if n.acted < w.lossy && n.inForce.n > 0 {
-		return // what the holders of an earlier master confirmed may be what was announced as lost since
+	if n.acted < w.waivedAt && n.inForce.n > 0 {
+		return // what the holders of an earlier master confirmed may be what the users have given up since
 	}
 	if n.acted < w.opened {
 		if m := w.nodes[g.Opened.Addr]; m.runID() == g.Opened.RunID && !slices.Contains(m.history, r) {
@@ -349,6 +352,7 @@ func (w *world) propose(l *leader, c group.Command) {
 func (w *world) act(l *leader, g *group.Group, action Action) {
 	switch x := action.(type) {
 	case Commit:
+		w.noteWaiver(g, x.Command)
 		w.propose(l, x.Command)
 	case Ask:
 		w.probe(l, g, w.nodes[x.Addr])
@@ -457,6 +461,7 @@ func (w *world) millisecond() {
 			n.write(w.number())
 		}
 		n.replicate(w.r)
+		n.persist()
 		n.release()
 		n.upload()
 	}
@@ -632,8 +637,7 @@ func few() int {
 	return *histories
 }
 
-// Whatever happens: no master lacks an acknowledged write unless its loss was
-// announced, no write is answered before the holders of that moment confirmed
+// Whatever happens: every master keeps the promise, no write is answered before the holders of that moment confirmed
 // it, no replaced master answers what the next ones lack, and the group comes back.
 func TestModelAnything(t *testing.T) {
 	for seed := range uint64(few()) {
@@ -645,7 +649,7 @@ func TestModelAnything(t *testing.T) {
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to continue from there.
-var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43}
+var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43, recordsWithoutSync: 52}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {

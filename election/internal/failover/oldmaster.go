@@ -11,7 +11,8 @@ import (
 // that this master acknowledged if all of these conditions hold:
 //
 //  1. The node reports that master's run ID as one of its own earlier processes. It does so only if it
-//     can show that its disk has lost no data since then.
+//     can show that its disk has lost no data since then. In a lowered group, that master's append-only
+//     file is enough (lowered.go).
 //  2. Its data reaches that master's epoch. A master that was promoted just after a full resync may still
 //     have had its former data on disk.
 //  3. The node has the address at which that master was chosen, and all nodes with the same incarnation have answered.
@@ -26,7 +27,7 @@ func restartedMaster(g *group.Group, a *Answers, sealed []sealedNode) *sealedNod
 	for i, n := range sealed {
 		chosenHere := func(s group.Start) bool { return s.Epoch == g.Opened.Epoch && s.Addr == n.addr }
 		namesake := func(addr string) bool { return a.incarnation(g, addr) == n.Incarnation }
-		if n.Succeeds(g.Opened.RunID) && n.DataEpoch >= g.Opened.Epoch && !n.foreign(g) &&
+		if (n.Succeeds(g.Opened.RunID) || n.loggedAlone(g)) && n.DataEpoch >= g.Opened.Epoch && !n.foreign(g) &&
 			slices.ContainsFunc(g.Starts, chosenHere) && !slices.ContainsFunc(unsealed(g, sealed), namesake) {
 			return &sealed[i]
 		}

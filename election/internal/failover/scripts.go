@@ -53,7 +53,7 @@ func (s *step) replaceBusy(script string) (remark string) {
 		}
 	}
 	fit := s.candidate(func(string) bool { return true }) != ""
-	if !fit || g.Holders.N > 0 && up < needed(g.Holders) {
+	if !fit || lowered(g) || g.Holders.N > 0 && up < needed(g.Holders) {
 		return busy + ", and too few replicas are up for another node to take over. SHUTDOWN NOSAVE on that node ends both the script and the master's process"
 	}
 	remark = busy + "; another node" + takesOver

@@ -14,8 +14,9 @@ import (
 //  1. A stopping master is replaced by a planned switchover (replaceStopping).
 //  2. A stopping node is never chosen and never becomes a holder. Its position still counts toward the
 //     choice, like that of a node that is loading (witness.go).
-//  3. With N = 0 a master can stop with writes that no other node has. They are on its disk, so the next
-//     choice waits for it (awaitsStopped), and prefers it when it returns (withStoppedWrites).
+//  3. With N = 0 a master can stop with writes that no other node has. They are on its disk, so even a group
+//     that accepts a loss at a crash waits for it (awaitsStopped), and prefers it when it returns
+//     (withStoppedWrites).
 
 // stopping reports whether the node's last PROBE reply said that it is shutting down.
 func (n *node) stopping() bool { return n.probe != nil && n.probe.Stopping }
@@ -93,10 +94,7 @@ func (a *Answers) lastReport(g *group.Group) (last sealedNode, heard bool) {
 // ended before its own term, as when the sentinels were stopped first. It then waits unless a holder
 // has outlived that master, which lets its replicas catch up before it stops.
 func awaitsStopped(g *group.Group, a *Answers, sealed []sealedNode) bool {
-	if g.Holders.N > 0 || g.Opened.Epoch == 0 || a.Level < group.LevelProgress || lastMasterSealed(g, sealed) {
-		return false
-	}
-	if slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.eligible() && a.drained.into(g, n) }) {
+	if !asynchronous(g) || g.Opened.Epoch == 0 || a.Level < group.LevelProgress || lastMasterSealed(g, sealed) || a.drainedInto(g, sealed) {
 		return false
 	}
 	switch last, heard := a.lastReport(g); {

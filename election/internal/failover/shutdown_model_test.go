@@ -98,17 +98,23 @@ func TestModelStaggeredStops(t *testing.T) {
 // The master has served alone, and only its replicas return.
 func TestModelChoiceWaitsForStoppedMaster(t *testing.T) {
 	stop := func(w *world, n *modelNode) { w.shutDown(n); w.run(510) }
+	crash := func(_ *world, n *modelNode) { killAll(n) }
+	unobserved := func(w *world, n *modelNode) { killAll(n); w.elect() }
 	for name, c := range map[string]struct {
 		end              func(*world, *modelNode)
+		acks             int
 		available, waits bool
 	}{
-		"stopped":               {end: stop, waits: true},
-		"stopped unobserved":    {end: func(w *world, n *modelNode) { killAll(n); w.elect() }, waits: true},
-		"crashed":               {end: func(_ *world, n *modelNode) { killAll(n) }},
-		"promotion = available": {end: stop, available: true},
+		"stopped":                        {end: stop, waits: true},
+		"stopped unobserved":             {end: unobserved, waits: true},
+		"crashed":                        {end: crash},
+		"lowered and stopped":            {end: stop, acks: 1, waits: true},
+		"lowered and stopped unobserved": {end: unobserved, acks: 1, waits: true},
+		"lowered and crashed":            {end: crash, acks: 1, waits: true},
+		"promotion = available":          {end: stop, acks: 1, available: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newStoppingWorld(t, 1, group.Settings{WriteAcks: 1, Available: c.available})
+			w := newStoppingWorld(t, 1, group.Settings{WriteAcks: c.acks, Available: c.available})
 			master, first, second := w.cast()
 			killAll(first, second)
 			w.until(1000, "N falls", func() bool { return w.group().Holders.N == 0 })

@@ -37,7 +37,7 @@ func doubtLog(g *group.Group, a *Answers, sealed []sealedNode, waited time.Durat
 		return "", ""
 	}
 	const outdated = "the sentinels' log is out of date, perhaps restored from a backup"
-	if len(sealed) == len(g.Nodes) || g.Attempt.Cause == group.ForForce || g.Settings.Available && waited > g.Settings.FailoverTimeout {
+	if len(sealed) == len(g.Nodes) || overruled(g, waited) != "" {
 		return outdated, ""
 	}
 	return "", "promotion = safe: waiting for replicas, because the holders may have changed: " + outdated +

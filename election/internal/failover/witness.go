@@ -55,7 +55,7 @@ func vouching(sealed []sealedNode) []sealedNode {
 	counted := slices.Clone(sealed)
 	for i, n := range counted {
 		if n.Unfit != "" {
-			counted[i].RunID, counted[i].Predecessors = "", ""
+			counted[i].RunID, counted[i].Predecessors, counted[i].Alone = "", "", protocol.Alone{}
 		}
 	}
 	return counted

@@ -1,0 +1,113 @@
+package failover
+
+import (
+	"slices"
+
+	"holdfast/backend/protocol"
+)
+
+// modelFiles is how the nodes of a world persist data, unless that world is durable.
+type modelFiles int
+
+const (
+	noFiles   modelFiles = iota
+	snapshots            // now and then
+	logs                 // an append-only file, written soon and synced now and then
+)
+
+const (
+	repliesBeforeWriting fault = "a master without holders replies before the write is in its file"
+	recordsWithoutSync   fault = "a master without holders stores its record without syncing its file"
+	trustsAnyFile        fault = "a restarted master passes a snapshot off as its append-only file"
+	hidesPowerCuts       fault = "a restarted master takes its file for complete after a power cut"
+)
+
+// modelStore is a node's files, and its side of package alone.
+type modelStore struct {
+	written, synced []record        // what outlives the process, and a power cut
+	record          protocol.Alone  // Complete until the next power cut
+	inherited       protocol.Alone  // what this process reports
+	answeredAlone   map[record]bool // by this disk's masters
+}
+
+// alone returns the version of the holders under which the master acknowledges alone, or 0.
+func (n *modelNode) alone() uint64 {
+	for _, p := range []*pair{n.pending, &n.inForce} {
+		if n.role == protocol.RoleMaster && p != nil && len(p.members) == 0 {
+			return p.version
+		}
+	}
+	return 0
+}
+
+// persist moves the files on by a millisecond.
+func (n *modelNode) persist() {
+	w, s := n.w, &n.store
+	if w.files == noFiles || !n.alive || n.frozen {
+		return
+	}
+	if w.files == logs && w.r.IntN(4) == 0 || w.r.IntN(500) == 0 {
+		s.written = slices.Clip(n.history)
+	}
+	if w.r.IntN(1000) == 0 {
+		s.synced = s.written
+	}
+	if !n.recorded() && w.r.IntN(4) == 0 {
+		s.record = protocol.Alone{Epoch: n.acted, HoldersVersion: n.alone(), Complete: true}
+		if w.files == logs {
+			s.written = slices.Clip(n.history)
+		}
+		if w.fault != recordsWithoutSync {
+			s.synced = s.written
+		}
+	}
+}
+
+// recorded reports whether the master has stored every record that it needs.
+func (n *modelNode) recorded() bool {
+	records := n.w.files == logs || n.w.fault == trustsAnyFile
+	return !records || n.alone() == 0 || n.store.record.Epoch == n.acted && n.store.record.HoldersVersion == n.alone()
+}
+
+func (n *modelNode) awaitsFile(offset int) bool {
+	return n.w.files == logs && n.alone() > 0 && !shareHistory(n.store.written, n.history, offset) && n.w.fault != repliesBeforeWriting
+}
+
+func (n *modelNode) noteAlone(r record) {
+	if n.w.files == noFiles || n.alone() == 0 {
+		return
+	}
+	if n.store.answeredAlone == nil {
+		n.store.answeredAlone = map[record]bool{}
+	}
+	n.store.answeredAlone[r] = true
+}
+
+// load reads the files at the start of a process.
+func (n *modelNode) load() {
+	if n.w.files != noFiles {
+		n.history, n.store.inherited = slices.Clone(n.store.written), n.store.record
+	}
+}
+
+// cutPower ends the process, and drops what it has not synced.
+func (n *modelNode) cutPower() {
+	n.w.log("power cut at %s", n.addr)
+	killAll(n)
+	if n.w.unsynced == nil {
+		n.w.unsynced = map[record]bool{}
+	}
+	for i, r := range n.history {
+		if n.store.answeredAlone[r] && !shareHistory(n.store.synced, n.history, i+1) {
+			n.w.unsynced[r] = true
+		}
+	}
+	n.store.written, n.store.record.Complete = n.store.synced, n.w.fault == hidesPowerCuts
+}
+
+// loseDisk ends the process, and empties its directory.
+func (n *modelNode) loseDisk() {
+	n.w.log("%s loses its disk", n.addr)
+	killAll(n)
+	n.store, n.history, n.name, n.runs = modelStore{}, nil, "", nil
+}

@@ -1,0 +1,72 @@
+package failover
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"holdfast/election/internal/group"
+)
+
+// With too few replicas, write-acks-policy degrade lets the master acknowledge writes alone. That costs copies,
+// but the users have not accepted the loss of a write. Such a group is lowered, and has its own rules:
+//
+//  1. Only a node that provably has the master's writes succeeds it: the master itself, or a node that has
+//     reached the offset at which the master sealed or drained. Otherwise the group waits, however the master
+//     went.
+//  2. A master that returns with its append-only file has those writes, also after a crash (loggedAlone).
+//     If the file may have lost its unsynced end, as in a power failure, possible data loss is announced.
+//  3. A master that returns without that file proves nothing. The choice then waits for every node, since each
+//     may have the last copy of a write, and announces possible data loss.
+//  4. An operator can end the wait with FORCE.
+
+// asynchronous reports whether the last master needed no acknowledgements, and the users have accepted that a
+// failover then loses its last writes.
+func asynchronous(g *group.Group) bool {
+	return g.Holders.N == 0 && (g.Settings.WriteAcks == 0 || g.Settings.Available)
+}
+
+// lowered reports whether the last master needed no acknowledgements, although the users have accepted no loss.
+func lowered(g *group.Group) bool {
+	return g.Opened.Epoch > 0 && g.Holders.N == 0 && !asynchronous(g)
+}
+
+// loggedAlone reports whether the node has loaded the append-only file of the lowered master, or that of a
+// master chosen since.
+func (n sealedNode) loggedAlone(g *group.Group) bool {
+	return lowered(g) && (n.Alone.Epoch == g.Opened.Epoch && n.Alone.HoldersVersion == g.Holders.Version || n.Alone.Epoch > g.Opened.Epoch)
+}
+
+// drainedInto reports whether the last master has drained, and a node that can be chosen has all its data.
+func (a *Answers) drainedInto(g *group.Group, sealed []sealedNode) bool {
+	return slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.eligible() && a.drained.into(g, n) })
+}
+
+// checkSuccessor compares best with a last master that needed no acknowledgements. Its results are those of
+// mayChoose.
+func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (loss, reason string) {
+	running := oldSealed(g, sealed)
+	old := cmp.Or(running, restartedMaster(g, a, sealed))
+	behind := old == nil || compareHistory(best, *old) < 0
+	switch {
+	case g.Holders.N > 0 || g.Opened.Epoch == 0 || a.drained.into(g, best):
+	case behind && (asynchronous(g) || old == nil):
+		loss = "asynchronous replication (write-acks 0)"
+	case behind:
+		if loss = overruled(g, waited); loss == "" {
+			reason = "no node that could become the master has the writes that " + old.addr + " acknowledged alone" + priorityAdvice(g, *old)
+		}
+	case running == nil && !old.Succeeds(g.Opened.RunID) && !old.Alone.Complete:
+		loss = "the master acknowledged writes alone, and its machine or volume was restarted since"
+	}
+	return loss, reason
+}
+
+// loweredWait tells the operator what a lowered group waits for.
+func loweredWait(g *group.Group, a *Answers, sealed []sealedNode) string {
+	what := "the last master, " + g.Opened.Addr + ", which may have acknowledged writes that no other node has"
+	if lastMasterSealed(g, sealed) {
+		what = "replicas, because the last master, " + g.Opened.Addr + ", has returned without proof that it has every acknowledged write"
+	}
+	return "promotion = safe: waiting for " + what + missing(g, a, sealed) + forceAdvice(g)
+}
