@@ -150,7 +150,7 @@ func (s *session) Data(_ *netio.Conn, in []byte) int {
 		s.closeAfterReplies()
 		return len(in)
 	case more:
-		s.conn.Loop().Post(s.conn.Redeliver)
+		s.conn.Yield()
 	}
 	return took
 }

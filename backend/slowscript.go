@@ -184,8 +184,6 @@ func (r *scriptRunner) resumeEngine() {
 }
 
 // resumeLater schedules the paused script to continue after the event loop has served other clients.
-// It uses a timer, because a task that reposted itself would run many times before the loop polled its
-// connections.
 func (r *scriptRunner) resumeLater() {
 	s := r.s
 	if r.atBreakpoint {

@@ -34,11 +34,12 @@ type Conn struct {
 	refusedSend        bool  // a Send or Lend was refused; call Drained once the kernel has accepted all output
 	broken             bool  // a write has failed
 	paused             bool  // the session wants no data for now
+	yielded            bool  // the session continues with its input in the next loop iteration; see Yield
 	resumesWhenSent    bool  // input is paused only until the kernel has accepted all output
 	frozen             bool  // I/O is suspended while the connection moves to another process (move.go)
 	dialled            bool  // outgoing connection, so the peer expects no replies
 	halfClosed         bool  // the peer has stopped sending but still receives replies
-	endedWhilePaused   bool  // TLS reported the end of the input while the connection was paused
+	endedWhilePaused   bool  // TLS reported the end of the input while the connection was paused or had yielded
 	isLingering        bool  // closing, and waiting for the kernel to accept the last bytes
 	sentCloseNotify    bool  // the TLS close_notify alert was sent
 	failure            error // why the connection is being closed, if reading or writing has failed

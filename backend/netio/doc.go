@@ -30,6 +30,9 @@
 //     another connection.
 //  3. After SetStrict, a Conn flushes only when the kernel has accepted all earlier output.
 //     Bytes that are still in its output buffer have certainly not been sent.
+//  4. An iteration runs only the functions that were posted before it began to run them. Work that
+//     continues by Loop.Post or Conn.Yield therefore starves nobody: between two of its steps, the loop
+//     flushes its output, polls its sockets, and runs the timers and functions that are due.
 //
 // Handlers run to completion: a slow one delays every connection of its loop. A panic in a handler is not
 // caught, because half-changed state must not be served.

@@ -1,12 +1,12 @@
 package netio
 
-// This is the only file that accesses private fields of gnet. It uses nine of them:
+// This is the only file that accesses private fields of gnet. It uses eight of them:
 //
 //	Client            eng
 //	engine            eventLoops
 //	baseLoadBalancer  eventLoops
 //	eventloop         poller
-//	netpoll.Poller    fd, efd, wakeupCall, urgentAsyncTaskQueue, asyncTaskQueue
+//	netpoll.Poller    fd, efd, wakeupCall, urgentAsyncTaskQueue
 //
 // The comment on the poller type explains why private fields are needed. They are looked up by name
 // and type when a server starts. If a gnet upgrade changes a field, Start panics, so every network test fails.
@@ -25,8 +25,7 @@ type gnetPoller struct {
 	fd      int                  // epoll descriptor
 	wakeFd  int                  // eventfd that wakes the loop
 	isAwake *int32               // while 1, queuing a task does not write the eventfd
-	urgent  queue.AsyncTaskQueue // high-priority tasks
-	relaxed queue.AsyncTaskQueue // low-priority tasks
+	tasks   queue.AsyncTaskQueue // high-priority tasks; nothing here queues others
 }
 
 // gnetLoopsOf returns the event loops of a client that has started.
@@ -47,8 +46,7 @@ func gnetPollerOf(loop gnet.EventLoop) gnetPoller {
 		fd:      *privateField[int](v, "fd"),
 		wakeFd:  *privateField[int](v, "efd"),
 		isAwake: privateField[int32](v, "wakeupCall"),
-		urgent:  *privateField[queue.AsyncTaskQueue](v, "urgentAsyncTaskQueue"),
-		relaxed: *privateField[queue.AsyncTaskQueue](v, "asyncTaskQueue"),
+		tasks:   *privateField[queue.AsyncTaskQueue](v, "urgentAsyncTaskQueue"),
 	}
 }
 

@@ -33,7 +33,7 @@ func (c *Conn) handle(events uint32, shared []byte) {
 		c.writeQueued()
 	}
 	// While the connection moves to another process (frozen), that process reads the input.
-	if c.closed || !failed && (events&readEvents == 0 || c.halfClosed || c.frozen) {
+	if c.closed || c.yielded || !failed && (events&readEvents == 0 || c.halfClosed || c.frozen) {
 		return
 	}
 	switch n, err := c.read(shared); {

@@ -135,7 +135,7 @@ func (c *Conn) arrived(in []byte) {
 	case err == nil:
 	case err != io.EOF:
 		c.CloseAfterWrite()
-	case c.paused:
+	case c.paused, c.yielded:
 		c.endedWhilePaused = true
 	default:
 		c.halfCloseTLS()

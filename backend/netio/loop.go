@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -27,8 +26,8 @@ type Loop struct {
 	// OnFlush runs once before each batch of connections is flushed.
 	OnFlush func()
 
-	gnet             gnet.EventLoop
 	poller           *poller
+	turn             uint64  // counts the iterations
 	depth            int     // nesting of handlers; the outermost one flushes when it ends
 	toFlush          []*Conn // connections to flush when the current handler ends
 	toFlushAtTurnEnd []*Conn // connections to flush at the end of the turn
@@ -48,7 +47,7 @@ const (
 )
 
 func newLoop(g gnet.EventLoop) *Loop {
-	l := &Loop{gnet: g}
+	l := new(Loop)
 	l.poller = replacePoller(g, l.beginTurn, l.endTurn)
 	return l
 }
@@ -56,17 +55,20 @@ func newLoop(g gnet.EventLoop) *Loop {
 // Post runs fn on the loop, after everything that was posted before. It may be called from any goroutine and
 // does not block. The loop is woken only if its mailbox was empty. After the server has stopped, fn is not
 // run.
+//
+// If an event handler of the loop posts fn, it runs in the same iteration. If a posted function or a timer does,
+// the loop first flushes its output and polls its sockets.
 func (l *Loop) Post(fn func()) {
 	l.mu.Lock()
 	first := len(l.inbox) == 0
 	l.inbox = append(l.inbox, fn)
 	l.mu.Unlock()
 	if first {
-		_ = l.gnet.Execute(context.Background(), gnet.RunnableFunc(l.drain))
+		l.poller.queue(l.drain)
 	}
 }
 
-func (l *Loop) drain(context.Context) error {
+func (l *Loop) drain(any) error {
 	l.enter()
 	defer l.leave()
 	l.mu.Lock()
@@ -115,6 +117,7 @@ func (l *Loop) flushDirty() {
 }
 
 func (l *Loop) beginTurn(now time.Time) {
+	l.turn++
 	if l.OnTurnBegin != nil {
 		l.OnTurnBegin(now)
 	}

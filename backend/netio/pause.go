@@ -29,6 +29,26 @@ func (c *Conn) Resume() {
 	}
 }
 
+// Yield is called from Session.Data to let the loop serve others. Data gets the unconsumed input again in the
+// next loop iteration. Until then the socket is not read: input would pile up faster than the session
+// consumes it, and the end of the input would overtake the requests before it.
+func (c *Conn) Yield() {
+	c.yielded = true
+	c.continueAfter(c.loop.turn)
+}
+
+// continueAfter ends a Yield in the iteration that follows the given one.
+func (c *Conn) continueAfter(turn uint64) {
+	c.loop.Post(func() {
+		if c.loop.turn == turn {
+			c.continueAfter(turn)
+			return
+		}
+		c.yielded = false
+		c.listen()
+	})
+}
+
 // listen resumes reading and delivers buffered input, unless the connection is paused, closed, or
 // moving to another process.
 func (c *Conn) listen() {
@@ -37,7 +57,7 @@ func (c *Conn) listen() {
 	}
 	c.updateEvents()
 	c.Redeliver()
-	if c.endedWhilePaused && !c.paused {
+	if c.endedWhilePaused && !c.paused && !c.yielded {
 		c.endedWhilePaused = false
 		c.halfCloseTLS()
 	}
@@ -46,7 +66,7 @@ func (c *Conn) listen() {
 // Redeliver passes the bytes that the session did not consume to it again, for a session that stopped in the
 // middle of its input and can continue now.
 func (c *Conn) Redeliver() {
-	if len(c.in) > 0 && !c.reading && !c.paused && !c.frozen && !c.closing && !c.closed {
+	if len(c.in) > 0 && !c.reading && !c.paused && !c.yielded && !c.frozen && !c.closing && !c.closed {
 		c.loop.enter()
 		defer c.loop.leave()
 		c.deliver(c.in)

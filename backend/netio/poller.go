@@ -37,11 +37,8 @@ type poller struct {
 // inputSize is the size of an ordinary socket read in bytes.
 const inputSize = 64 << 10
 
-// Limits on the number of epoll events and of tasks that one loop iteration handles.
-const (
-	turnEvents = 512
-	turnTasks  = 256 // applies to low-priority tasks only; all urgent tasks run
-)
+// turnEvents is the most epoll events that one loop iteration handles.
+const turnEvents = 512
 
 // replacePoller replaces gnet's polling in the event loop g. The begin and end callbacks run
 // at the start and at the end of each loop iteration.
@@ -54,13 +51,17 @@ func replacePoller(g gnet.EventLoop, begin func(now time.Time), end func()) *pol
 		input:      make([]byte, mediumRead),
 		stopped:    make(chan struct{}),
 	}
-	_ = own.Trigger(queue.HighPriority, func(any) error {
+	own.queue(func(any) error {
 		err := own.run()
 		own.stop() // not deferred: during a panic, a session could wait forever for a lock that its handler holds
 		return err
-	}, nil)
+	})
 	return own
 }
+
+// queue adds a task, and wakes the loop if it sleeps. It may be called from any goroutine. All tasks have the
+// same priority, so they share one of gnet's queues and keep their order.
+func (p *poller) queue(task queue.Func) { _ = p.Trigger(queue.HighPriority, task, nil) }
 
 // add registers a new connection for event handling.
 func (p *poller) add(c *Conn) error {
@@ -126,7 +127,7 @@ func (p *poller) run() error {
 func (p *poller) wait(events []unix.EpollEvent) (n int, err error) {
 	atomic.StoreInt32(p.isAwake, 0)
 	timeout := -1
-	if !p.urgent.IsEmpty() || !p.relaxed.IsEmpty() {
+	if !p.tasks.IsEmpty() {
 		timeout = 0
 	}
 	ok := false
@@ -160,27 +161,15 @@ func (p *poller) handle(ev *unix.EpollEvent) {
 	}
 }
 
-// runTasks runs what other goroutines, and gnet, have queued.
+// runTasks runs the tasks that are queued now. Those that arrive meanwhile wait for the next iteration.
+// Otherwise work that continues by posting a task would keep the loop from polling and flushing until it ends.
 func (p *poller) runTasks() error {
-	for t := p.urgent.Dequeue(); t != nil; t = p.urgent.Dequeue() {
-		if err := runTask(t); err != nil {
-			return err
-		}
-	}
-	for range turnTasks {
-		t := p.relaxed.Dequeue()
-		if t == nil {
-			break
-		}
-		if err := runTask(t); err != nil {
+	for range p.tasks.Length() { // a task is counted only after it is queued, so Dequeue finds one
+		t := p.tasks.Dequeue()
+		err := t.Exec(t.Param)
+		if queue.PutTask(t); err != nil { // only gnet's request to shut down has an error
 			return err
 		}
 	}
 	return nil
-}
-
-// runTask returns the task's error. Only gnet's request to shut down has one.
-func runTask(t *queue.Task) error {
-	defer queue.PutTask(t)
-	return t.Exec(t.Param)
 }
