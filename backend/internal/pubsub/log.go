@@ -11,11 +11,14 @@ import (
 )
 
 const (
-	// LogSize is the most memory that a Log takes, in bytes.
+	// LogSize is the most memory that the messages of a Log take, in bytes.
 	LogSize = 16 << 20
 
 	chunkSize  = 64 << 10
 	headerSize = 25 // epoch, offset, the lengths of channel and payload, and the shard flag
+
+	// chunkMessages is the most messages in a chunk. It limits only the room that is left behind a large message.
+	chunkMessages = chunkSize / headerSize
 )
 
 // Message is one published message or keyspace event.
@@ -37,7 +40,10 @@ type Log struct {
 	floor protocol.Position
 	first uint64
 
-	end uint64 // the index after the last message
+	end      uint64 // the index after the last message
+	appended int    // counts the messages
+
+	matches matchCache
 }
 
 // chunk holds consecutive messages.
@@ -45,6 +51,9 @@ type chunk struct {
 	data  []byte
 	index uint64            // of data[0]
 	last  protocol.Position // of the last message
+	count int               // of the messages
+
+	directory *directory // nil until a replay needs it
 }
 
 func (c *chunk) end() uint64 { return c.index + uint64(len(c.data)) }
@@ -86,7 +95,7 @@ func (l *Log) Append(m Message) {
 		b[len(b)-1] = 1
 	}
 	c.data, c.last = append(append(b, m.Channel...), m.Payload...), m.At
-	l.end = c.end()
+	l.end, l.appended, c.count = c.end(), l.appended+1, c.count+1
 }
 
 // skip makes the log start after a message that is too large to keep.
@@ -102,7 +111,7 @@ func (l *Log) skip(at protocol.Position, size int) {
 func (l *Log) roomFor(size int) *chunk {
 	if n := len(l.chunks); n > 0 {
 		c := &l.chunks[n-1]
-		if len(c.data)+size <= cap(c.data) {
+		if len(c.data)+size <= cap(c.data) && c.count < chunkMessages {
 			return c
 		}
 		l.end = c.index + uint64(cap(c.data))
@@ -158,11 +167,10 @@ func (l *Log) Find(c protocol.Cursor) (index uint64, ok bool) {
 	}
 }
 
-// Read returns the first message from index on, and the index after it. The log must have that index, and it must
-// be below End. The message is valid until the next Append.
-func (l *Log) Read(index uint64) (m Message, next uint64) {
-	c := &l.chunks[sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].end() > index })]
-	return c.read(max(index, c.index))
+// chunkAt returns the chunk with the first message from index on. The log must have that index, and it must be below
+// End. The chunk is valid until the next Append.
+func (l *Log) chunkAt(index uint64) *chunk {
+	return &l.chunks[sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].end() > index })]
 }
 
 func (c *chunk) read(index uint64) (m Message, next uint64) {

@@ -16,18 +16,31 @@ var (
 	ErrAhead     = errors.New("the subscriber has received messages that the node lacks")
 )
 
-// Limits of one step of a replay, which holds the engine lock.
+// Limits of one step of a replay, which holds the engine lock. They are small, because a loop iteration takes a step
+// for each resuming subscriber. Publishers run between the steps, so the limits rise with what they have added:
+// otherwise the replay might never reach the end of the log.
 const (
-	stepMatches = 8192 // comparisons of a message with a subscription
-	stepBytes   = 256 << 10
+	stepWork  = 2048 // comparisons of a channel with a subscription or another channel
+	stepBytes = 32 << 10
+
+	catchUpMessages = 8192 // the most new messages that raise stepWork
+	catchUpWork     = 4    // for each of them and each comparison that Hub.Publish would make for the subscriber
+	catchUpBytes    = 1 << 20
 )
 
-// Replay reads from a Log the messages that a subscriber has missed.
+// Replay reads from a Log the messages that a subscriber has missed. In each chunk it first selects the messages that
+// concern the subscriber (directory.go), and reads only those.
 type Replay struct {
-	log   *Log
-	id    uint64          // of the log, which may be reset between two steps
-	index uint64          // of the next message
-	skip  protocol.Cursor // counts how many of the next frames the subscriber already has
+	log      *Log
+	id       uint64          // of the log, which may be reset between two steps
+	index    uint64          // of the next message
+	skip     protocol.Cursor // counts how many of the next frames the subscriber already has
+	patterns []string        // the subscriber's, sorted
+	selected selection       // in the chunk of the next message
+	work     int             // comparisons so far
+
+	end      uint64 // of the log at the last step
+	appended int    // likewise
 }
 
 // Replay begins a replay at c.
@@ -36,38 +49,70 @@ func (l *Log) Replay(c protocol.Cursor) (*Replay, error) {
 	if !ok {
 		return nil, ErrBeyondLog
 	}
-	return &Replay{log: l, id: l.id, index: index, skip: c}, nil
+	return &Replay{log: l, id: l.id, index: index, skip: c, end: l.end, appended: l.appended}, nil
 }
 
 // Step appends some more frames for the subscriptions s to b, in the order in which Hub.Publish sends them. done is
-// true at the end of the log, and with an error.
+// true at the end of the log, and with an error. s must not change between the steps.
 func (r *Replay) Step(b []byte, proto int, s *Subscriptions) (_ []byte, done bool, err error) {
-	if r.id != r.log.id || !r.log.Has(r.index) {
+	l := r.log
+	if r.id != l.id || !l.Has(r.index) {
 		return b, true, ErrBeyondLog
 	}
-	var patterns [][]byte
-	for _, pattern := range slices.Sorted(maps.Keys(s.names[Patterns])) {
-		patterns = append(patterns, []byte(pattern))
+	if r.patterns == nil {
+		r.patterns = slices.Sorted(maps.Keys(s.names[Patterns]))
 	}
-	for matches, limit := 0, len(b)+stepBytes; r.index < r.log.end; matches += 1 + len(patterns) {
-		if matches > stepMatches || len(b) > limit {
+	maxWork := r.work + stepWork + min(l.appended-r.appended, catchUpMessages)*catchUpWork*(1+len(r.patterns))
+	caughtUp := r.index + l.end - r.end // as far from the end as after the last step
+	r.end, r.appended = l.end, l.appended
+	for limit, hardLimit := len(b)+stepBytes, len(b)+catchUpBytes; r.index < l.end; {
+		if r.work > maxWork || len(b) > min(limit, hardLimit) {
 			return b, false, nil
 		}
-		var m Message
-		m, r.index = r.log.Read(r.index)
-		if _, has := s.names[channelKind(m.Shard)][string(m.Channel)]; has && r.isNew(m.Channel) {
-			b = AppendMessage(b, proto, channelKind(m.Shard), "", m.Channel, m.Payload)
-		}
-		for _, pattern := range patterns {
-			if !m.Shard && command.Match(pattern, m.Channel, false) && r.isNew(m.Channel) {
-				b = AppendMessage(b, proto, Patterns, string(pattern), m.Channel, m.Payload)
-			}
+		if b = r.advance(b, proto, s); r.index <= caughtUp {
+			limit = len(b) + stepBytes
 		}
 	}
 	if r.skip.Messages > 0 || r.skip.Keyspace > 0 {
 		return b, true, ErrAhead
 	}
 	return b, true, nil
+}
+
+// advance does the next piece of work, which is bounded by the size of a chunk or the number of patterns.
+func (r *Replay) advance(b []byte, proto int, s *Subscriptions) []byte {
+	c, sel := r.log.chunkAt(r.index), &r.selected
+	r.index = max(r.index, c.index)
+	switch {
+	case r.index >= sel.chunkEnd:
+		r.work += sel.begin(c, r.index, s)
+	case r.index >= sel.end:
+		return r.appendFrames(b, proto, s, c, r.patterns)
+	case sel.compared < len(r.patterns):
+		r.work += sel.addPattern(c, r.patterns[sel.compared], &r.log.matches)
+	default:
+		if r.index = sel.next(c, r.index); r.index < sel.end {
+			return r.appendFrames(b, proto, s, c, sel.patterns)
+		}
+	}
+	return b
+}
+
+// appendFrames appends the frames of the next message, which is in c. Of the subscriber's patterns, only the given
+// ones may match.
+func (r *Replay) appendFrames(b []byte, proto int, s *Subscriptions, c *chunk, patterns []string) []byte {
+	var m Message
+	m, r.index = c.read(r.index)
+	r.work += 1 + len(patterns)
+	if _, has := s.names[channelKind(m.Shard)][string(m.Channel)]; has && r.isNew(m.Channel) {
+		b = AppendMessage(b, proto, channelKind(m.Shard), "", m.Channel, m.Payload)
+	}
+	for _, pattern := range patterns {
+		if !m.Shard && command.Match([]byte(pattern), m.Channel, false) && r.isNew(m.Channel) {
+			b = AppendMessage(b, proto, Patterns, pattern, m.Channel, m.Payload)
+		}
+	}
+	return b
 }
 
 // isNew counts one frame, and reports whether the subscriber lacks it.
@@ -110,7 +155,7 @@ func (c *Changes) MayHaveEvents(since protocol.Cursor, epoch uint64) bool {
 
 // mayMatchEvents reports whether a channel or pattern may deliver keyspace events.
 func (k Kind) mayMatchEvents(name string) bool {
-	if i := strings.IndexAny(name, `*?[\`); k == Patterns && i >= 0 && strings.HasPrefix(protocol.EventPrefix, name[:i]) {
+	if i := strings.IndexAny(name, wildcards); k == Patterns && i >= 0 && strings.HasPrefix(protocol.EventPrefix, name[:i]) {
 		return true
 	}
 	return k != Shards && strings.HasPrefix(name, protocol.EventPrefix)
