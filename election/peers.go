@@ -137,7 +137,7 @@ func (l *loop) runPeer(ctx context.Context, p *peer) {
 // peerOptions returns the options for connections to other sentinels.
 func (s *Sentinel) peerOptions() client.Options {
 	user, password := localconf.PeerLogin(s.settings.Config())
-	return client.Options{User: user, Password: password, TLS: s.tls.outward}
+	return client.Options{User: user, Password: password, TLS: s.tls.outward, SmallPackets: true}
 }
 
 // report tells the leader which masters this sentinel considers down, after each change and at regular

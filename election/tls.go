@@ -80,4 +80,6 @@ func raftTLS(v *netio.TLSInventory, now func() *conf.TLS, optional bool) (*conse
 
 // nodeOptions returns the options for connections to nodes. They contain no credentials, because the
 // probe authenticates after it has connected.
-func (s *Sentinel) nodeOptions() client.Options { return client.Options{TLS: s.tls.outward} }
+func (s *Sentinel) nodeOptions() client.Options {
+	return client.Options{TLS: s.tls.outward, SmallPackets: true}
+}

@@ -33,6 +33,8 @@ type Options struct {
 	Timeout  time.Duration      // limit for each operation whose context has no deadline; 0 means DefaultTimeout
 	MaxReply int                // maximum size of one reply in bytes; 0 means DefaultMaxReply
 	OnPush   func(v resp.Value) // called for each push message during Do and Receive; if nil, pushes are dropped
+
+	SmallPackets bool // the connection must also work where large packets are dropped
 }
 
 // Conn is one connection. It is not safe for concurrent use, except for Close.
@@ -53,11 +55,15 @@ type Conn struct {
 func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	ctx, cancel := withDefaultTimeout(ctx, opt)
 	defer cancel()
-	nc, err := resolver.Default.Dial(ctx, new(net.Dialer), addr)
+	var d net.Dialer
+	if opt.SmallPackets {
+		d.Control = resolver.SmallSegments
+	}
+	nc, err := resolver.Default.Dial(ctx, &d, addr)
 	if err != nil {
 		return nil, err
 	}
-	if nc, err = resolver.Default.Secure(ctx, new(net.Dialer), nc, addr, opt.TLS); err != nil {
+	if nc, err = resolver.Default.Secure(ctx, &d, resolver.SmallWrites(nc), addr, opt.TLS); err != nil {
 		return nil, fmt.Errorf("client: TLS with %s: %w", addr, err)
 	}
 	c := New(nc, opt)

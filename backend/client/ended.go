@@ -3,19 +3,20 @@ package client
 import (
 	"errors"
 	"net"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
 
 // Ended returns a channel that is closed when the peer closes the connection or its process dies, so that an
-// idle caller notices immediately. The channel is nil unless the connection is TCP. Ended may be called once,
+// idle caller notices immediately. The channel is nil unless the connection is a socket. Ended may be called once,
 // before Close.
 func (c *Conn) Ended() <-chan struct{} {
 	nc := c.nc
 	if secured, ok := nc.(interface{ NetConn() net.Conn }); ok {
 		nc = secured.NetConn()
 	}
-	tcp, ok := nc.(*net.TCPConn)
+	tcp, ok := nc.(interface{ File() (*os.File, error) })
 	if !ok {
 		return nil
 	}

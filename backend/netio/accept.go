@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"holdfast/backend/netio/resolver"
 )
 
 // netListener is a listener whose clients a goroutine accepts: for TLS, and for Unix sockets.
@@ -96,7 +98,7 @@ func (s *Server) acceptTLS(conn net.Conn, cfg *tls.Config) {
 		defer cancel()
 		var secret *tlsState // stays nil for a plain client that is admitted
 		if admit(life, conn, cfg, s.opts.Log, func() (err error) {
-			secret, err = tlsHandshake(life, conn, func(c net.Conn) *tls.Conn { return tls.Server(c, cfg) })
+			secret, err = tlsHandshake(life, resolver.SmallWrites(conn), func(c net.Conn) *tls.Conn { return tls.Server(c, cfg) })
 			return err
 		}) != nil {
 			conn.Close()

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
+	"holdfast/backend/netio/resolver"
 )
 
 // Config configures a Server.
@@ -114,9 +115,9 @@ func (s *Server) serve(conn net.Conn, slot *admission.Slot) {
 		delete(s.conns, conn)
 		s.mu.Unlock()
 	}()
-	stream := conn
+	stream := resolver.SmallWrites(conn)
 	if cfg := s.cfg.TLS(); cfg != nil {
-		stream = netio.AcceptTLS(conn, cfg, s.cfg.Log)
+		stream = netio.AcceptTLS(stream, cfg, s.cfg.Log)
 	}
 	s.cfg.Serve(stream, slot)
 }

@@ -17,6 +17,7 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -173,7 +174,7 @@ func (s *Server) accept(ln listener) {
 		}
 		netio.KeepAlive(nc, s.Settings.Config().TCPKeepalive)
 		tcp, _ := nc.(*net.TCPConn)
-		if ln.tls != nil {
+		if nc = resolver.SmallWrites(nc); ln.tls != nil {
 			nc = netio.AcceptTLS(nc, ln.tls, s.Log)
 		}
 		c := &conn{server: s, nc: nc, tcp: tcp, id: s.nextID.Add(1), proto: 2, user: s.Users.Default(), authed: s.Users.Open(), since: time.Now()}

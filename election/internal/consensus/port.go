@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 )
 
@@ -71,7 +72,7 @@ const acceptPause = 10 * time.Millisecond
 // sort passes a connection to raft, unless its handshake fails.
 func (p *port) sort(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(firstByteWait))
-	ready, greets, err := p.identify(conn)
+	ready, greets, err := p.identify(resolver.SmallWrites(conn))
 	if err == nil && greets {
 		ready, err = p.handshake(ready)
 	}

@@ -75,9 +75,9 @@ func (t *TLS) connect(ctx context.Context, conn net.Conn, addr string) (net.Conn
 
 // connect connects to the raft port of another member, with TLS if that is configured.
 func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{Control: limitSilence}
+	d := net.Dialer{Control: tuneSocket}
 	conn, err := resolver.Default.Dial(ctx, &d, addr)
-	if err != nil || n.cfg.TLS == nil {
+	if conn = resolver.SmallWrites(conn); err != nil || n.cfg.TLS == nil {
 		return conn, err
 	}
 	secured, err := n.cfg.TLS.connect(ctx, conn, addr)

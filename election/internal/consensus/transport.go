@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"holdfast/backend/netio/resolver"
 )
 
 const (
@@ -80,8 +82,12 @@ func (c outgoing) Close() error {
 	return c.Conn.Close()
 }
 
-// limitSilence makes a connection fail when its packets are dropped, long before rpcTimeout.
-func limitSilence(_, _ string, c syscall.RawConn) error {
+// tuneSocket makes a connection fail when its packets are dropped, long before rpcTimeout. It also asks for small
+// packets: a leader whose heartbeats arrive, but not its entries, would stay the leader and commit nothing.
+func tuneSocket(network, addr string, c syscall.RawConn) error {
+	if err := resolver.SmallSegments(network, addr, c); err != nil {
+		return err
+	}
 	return c.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(networkTimeout.Milliseconds()))
 	})
