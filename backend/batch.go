@@ -6,6 +6,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/netio/portcheck"
 	"holdfast/backend/resp"
 )
 
@@ -117,7 +118,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		args, size, err := s.parser.Next(in[took:])
 		if err != nil {
-			x.Err("ERR " + err.Error())
+			x.Err("ERR " + err.Error() + portcheck.Padding(in[took:]))
 			s.closing = true
 			break
 		}

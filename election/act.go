@@ -129,7 +129,7 @@ func (l *loop) checkPort(a *failover.Answers, c failover.CheckPort) {
 	secure := l.s.nodeOptions().TLS
 	l.start(func(ctx context.Context) {
 		var outage *protocol.Outage
-		if r := portcheck.Check(ctx, c.Master.Addr, c.Others, secure); !r.Answers {
+		if r := portcheck.Check(ctx, c.Master.Addr, c.Others, secure); !r.Answers && !r.DropsLarge { // this machine may be the one that drops them
 			outage = &protocol.Outage{Connects: r.Connects, Reached: r.Reached}
 		}
 		l.post(func() { a.PortChecked(c, outage, time.Now()) })

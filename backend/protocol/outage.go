@@ -16,6 +16,10 @@ type Outage struct {
 	For      time.Duration `json:"for"`      // how long the master's data port has been failing every check
 	Connects bool          `json:"connects"` // the port accepts connections, and does not answer on them
 	Reached  []string      `json:"reached"`  // addresses of the other nodes whose data ports do answer the reporter
+
+	// DropsLarge means that the port answers small packets only. Connects is set too, which is all that earlier
+	// releases read.
+	DropsLarge bool `json:"drops_large,omitempty"`
 }
 
 // Args returns the HOLDFAST OUTAGE request with which a proxy reports o to a sentinel. Only sentinels

@@ -6,9 +6,13 @@
 package portcheck
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,11 +32,26 @@ const attemptEvery = Timeout / 4
 // login, is not delayed by CLIENT PAUSE, and is not counted as a command.
 const question = "*?\r\n"
 
+// largeQuestion is malformed too. It follows a blank line of padding, and a node pads its reply, so that large
+// packets have to pass in both directions.
+const largeQuestion = "*??\r\n"
+
+var padding = strings.Repeat(" ", 4000)
+
+// Padding returns what a node appends to its error reply to a malformed request.
+func Padding(request []byte) string {
+	if bytes.HasPrefix(request, []byte(largeQuestion)) {
+		return padding
+	}
+	return ""
+}
+
 // Result is the outcome of a check.
 type Result struct {
-	Answers  bool     // whether the master replied; if it did, the other fields are left unset
-	Connects bool     // the master accepts TCP connections, although it does not answer
-	Reached  []string // addresses of the other nodes that answered
+	Answers    bool     // whether the master replied; if it did, the other fields are left unset
+	Connects   bool     // the master accepts TCP connections, although it does not answer
+	DropsLarge bool     // the master answers in small packets only, so the network is at fault and not its load
+	Reached    []string // addresses of the other nodes that answered
 }
 
 // Check tests whether the master's data port answers within Timeout and, if it does not, which of the
@@ -40,21 +59,29 @@ type Result struct {
 func Check(ctx context.Context, master string, others []string, secure *tls.Config) Result {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	var wg sync.WaitGroup
+	var r Result
 	reached := make([]bool, len(others))
 	for i, addr := range others {
 		wg.Go(func() {
 			if pause(ctx) { // wait before trying other nodes: the master usually answers first, which ends the check
-				_, reached[i] = try(ctx, addr, secure)
+				_, reached[i] = try(ctx, addr, secure, true)
 			}
 		})
 	}
-	connects, answers := try(ctx, master, secure)
+	wg.Go(func() { // begins later and ends earlier than the large question, so that a slow master is not taken for a bad network
+		ctx, cancel := context.WithTimeout(ctx, Timeout-attemptEvery)
+		defer cancel()
+		if pause(ctx) {
+			_, r.DropsLarge = try(ctx, master, secure, false)
+		}
+	})
+	connects, answers := try(ctx, master, secure, true)
 	cancel()
 	wg.Wait()
 	if answers {
 		return Result{Answers: true}
 	}
-	r := Result{Connects: connects}
+	r.Connects = connects
 	for i, addr := range others {
 		if reached[i] {
 			r.Reached = append(r.Reached, addr)
@@ -63,25 +90,30 @@ func Check(ctx context.Context, master string, others []string, secure *tls.Conf
 	return r
 }
 
-// try opens connections to a node until it answers on one of them, or ctx is done.
-func try(ctx context.Context, addr string, secure *tls.Config) (connects, answers bool) {
+// try opens connections to a node until it answers on one of them, or ctx is done. They use either large packets
+// or only small ones.
+func try(ctx context.Context, addr string, secure *tls.Config, large bool) (connects, answers bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	d, request := net.Dialer{Control: resolver.SmallSegments}, question
+	if large {
+		d, request = net.Dialer{}, padding+"\r\n"+largeQuestion
+	}
 	var wg sync.WaitGroup
 	var connected, answered atomic.Bool
 	for again := true; again; again = pause(ctx) {
 		wg.Go(func() {
-			conn, err := resolver.Default.Dial(ctx, new(net.Dialer), addr)
+			conn, err := resolver.Default.Dial(ctx, &d, addr)
 			if err != nil {
 				return
 			}
 			connected.Store(true)
-			if conn, err = resolver.Default.Secure(ctx, new(net.Dialer), conn, addr, secure); err != nil {
+			if conn, err = resolver.Default.Secure(ctx, &d, resolver.SmallWrites(conn), addr, secure); err != nil {
 				return
 			}
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			if ask(conn) {
+			if ask(conn, request) {
 				answered.Store(true)
 				cancel()
 			}
@@ -91,13 +123,11 @@ func try(ctx context.Context, addr string, secure *tls.Config) (connects, answer
 	return connected.Load(), answered.Load()
 }
 
-// ask sends the test request on conn and reports whether any reply arrives.
-func ask(conn net.Conn) bool {
-	if _, err := conn.Write([]byte(question)); err != nil {
-		return false
-	}
-	n, _ := conn.Read(make([]byte, 256))
-	return n > 0
+// ask sends the request on conn and reports whether a whole line arrives in reply.
+func ask(conn net.Conn, request string) bool {
+	_, _ = io.WriteString(conn, request) // a node that refuses the connection may have replied and closed it already
+	_, err := bufio.NewReaderSize(conn, 2*len(padding)).ReadSlice('\n')
+	return err == nil
 }
 
 // pause waits for the next attempt. It returns false if ctx is done first.

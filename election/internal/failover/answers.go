@@ -27,6 +27,7 @@ type Answers struct {
 	phase          seenPhase
 	drained        drained
 	progress       progress
+	onTrial        bool // the master has succeeded an unreachable one, and has not shown yet that it does better (stream.go)
 	backoff        backoff
 	repeats        repeats
 	newcomers      map[string]time.Time // when each unknown replica was first seen

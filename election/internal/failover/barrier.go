@@ -19,6 +19,7 @@ import (
 //     full resync, and at most down-after for a holder to connect and catch up. If fewer than N holders
 //     are left, the failover restarts with a lower N, which the +write-acks-degraded event announces.
 //     The time limit does not apply while a slow read delays the holder or the master (reading.go).
+//     If the master is to blame, another one is tried first (stream.go).
 //  3. These rules do not affect which nodes must answer before a master is chosen (see choose). That
 //     depends only on the holders of the old master.
 //  4. A returning replica becomes a holder only when it has nearly caught up. Otherwise every write
@@ -133,9 +134,9 @@ func (s *step) farBehind(addr string) bool {
 	return fed && s.a.node(s.g.Master.Addr).probe.Offset-feed.Acked > caughtUpWithin
 }
 
-// caughtUp returns the replicas that stream from the master and are neither far behind nor stopping.
+// caughtUp returns the replicas that stream from the master and acknowledge, and are neither far behind nor stopping.
 func (s *step) caughtUp() []string {
-	return slices.DeleteFunc(s.streaming(), func(addr string) bool { return s.farBehind(addr) || s.a.node(addr).stopping() })
+	return slices.DeleteFunc(s.streaming(), func(addr string) bool { return s.farBehind(addr) || s.acksStopped(addr) || s.a.node(addr).stopping() })
 }
 
 // catchingUp reports whether a returning replica is still too far behind to count toward write-acks;

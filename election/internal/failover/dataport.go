@@ -61,6 +61,7 @@ type proxyOutage struct {
 // connected to the forwarding sentinel.
 func (a *Answers) OutageReported(o protocol.Outage, sentinel string, proxies int, now time.Time) {
 	w := &a.progress
+	o.Connects = o.Connects && !o.DropsLarge // a master that answers small packets is not slow
 	w.outages = slices.DeleteFunc(w.outages, func(old proxyOutage) bool {
 		return now.Sub(old.at) > outageFor || old.sentinel == sentinel && old.Witness == o.Witness && old.Via == o.Via
 	})
@@ -103,30 +104,35 @@ func (s *step) cutOffProxies() (most []proxyOutage) {
 // lostByProxies detects a master that does not respond to proxies. If most proxies have lost the
 // master, only a node that all of those proxies can reach may replace it, so that fewer are cut off
 // afterwards. If exactly half have lost it, repeated failovers could move the master back and forth,
-// so a pause between failovers (backoff) is enforced.
+// so a pause between failovers (backoff) is enforced. Fewer count like half if they lose only large packets,
+// and exchange those with most nodes: the fault is then not at their end, and an idle proxy does not notice it.
 func (s *step) lostByProxies() *stall {
 	outages := s.cutOffProxies()
 	if len(outages) == 0 {
 		return nil
 	}
 	proxies := max(outages[len(outages)-1].proxies, len(outages))
-	f := &stall{kind: group.Unreachable, slow: 2*len(outages) == proxies, reached: s.g.Others()}
+	f := &stall{kind: group.Unreachable, reached: s.g.Others()}
 	var names []string
+	dropsLarge := true
 	for _, o := range outages {
-		f.slow = f.slow || o.Connects
+		f.slow, dropsLarge = f.slow || o.Connects, dropsLarge && o.DropsLarge
 		f.reached = slices.DeleteFunc(f.reached, func(addr string) bool { return !slices.Contains(o.Reached, addr) })
 		names = append(names, o.Witness)
 	}
 	slices.Sort(names)
 	f.reason = fmt.Sprintf("the data port of the master %s does not answer %d of %d proxies (%s)",
 		s.g.Master.Addr, len(outages), proxies, strings.Join(slices.Compact(names), ", "))
+	if dropsLarge {
+		f.reason += " except in small packets"
+	}
 	switch {
-	case 2*len(outages) < proxies:
-		f.slow, f.obstacle = false, "most proxies can still reach it"
-	case 2*len(outages) == proxies: // exactly half report an outage; wait briefly, because a majority would allow a failover without backoff
-		f.unproved = outages[0].For < s.g.Settings.DownAfter+checkEvery
+	case 2*len(outages) > proxies:
+		f.deserted = !dropsLarge || len(f.reached) > 0 // if every link drops them, only write-acks-policy can help
+	case 2*len(outages) == proxies, dropsLarge && 2*len(f.reached) > len(s.g.Nodes): // wait briefly, because a majority would allow a failover without backoff
+		f.slow, f.unproved = true, outages[0].For < s.g.Settings.DownAfter+checkEvery
 	default:
-		f.deserted = true
+		f.slow, f.obstacle = false, "most proxies can still reach it"
 	}
 	return f
 }
@@ -152,19 +158,4 @@ func (s *step) lostByReplicas() *stall {
 	}
 	return &stall{kind: group.Unreachable, slow: k.outage.Connects, reached: k.outage.Reached,
 		reason: fmt.Sprintf("the data port of the master %s answers neither its replicas nor the leading sentinel", s.g.Master.Addr)}
-}
-
-// isolated detects a master that has lost contact with all its replicas while write-acks-policy strict
-// forbids it to continue alone. A failover can help, because the replicas may still reach each other.
-func (s *step) isolated() *stall {
-	g := s.g
-	heard := func(addr string) bool {
-		return s.reading(addr) || s.couldServe(addr) && !(s.overdue(addr) && s.ackWaitFor(addr).silent)
-	}
-	replicas := slices.DeleteFunc(g.Others(), g.Spare) // contact with a spare replica confirms no write
-	if !g.Settings.Strict || g.Holders.N == 0 || !slices.ContainsFunc(replicas, s.couldServe) || slices.ContainsFunc(replicas, heard) {
-		return nil
-	}
-	return &stall{kind: group.Unreachable, slow: true, unproved: s.confirming(g.Holders) > 0, reached: replicas,
-		reason: fmt.Sprintf("the master %s has lost contact with all its replicas", g.Master.Addr)}
 }

@@ -19,7 +19,7 @@ import (
 //     free (desired).
 //  3. write-acks is not lowered while a reading replica could supply an acknowledgement: neither under a
 //     serving master (pair), nor in the choice of the next one (choose), nor at its barrier (awaited).
-//  4. Its silence is no evidence against the master, and it does not take over (canSeal, isolated).
+//  4. Its silence is no evidence against the master, and it does not take over (canSeal, unfed).
 
 // recoverFor is how long a node counts as reading after its last report, so that it can obey the orders that
 // it has refused, and its acknowledgements can arrive.

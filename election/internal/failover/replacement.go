@@ -120,18 +120,29 @@ func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
 //  1. Enough members of H have answered SEAL for one of them to have every acknowledged write, and the
 //     successor has all their data. The choice waits for members that may still answer.
 //  2. write-acks is 0. In that case choose announces that writes may be lost.
+//  3. The stalled master never served, and the successor has all the data with which it was chosen.
 func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (sealedNode, string) {
-	if g.Stall == nil || best.RunID != g.Opened.RunID || g.Attempt.Prefer == best.addr {
+	stalled := g.Opened
+	if g.Attempt.Cause == group.ForAsked { // the last chosen master, which differs only after blamesChosen
+		stalled = g.Master
+	}
+	if g.Stall == nil || best.RunID != stalled.RunID || g.Attempt.Prefer == best.addr {
 		return best, ""
 	}
 	rest := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.addr == best.addr })
 	switch next, _, reason := pick(g, rest); {
-	case reason == "" && mayReplace(g, a, rest, next):
+	case reason == "" && (mayReplace(g, a, rest, next) || stalled.Epoch > g.Opened.Epoch && hasAllOfChosen(g, next)):
 		return next, ""
 	case moreMayCome(g, a, sealed, waited):
 		return best, "waiting for the replicas, so that one of them can replace " + best.addr + missing(g, a, sealed)
 	}
 	return best, ""
+}
+
+// hasAllOfChosen reports whether n has as much of the last serving master's stream as the master chosen since had.
+// That proves nothing if the log has missed epochs in between.
+func hasAllOfChosen(g *group.Group, n sealedNode) bool {
+	return g.Holders.N > 0 && g.LosslessFrom <= g.Opened.Epoch && n.DataEpoch == g.Opened.Epoch && n.Offset >= g.Starts[len(g.Starts)-1].Offset
 }
 
 // mayReplace reports whether the node next may be promoted instead of a stalled master: it must have

@@ -21,6 +21,7 @@ type progress struct {
 	acks           map[string]ackWait // how long the master has waited for each replica's acknowledgement, by address
 	check          portCheck
 	outages        []proxyOutage
+	unfedSince     time.Time // since when writes have waited for replicas that get no stream, or zero
 	throttledSince time.Time // when the master began to report a shortage of CPU time, or zero
 	deserted       bool      // most proxies cannot reach the master, so the number of replicas that must acknowledge a write must not be lowered
 	conditions     protocol.Conditions
@@ -41,7 +42,7 @@ type stall struct {
 var remedies = map[group.StallKind]string{
 	group.Stuck:       "Stop the client that sends the command",
 	group.Throttled:   "Check the CPU limits, and the load and swapping of the machines",
-	group.Unreachable: "Check the network and the firewall in front of that port",
+	group.Unreachable: "Check the network and the firewall in front of that port, and the MTU",
 }
 
 // stalls replaces a master that responds to probes but makes no progress. It returns true if a
@@ -49,7 +50,8 @@ var remedies = map[group.StallKind]string{
 // then, because only those replicas can take over. The rules:
 //
 //  1. The master itself reports that it is stuck in a command or short of CPU time. It counts as
-//     unreachable if the proxies, or all its replicas and the leader, cannot reach it (dataport.go).
+//     unreachable if the proxies, or all its replicas and the leader, cannot reach it (dataport.go), or if
+//     several replicas get no stream from it (stream.go).
 //  2. The successor must be healthier according to its own report, and its data port must be reachable
 //     by those who cannot reach the master (healthier).
 //  3. Failovers for slowness are at least a minute apart (backoff.go).
@@ -61,14 +63,10 @@ var remedies = map[group.StallKind]string{
 //     the master. That would not help their clients, and no replica could take over later.
 func (s *step) stalls() (replacing bool) {
 	g, m, w := s.g, s.a.node(s.g.Master.Addr), &s.a.progress
-	if w.epoch != g.Epoch {
-		*w = progress{epoch: g.Epoch, acks: map[string]ackWait{}}
-	}
 	w.conditions, w.deserted = nil, false
-	if !m.answers(s.now) || !m.masterOf(g) {
+	if !s.watchProgress() {
 		return false
 	}
-	s.noteAcks()
 	s.reportAcks(&w.conditions)
 	s.reportReaders(&w.conditions)
 	s.reportFaultyHolders(&w.conditions)
@@ -79,7 +77,7 @@ func (s *step) stalls() (replacing bool) {
 	if !m.probe.Vitals.Known {
 		return false
 	}
-	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.isolated(), s.throttled()},
+	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.streamLost(), s.throttled()},
 		func(f *stall) bool { return f == nil })
 	s.a.backoff.observe(g.Backoff, slices.ContainsFunc(found, func(f *stall) bool { return f.slow && !f.unproved }), s.now)
 	for _, f := range found {
@@ -87,6 +85,18 @@ func (s *step) stalls() (replacing bool) {
 		w.deserted = w.deserted || f.deserted
 	}
 	return replacing
+}
+
+// watchProgress brings the evidence on the master up to date. It returns false if the master has not answered lately.
+func (s *step) watchProgress() bool {
+	if s.a.progress.epoch != s.g.Epoch {
+		s.a.progress = progress{epoch: s.g.Epoch, acks: map[string]ackWait{}}
+	}
+	if m := s.a.node(s.g.Master.Addr); !m.answers(s.now) || !m.masterOf(s.g) {
+		return false
+	}
+	s.noteAcks()
+	return true
 }
 
 // replace begins a failover away from a stalled master, or records why none is possible. It does

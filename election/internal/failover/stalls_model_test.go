@@ -85,6 +85,60 @@ func patientWorld(t *testing.T, seed uint64, strict bool) *world {
 	return w
 }
 
+// untilReplaced waits until another node serves. It fails if write-acks is lowered on the way.
+func (w *world) untilReplaced(master *modelNode) {
+	w.until(5000, "another master serves", func() bool {
+		g := w.group()
+		if g.Holders.N == 0 || g.Next != nil && g.Next.N == 0 {
+			w.fail("write-acks was lowered")
+		}
+		return g.Phase == group.Stable && g.Opened.Addr != master.addr
+	})
+}
+
+// A node that feeds no replica is chosen as the master, by a switchover or once more after a false alarm. It is
+// given up at its barrier.
+func TestModelChosenMasterFeedsNobody(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(8) {
+		w := patientWorld(t, seed, seed%4 > 1)
+		master, _, _ := w.cast()
+		if seed%2 == 0 {
+			w.switchover()
+			w.until(100, "the switchover begins", func() bool { return w.group().Phase == group.Switching })
+			master = w.nodes[w.group().Candidate.Addr]
+			w.afflict(master, cutLinks)
+		} else {
+			w.afflict(master, cutLinks)
+			w.run(50)
+			w.apply(&group.Seal{From: w.group().Epoch, Epoch: w.group().Epoch + 1, Cause: group.ForODown})
+		}
+		w.until(1000, "it is chosen", func() bool { return w.group().Phase == group.Promoting && w.group().Master.Addr == master.addr })
+		w.untilReplaced(master)
+		if w.cure(); w.losses > 0 {
+			w.fail("a loss was announced")
+		}
+	}
+}
+
+// If no node can feed another, one more master is tried. Then write-acks falls, and the failovers end.
+func TestModelSuccessorFailsAlike(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) {
+		w := patientWorld(t, seed, false)
+		master, first, second := w.cast()
+		for _, n := range []*modelNode{master, first, second} {
+			w.afflict(n, cutLinks)
+		}
+		w.until(6000, "N falls", func() bool { return w.group().Phase == group.Stable && w.group().Holders.N == 0 })
+		epoch, answered := w.group().Epoch, len(w.kept)
+		if w.run(3000); w.group().Master.Addr == master.addr || w.group().Epoch != epoch || len(w.kept) == answered {
+			w.fail("%s serves epoch %d after %d, and answered %d writes", w.group().Master.Addr, w.group().Epoch, epoch, len(w.kept)-answered)
+		}
+		w.cure()
+	}
+}
+
 // Writes continue after each partial failure of the master, and none is lost.
 func TestModelStalledMaster(t *testing.T) {
 	t.Parallel()
@@ -93,11 +147,7 @@ func TestModelStalledMaster(t *testing.T) {
 		w := patientWorld(t, seed, strict)
 		master, _, _ := w.cast()
 		w.afflict(master, a)
-		if a == cutLinks && !strict {
-			w.until(2000, "N falls", func() bool { return w.group().Holders.N == 0 })
-		} else {
-			w.until(4000, "another master serves", func() bool { return w.group().Opened.Addr != master.addr })
-		}
+		w.untilReplaced(master)
 		answered := len(w.kept)
 		w.until(1000, "writes are answered", func() bool { return len(w.kept) > answered })
 		if w.cure(); w.losses > 0 {

@@ -27,8 +27,10 @@ type stallStory struct {
 	proxies int
 	disk    protocol.Disk // of the replicas
 	change  func(g *group.Group)
+	replica func(p *protocol.ProbeReply, at time.Duration) // changes what the replicas say
 
 	replicasLeave bool
+	onTrial       bool // the master has succeeded an unreachable one at offset 0
 
 	want string // the first decision; "": there is none
 	says string // part of the conditions if there is none
@@ -41,6 +43,9 @@ func (c stallStory) say(addr string, at time.Duration, p *protocol.ProbeReply) {
 	}
 	if addr != "a" {
 		p.Disk = c.disk
+		if c.replica != nil {
+			c.replica(p, at)
+		}
 	}
 	for i := 0; c.feed != nil && i < len(p.Replicas); i++ {
 		p.Offset = 1000
@@ -52,6 +57,9 @@ func (c stallStory) play(t *testing.T) {
 	var got, says string
 	watch := func(g *group.Group, a *Answers, now time.Time) {
 		a.Level, says = group.LevelProgress, a.Conditions(g).InfoLines()
+		if c.onTrial && g.Starts == nil {
+			a.onTrial, g.Starts = true, []group.Start{{Epoch: g.Epoch}}
+		}
 		a.PortChecked(CheckPort{Master: g.Opened}, c.port, now)
 		for i, o := range c.outages {
 			o.Witness, o.RunID, o.Epoch, o.For = fmt.Sprint("p", i), "a", g.Epoch, cmp.Or(o.For, time.Minute)
@@ -92,18 +100,50 @@ func TestStalls(t *testing.T) {
 	reading, held := protocol.Vitals{Known: true, Reading: true}, protocol.Vitals{Known: true, Held: 5 * time.Second}
 	cut, toC := protocol.Outage{Reached: []string{"b", "c"}}, protocol.Outage{Reached: []string{"c"}}
 	mute := protocol.Outage{Connects: true, Reached: cut.Reached}
+	small := protocol.Outage{Connects: true, DropsLarge: true, Reached: cut.Reached}
+	smallToB, smallToC := small, small
+	smallToB.Reached, smallToC.Reached = []string{"b"}, toC.Reached
+	reconnects := func(p *protocol.ProbeReply, at time.Duration) {
+		if at%time.Second > 600*time.Millisecond {
+			p.Link = protocol.LinkDown
+		}
+	}
+	five := func(g *group.Group) {
+		for _, addr := range []string{"d", "e"} {
+			g.Nodes[addr] = group.Node{Addr: addr, RunID: addr, Incarnation: addr, Control: addr, Priority: 100, Up: true, Native: true}
+			g.Holders.Members = append(g.Holders.Members, addr)
+		}
+	}
 	wasFull := protocol.Disk{Known: true, Failed: time.Second}
 	from := func(o ...protocol.Outage) []protocol.Outage { return o }
 
 	for name, c := range map[string]stallStory{
 		"healthy": {},
 
-		"both links silent":          {feed: silent, want: "0 of []"},
-		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
-		"the stream does not arrive": {feed: repeats, want: "0 of []"},
+		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
+		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 0s"},
+		"the stream does not arrive": {feed: repeats, want: "seal for b, unreachable, 0s"},
 		"one replica stops":          {feed: onlyC, want: "1 of [c]"},
 		"replicas advance slowly":    {feed: crawls},
 		"replicas get a large unit":  {feed: repeats, vitals: vitalsOf{"b": working, "c": working}},
+
+		"no stream, and reconnects":           {feed: repeats, replica: reconnects, want: "seal for b, unreachable, 0s"},
+		"no stream after a slow master":       {feed: repeats, change: slowAgo(0), want: "seal for b, unreachable, 0s"},
+		"no stream for four":                  {feed: repeats, change: five, want: "seal for b, unreachable, 0s"},
+		"no stream for three of four":         {feed: onlyC, change: five, want: "1 of [c]"},
+		"no stream, and none is needed":       {feed: repeats, change: acks(0, false), want: "0 of []"},
+		"no stream, and one replica is stuck": {feed: repeats, vitals: vitalsOf{"c": stuckVitals}, want: "0 of []"},
+		"both replicas copy":                  {feed: repeats, replica: func(p *protocol.ProbeReply, _ time.Duration) { p.Link, p.Loading = protocol.LinkSync, true }, replicasLeave: true, want: "0 of []"},
+		"both wait for their disks":           {feed: repeats, replica: func(p *protocol.ProbeReply, _ time.Duration) { p.Offset = 1000 }, want: "0 of []"},
+		"the successor fails alike":           {feed: repeats, onTrial: true, want: "0 of []"},
+		"it fails alike after small writes":   {feed: func(r *protocol.Replica, _ time.Duration) { r.Acked = 900 }, onTrial: true, want: "0 of []"},
+		"it fails after real writes":          {feed: func(r *protocol.Replica, at time.Duration) { r.Acked, r.Lag = trialBytes, at.Milliseconds() }, onTrial: true, want: "seal for b, unreachable, 0s"},
+		"it fails alike, strict":              {feed: repeats, onTrial: true, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
+
+		"most proxies lose large packets": {outages: from(small, small), proxies: 3, change: slowAgo(0), vitals: vitalsOf{"a": {Known: true, Busy: true}}, want: "switch to b, unreachable, 0s"},
+		"the only busy proxy loses them":  {outages: from(small), proxies: 3, want: "switch to b, unreachable, 1m0s"},
+		"one proxy's machine drops them":  {outages: from(smallToB), proxies: 3, says: "1 of 3 proxies (p0) except in small packets"},
+		"every link drops them":           {feed: repeats, outages: from(smallToB, smallToC), proxies: 3, onTrial: true, want: "0 of []"},
 
 		"both replicas read":                   {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, says: "problem0:replica-reading"},
 		"both read, strict":                    {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, change: acks(1, true), says: "problem0:replica-reading"},
@@ -132,7 +172,7 @@ func TestStalls(t *testing.T) {
 
 		"port closed for all":         {feed: silent, port: &toC, want: "seal for c, unreachable, 0s"},
 		"port closed for the leader":  {port: &cut},
-		"all ports closed":            {feed: silent, port: &protocol.Outage{}, want: "0 of []"},
+		"all ports closed":            {feed: silent, port: &protocol.Outage{}, onTrial: true, want: "0 of []"},
 		"most proxies cut off":        {outages: from(cut, toC), proxies: 3, change: slowAgo(0), want: "switch to c, unreachable, 0s"},
 		"half of the proxies cut off": {outages: from(cut), proxies: 2, want: "switch to b, unreachable, 1m0s"},
 		"a minority cut off":          {outages: from(cut), proxies: 3, says: "1 of 3 proxies (p0)"},
@@ -144,7 +184,7 @@ func TestStalls(t *testing.T) {
 		"stuck, disks were full":           {vitals: vitalsOf{"a": stuckVitals}, disk: wasFull, want: "seal for b, stuck, 1m0s"},
 		"throttled, disks were full":       {vitals: vitalsOf{"a": starvedVitals}, disk: wasFull, says: "notice0:master-throttled"},
 		"the first of two proxies reports": {outages: from(protocol.Outage{For: time.Second, Reached: cut.Reached}), proxies: 2},
-		"N stays during the backoff":       {feed: silent, outages: from(mute), proxies: 1, change: slowAgo(0), replicasLeave: true, says: "master-unreachable"},
+		"N stays during the backoff":       {feed: silent, outages: from(mute), proxies: 1, change: slowAgo(0), onTrial: true, replicasLeave: true, says: "master-unreachable"},
 	} {
 		t.Run(name, c.play)
 	}

@@ -204,6 +204,9 @@ func (s *step) promised() (e uint64) {
 // have acknowledged the new master's first replication record, it commits the end of the failover.
 func (s *step) promoting() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
+	if s.blamesChosen() {
+		return
+	}
 	if cause := s.failed(); cause != "" {
 		epoch := max(g.Epoch, s.promised()) + 1
 		s.commit(&group.Seal{From: g.Epoch, Epoch: epoch, Cause: group.ForRetry, Prefer: g.Attempt.Prefer, Fewer: s.fewer(epoch)})

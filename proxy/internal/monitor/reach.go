@@ -69,7 +69,7 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 		}
 		for _, addr := range m.source.Connected() {
 			o := protocol.Outage{Witness: r.name, Via: addr, RunID: t.Master.RunID, Epoch: t.Epoch,
-				For: time.Since(began), Connects: found.Connects, Reached: m.source.Announced(found.Reached...)}
+				For: time.Since(began), Connects: found.Connects, DropsLarge: found.DropsLarge, Reached: m.source.Announced(found.Reached...)}
 			r.reports.Go(func() { r.report(ctx, o) })
 		}
 	}
@@ -81,7 +81,7 @@ func (r *masterReach) report(ctx context.Context, o protocol.Outage) {
 	m := r.m
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
-	c, err := client.Dial(ctx, o.Via, client.Options{User: m.cfg.SentinelUser, Password: m.cfg.SentinelPass, TLS: m.nodes.TLS})
+	c, err := client.Dial(ctx, o.Via, client.Options{User: m.cfg.SentinelUser, Password: m.cfg.SentinelPass, TLS: m.nodes.TLS, SmallPackets: true})
 	if err != nil {
 		return
 	}

@@ -1,0 +1,94 @@
+package failover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
+)
+
+// If several healthy replicas get no stream, one fault at the master is likelier than one at each of them.
+// Lowering write-acks would leave the only copy of new writes on the failing machine. The rules:
+//
+//  1. If writes wait while two or more replicas are unfed, the master is replaced, whether it serves (streamLost)
+//     or waits at its barrier (blamesChosen). The holders stay as they are meanwhile.
+//  2. A replica that reconnects is still unfed until its acknowledged offset rises (noteAcks).
+//  3. The successor of an unreachable master is on trial until a replica has acknowledged trialBytes of its stream.
+//     If it fails alike before that, write-acks-policy applies: degrade lowers write-acks, and strict tries
+//     further masters with the pauses of backoff.go. A new leader knows of no trial, and tries one more master.
+
+// trialBytes is more than a barrier, heartbeats and a few small writes, which also pass a network that drops large packets.
+const trialBytes = 16 << 10
+
+// unfed returns the replicas that the leader reaches and that get no stream, although they are not loading, copying or
+// reading. A replica whose acknowledgements arrive, but lag behind its data, is waiting for its own disk.
+func (s *step) unfed() []string {
+	loading := s.loading()
+	return slices.DeleteFunc(s.g.Others(), func(addr string) bool {
+		n := s.a.node(addr)
+		if !n.answers(s.now) || !n.probe.CanLead() || n.probe.Loading || n.probe.Vitals.Blocked() || s.reading(addr) || slices.Contains(loading, addr) {
+			return true
+		}
+		w := s.ackWaitFor(addr)
+		return s.acknowledges(addr) || s.online(n.probe) && !w.silent && n.probe.DataEpoch == s.g.Epoch && n.probe.Offset > w.acked
+	})
+}
+
+// starves reports whether the unfed replicas are several, and leave too few of h to acknowledge a write. A master that
+// runs a long command or script is excused: it lets no replica connect, and has limits of its own.
+func (s *step) starves(unfed []string, h group.Holders) bool {
+	var fed memberCount
+	for _, r := range s.heard() {
+		if !slices.ContainsFunc(unfed, func(addr string) bool { return s.runID(addr) == r.RunID }) {
+			fed.here = append(fed.here, r.Incarnation)
+		}
+	}
+	m := s.a.node(s.g.Master.Addr).probe
+	return len(unfed) >= 2 && fed.count(h) < h.N && !m.Vitals.Blocked() && m.Script == ""
+}
+
+// streamLost detects a serving master that starves its replicas. That is only a suspicion until they would count as gone.
+func (s *step) streamLost() *stall {
+	g, since, unfed := s.g, &s.a.progress.unfedSince, s.unfed()
+	s.a.onTrial = s.a.onTrial && !slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool {
+		return r.Acked-g.Starts[len(g.Starts)-1].Offset >= trialBytes
+	})
+	if !s.starves(unfed, g.Holders) {
+		*since = time.Time{}
+		return nil
+	}
+	if since.IsZero() {
+		*since = s.now
+	}
+	gone := slices.DeleteFunc(slices.Clone(unfed), func(addr string) bool { return !s.away(addr) })
+	f := &stall{kind: group.Unreachable, slow: s.a.onTrial && g.Settings.Strict, reached: g.Others(), reason: s.unfedText(unfed),
+		unproved: len(gone) < 2 || s.now.Sub(*since) < g.Settings.DownAfter}
+	if s.a.onTrial && !g.Settings.Strict {
+		f.obstacle = "the previous master failed alike"
+	}
+	return f
+}
+
+// blamesChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does.
+func (s *step) blamesChosen() bool {
+	g := s.g
+	s.a.onTrial = g.Stall != nil && g.Stall.Kind == group.Unreachable
+	if !s.watchProgress() || s.a.onTrial || g.Opened.Epoch == 0 || g.Holders.N == 0 || g.Attempt.Cause == group.ForForce ||
+		s.a.Level < group.LevelProgress || !s.barrierOverdue() {
+		return false
+	}
+	unfed := slices.DeleteFunc(s.unfed(), func(addr string) bool { return slices.Contains(s.streaming(), addr) && !s.acksStopped(addr) })
+	if !s.starves(unfed, *g.Next) {
+		return false
+	}
+	why := &group.Stall{Kind: group.Unreachable, Reason: s.unfedText(unfed)}
+	s.commit(&group.Seal{From: g.Epoch, Epoch: max(g.Epoch, s.promised()) + 1, Cause: group.ForAsked, Stall: why})
+	return true
+}
+
+func (s *step) unfedText(unfed []string) string {
+	return fmt.Sprintf("the master %s cannot replicate to %s", s.g.Master.Addr, strings.Join(unfed, ", "))
+}
