@@ -10,12 +10,13 @@ type Timer struct {
 	loop *Loop
 	at   time.Time
 	fn   func()
-	pos  int // heap index; -1 after the timer ran or was stopped
+	turn uint64 // the loop iteration in which it was set
+	pos  int    // heap index; -1 after the timer ran or was stopped
 }
 
-// After runs fn on the loop when d has passed. It is called on the loop.
+// After runs fn on the loop when d has passed, and never in the current iteration. It is called on the loop.
 func (l *Loop) After(d time.Duration, fn func()) *Timer {
-	t := &Timer{loop: l, at: time.Now().Add(d), fn: fn}
+	t := &Timer{loop: l, at: time.Now().Add(d), fn: fn, turn: l.turn}
 	heap.Push(&l.timers.all, t)
 	if t.pos == 0 {
 		l.setAlarm()
@@ -80,7 +81,7 @@ func (l *Loop) setAlarm() {
 // expired if the earliest timer was stopped in the meantime.
 func (l *Loop) runTimers() {
 	now := time.Now()
-	for len(l.timers.all) > 0 && !l.timers.all[0].at.After(now) {
+	for len(l.timers.all) > 0 && !l.timers.all[0].at.After(now) && l.timers.all[0].turn != l.turn {
 		t := heap.Pop(&l.timers.all).(*Timer)
 		t.fn()
 	}
