@@ -96,6 +96,19 @@ func TestStrongRepliesWaitForAProof(t *testing.T) {
 	})
 }
 
+// A proxy that hears no sentinels sends HOLDFAST HEAD on a strong link to learn that its master is still the master.
+func TestStrongHeadWaitsForAProof(t *testing.T) {
+	t.Parallel()
+	p := begin(t, t.TempDir(), "--write-acks", "1", "--repl-ping-replica-period", "3600")
+	r := newMute(t, p)
+	w, before := p.strongLink(), p.offset()
+	w.command("HOLDFAST HEAD")
+	testkit.Eventually(t, "the master asks for a proof", func() bool { return p.offset() > before })
+	w.silent()
+	r.ack(p.offset())
+	w.expectReplies("*2\r\n")
+}
+
 // A blocked client also sees data, whether another client's write serves it or it waits in vain. So
 // its reply waits for the proof too.
 func TestStrongBlockedClientsWaitForAProof(t *testing.T) {

@@ -164,8 +164,10 @@ func (g *ackGate) ResetKeyOffsets() {
 
 // needsReadIndex reports whether the command's reply reveals stored data. For a linearizable read, the
 // node must then confirm that it is still the master, because a newer master may have changed that
-// data.
-func (h *handler) needsReadIndex() bool { return h.shows != showsNothing }
+// data. With HOLDFAST HEAD a proxy asks for that confirmation alone.
+func (h *handler) needsReadIndex() bool {
+	return h.shows != showsNothing || h.cmd.Full == "holdfast|head"
+}
 
 // requireReadIndex is called for linearizable reads. If the command reveals data, the batch's replies
 // must wait until the node has proved that it is still the master (see readIndex).

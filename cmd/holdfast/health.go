@@ -26,7 +26,7 @@ import (
 func healthCommand() *cobra.Command {
 	var timeout time.Duration
 	var server reach.Flags
-	var onlyAlive, askReady bool
+	var onlyAlive, connected, askReady bool
 	var peers []string
 	cmd := &cobra.Command{
 		Use:   "health [ADDR]",
@@ -42,6 +42,9 @@ how to resolve it, and exits 1. A component is healthy under these conditions:
 A process that is loading or requires a password also counts as healthy. With --alive,
 any process that responds does, including a proxy without a master. The command is
 suitable as a container's HEALTHCHECK. Without ADDR it checks this machine's proxy.
+
+--connected is a load balancer's check: like --alive, but a proxy fails it while it is
+cut off from its group.
 
 With --ready, ADDR is the component's admin address, and the command reports /readyz:
 whether a rolling update may continue with the next process.`,
@@ -64,8 +67,8 @@ whether a rolling update may continue with the next process.`,
 			switch {
 			case err != nil:
 				return err
-			case onlyAlive:
-				return s.Explain(ctx, alive(ctx, s.Addr, s.TLS))
+			case onlyAlive || connected:
+				return s.Explain(ctx, alive(ctx, s.Addr, s.TLS, connected))
 			}
 			return s.Explain(ctx, health(ctx, cmd.OutOrStdout(), s.Addr, client.Options{User: s.User, Password: s.Password, TLS: s.TLS}))
 		},
@@ -73,9 +76,10 @@ whether a rolling update may continue with the next process.`,
 	server.Register(cmd.Flags())
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "time limit for the check")
 	cmd.Flags().BoolVar(&onlyAlive, "alive", false, "check only that the process responds, even if the group has no master")
+	cmd.Flags().BoolVar(&connected, "connected", false, "like --alive, but also fail if a proxy is cut off from its group")
 	cmd.Flags().BoolVar(&askReady, "ready", false, "check readiness instead, at the admin address")
 	cmd.Flags().StringArrayVar(&peers, "spare-among", nil, "wait until the component at the admin address may stop: the others with these DNS `names`, the whole group's first, are ready, or it is not")
-	cmd.MarkFlagsMutuallyExclusive("alive", "ready", "spare-among")
+	cmd.MarkFlagsMutuallyExclusive("alive", "connected", "ready", "spare-among")
 	return cmd
 }
 
@@ -103,8 +107,9 @@ func ready(ctx context.Context, addr string) error {
 }
 
 // alive returns an error if the process at addr does not respond. It sends QUIT, which needs neither a
-// password nor a master and is not delayed by CLIENT PAUSE.
-func alive(ctx context.Context, addr string, cfg *tls.Config) error {
+// password nor a master and is not delayed by CLIENT PAUSE. With connected, it also returns the error of a proxy
+// that is cut off.
+func alive(ctx context.Context, addr string, cfg *tls.Config, connected bool) error {
 	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg})
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
@@ -112,6 +117,9 @@ func alive(ctx context.Context, addr string, cfg *tls.Config) error {
 	defer conn.Close()
 	if _, err = conn.Do(ctx, "QUIT"); conn.Broken() != nil || expectsTLS(err) {
 		return fmt.Errorf("%s accepted the connection but did not answer QUIT: %w", addr, err)
+	}
+	if connected && err != nil {
+		return fmt.Errorf("%s answers: %w", addr, err)
 	}
 	return nil
 }

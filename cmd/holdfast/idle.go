@@ -67,7 +67,7 @@ var idleRules = map[string][]idleRule{
 		{flags: "requests", with: "duration", when: "rate"},
 	},
 	"health": {
-		{flags: loginFlags, with: "alive ready spare-among"},
+		{flags: loginFlags, with: "alive connected ready spare-among"},
 		{flags: tlsFlags, with: "ready spare-among"},
 	},
 	"status": {{flags: "dir", with: "file"}},

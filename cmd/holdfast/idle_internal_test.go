@@ -35,6 +35,7 @@ var walk = map[string]string{
 	"bench -p PORT -c 1 -n 9 GET k":                     "rate duration pipeline",
 	"health -p PORT":                                    "timeout",
 	"health -p PORT --alive":                            "timeout",
+	"health -p PORT --connected":                        "timeout",
 	"health -p PORT --ready":                            "timeout",
 	"check-server -p PORT":                              "timeout max-keys",
 	"status --sentinel ADDR":                            "auth-user auth-pass wait",

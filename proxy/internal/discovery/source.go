@@ -21,6 +21,7 @@ import (
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/address"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/redissentinel"
 )
 
@@ -35,6 +36,8 @@ type Map struct {
 type Source struct {
 	// OnSentinels, if set before Run, receives the current sentinels when the configured list is out of date.
 	OnSentinels func(addrs []string)
+	// Contact tells whether the topology can be trusted. It is nil unless reads are fresh or strong, behind sentinels.
+	Contact *contact.Tracker
 
 	cfg       *conf.ProxyConfig
 	tls       *tls.Config // nil for plain TCP
@@ -66,6 +69,9 @@ func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *
 		failures: map[string]string{}, leaderless: map[string]string{}, roles: newRoleChecks(),
 	}
 	s.sentinels.configure(cfg.Sentinels)
+	if len(cfg.Sentinels) > 0 && (cfg.Consistency == "fresh" || cfg.Consistency == "strong") {
+		s.Contact = contact.New(watch, len(s.group.configured), time.Now())
+	}
 	if len(cfg.Cluster) > 0 {
 		s.cluster = newClusterWatch(s)
 	}
@@ -155,7 +161,7 @@ const (
 )
 
 // errReconnect makes the proxy reconnect to a sentinel. It is returned when the time unconfirmedFor
-// has passed and the proxy is still not sure that the sentinel monitors the right group.
+// has passed and the proxy is still not sure that the sentinel monitors the right group, and after an overdue report.
 var errReconnect = errors.New("the group is not confirmed to be this proxy's; reconnecting in case the address led to the wrong sentinel")
 
 // learnSentinels takes the list of sentinels that one sentinel has reported, and starts to watch those
@@ -240,8 +246,10 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		watch = append(watch, conf.Version, ownAddr(s.cfg, c.LocalHost()))
 	}
 	c.Send(watch...)
-	for began := time.Now(); ; {
+	began := time.Now()
+	for previous := began; ; {
 		v, err := c.Receive(ctx)
+		now := time.Now()
 		switch {
 		case isUnknownCommand(v):
 			return s.followRedis(ctx, addr, c)
@@ -270,7 +278,11 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 				resolver.Default.Redirect(r.Host, cmp.Or(s.addresses[r.To], r.To), r.From)
 			}
 		}
-		if group.has(t) {
+		if s.Contact != nil && now.Sub(previous) > contact.Overdue {
+			return errReconnect // the reports behind this one may be just as old
+		}
+		if previous = now; group.has(t) {
+			s.Contact.NoteReport(hello.Pairs()["id"].Text, t, now)
 			s.learnSentinels(ctx, addr, s.addresses.Each(t.Sentinels))
 		} else {
 			s.sentinels.heard(addr, nil)

@@ -154,7 +154,8 @@ func killsScript(cmd *command.Command) bool {
 }
 
 // scriptKill is a SCRIPT KILL or FUNCTION KILL for one shard. A plain master gets it on a new connection,
-// because on the shared one it would wait behind the script that it is meant to end.
+// because on the shared one it would wait behind the script that it is meant to end. So does the master of a
+// shard that is cut off, because the script may be what keeps it from giving a proof.
 type scriptKill struct {
 	client *client
 	shard  *shard
@@ -165,7 +166,7 @@ type scriptKill struct {
 // needsConnection reports whether the request is to be passed to send, instead of being routed as usual.
 func (k scriptKill) needsConnection() bool {
 	c := k.client
-	return killsScript(k.cmd) && k.shard.hasPlainMaster() && k.shard.serves && k.cmd.ArityOK(len(k.args)) &&
+	return killsScript(k.cmd) && (k.shard.hasPlainMaster() && k.shard.serves || k.shard.cutOff.active) && k.cmd.ArityOK(len(k.args)) &&
 		!c.tx.inMulti && !c.onlySubscriber(c.proto()) && (c.access.authenticated || nodesCheckLogin(c, k.cmd, k.args))
 }
 

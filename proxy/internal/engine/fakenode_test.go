@@ -55,6 +55,8 @@ type fakeNode struct {
 
 	pollDelay time.Duration // how long the reply to INFO takes
 	heads     chan struct{} // if not nil, each answer to HOLDFAST HEAD leaves when it receives from here
+	unproven  bool          // its holders are gone, so it does not answer HOLDFAST HEAD on a link for strong reads
+	timeout   chan struct{} // if not nil, BLPOP times out when this is closed
 	reach     func()        // what happens when HOLDFAST REACH finds it behind; if it still is, it refuses
 }
 
@@ -118,6 +120,7 @@ func (n *fakeNode) executed() []string {
 
 // fakeConn is the node's side of one connection.
 type fakeConn struct {
+	strong           bool
 	native, poisoned bool
 	cursors          bool
 	said             protocol.Position // the last pair it told
@@ -164,10 +167,13 @@ func (n *fakeNode) serve(c net.Conn) {
 			if n.truncates && !n.swallow && len(out) > readSize {
 				out, n.swallow = out[:len(out)/2], true
 			}
-			heads, pollDelay := n.heads, n.pollDelay
+			heads, pollDelay, timeout := n.heads, n.pollDelay, n.timeout
 			n.mu.Unlock()
 			if heads != nil && strings.Join(words, " ") == "HOLDFAST HEAD" {
 				<-heads
+			} else if timeout != nil && words[0] == "BLPOP" {
+				<-timeout
+				out = append(out, "*-1\r\n"...)
 			} else if words[0] == "INFO" {
 				time.Sleep(pollDelay)
 			}
@@ -233,7 +239,7 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		if strings.EqualFold(args[1], "EPOCH") {
 			return protocol.AppendEpochReply(out, protocol.Position{Epoch: uint64(n.epoch), Offset: uint64(n.offset)})
 		}
-		s.native = true
+		s.native, s.strong = true, args[len(args)-1] == "STRONG"
 		capa := n.capa
 		if !n.noCursors {
 			capa += " " + protocol.CapCursors
@@ -290,6 +296,9 @@ func (n *fakeNode) fresh(s *fakeConn, out []byte, args []string) []byte {
 			return protocol.AppendRefused(out, protocol.Lagging+" not yet")
 		}
 		return append(out, "+OK\r\n"...)
+	}
+	if s.strong && n.unproven {
+		return out
 	}
 	if s.poisoned = n.role != "master" || n.refuse != ""; s.poisoned {
 		return protocol.AppendRefused(out, "READONLY not here")

@@ -160,7 +160,7 @@ func (r *readRounds) admit(c *client, nq *nodeQueue) bool {
 func (r *readRounds) ask() {
 	r.timer.Stop()
 	r.timer, r.asking = nil, true
-	if master := r.pool.master; master.ready() && master.conn.knowsRounds {
+	if master := r.pool.master; !master.shard.cutOff.check(master.shard) && master.ready() && master.conn.knowsRounds {
 		master.push(r.query, headRequest)
 	} else {
 		r.end(protocol.Position{}, false)

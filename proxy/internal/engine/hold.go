@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/contact"
 )
 
 // While no master accepts requests, the proxy keeps ("holds") them in its queues, by these rules:
@@ -169,10 +170,12 @@ func (nq *nodeQueue) whyNotReady() string {
 		return "no sentinel has reported a master yet" + nq.loop.engine.source.ErrorSummary()
 	case t.Reason != "":
 		return t.Reason
-	case !nq.shard.serves:
+	case !t.Serves():
 		return fmt.Sprintf("group %s is in phase %s", t.Group, t.Phase)
 	case nq.downReason != "":
 		return nq.downReason + nq.loop.engine.source.NoFailoverReason()
+	case nq.shard.cutOff.active:
+		return contact.ErrCutOff.Error() + nq.loop.engine.source.NoFailoverReason()
 	}
 	return "the connection to " + nq.addr() + " is not ready"
 }

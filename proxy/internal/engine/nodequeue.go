@@ -146,6 +146,8 @@ func (nq *nodeQueue) send() {
 	}
 	if nq.node != nil {
 		nq.loop.replicaWatch.arm()
+	} else if nq.shard.cutOff.check(nq.shard) {
+		return
 	} else if !nq.conn.native {
 		nq.loop.pauseWatch.arm()
 	}

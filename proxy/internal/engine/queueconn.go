@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
 )
 
@@ -324,6 +325,9 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 		return
 	case nq.fifo.inFlight() == 0:
 		qc.fail(qc.addr + " sent a reply without a request")
+		return
+	case isDoubtfulTimeout(nq, frame):
+		nq.disconnect(contact.ErrCutOff.Error(), nq.fifo.inFlight() == 1) // a command that has timed out has had no effect
 		return
 	case nq.fifo.peek().routed:
 		qc.deliverRouted(frame)

@@ -153,7 +153,7 @@ func (c *client) quit([][]byte) bool {
 		return false
 	}
 	c.leaving = true
-	c.write(ok)
+	c.write(quitReply(c))
 	c.conn.CloseAfterWrite()
 	return true
 }

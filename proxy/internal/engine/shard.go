@@ -19,7 +19,8 @@ type shard struct {
 
 	topology       *topology.Topology // the latest known master and replicas; nil until they are known
 	master         *node              // the topology's master; nil without a topology
-	serves         bool               // the topology has a master that accepts requests
+	serves         bool               // the topology has a master that accepts requests, and the proxy is not cut off
+	cutOff         cutOff
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
 	swapped        bool               // at the latest change, a working plain master became a replica without a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
@@ -74,7 +75,9 @@ func (sh *shard) setTopology(t *topology.Topology) {
 			hasWorkingReplica(t, old.Master.Addr)
 	}
 	sh.followTerm(t)
-	sh.topology, sh.master, sh.serves = t, sh.loop.nodeAt(t.Master.Addr), t.Serves()
+	sh.topology, sh.master = t, sh.loop.nodeAt(t.Master.Addr)
+	sh.cutOff.active = sh.cutOff.active && lacksProof(sh)
+	sh.serves = t.Serves() && !sh.cutOff.active
 	sh.loop.reserveHolders()
 	for p := range sh.pools {
 		p.follow(t)

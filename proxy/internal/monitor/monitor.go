@@ -2,8 +2,8 @@
 //
 // It polls the replication state of each shard (poller.go), sums up the nodes' counters (totals.go), listens
 // for requests that run long (longrequest.go), and tells the sentinels when only the proxy cannot reach the
-// master (reach.go). The loops get its observations through Loops. Operators and a reload get its judgement of
-// the masters (health.go, probe.go).
+// master (reach.go). Without the sentinels, it has the master confirm its role (confirm.go). The loops get its
+// observations through Loops. Operators and a reload get its judgement of the masters (health.go, probe.go).
 //
 // The monitor routes no request and chooses no master: the topology is that of package discovery.
 package monitor
@@ -31,6 +31,8 @@ type Loops interface {
 	Load() traffic.Load
 	// IsStalled reports whether a request has been waiting for its master since the previous call.
 	IsStalled() bool
+	// AnyLogin returns the credentials of a client, or the proxy's own if no client has others.
+	AnyLogin() nodeconn.Credentials
 }
 
 // Monitor watches the nodes of one proxy. It is safe for concurrent use.
@@ -82,6 +84,9 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger, group *topology.Watch, nodes *
 func (m *Monitor) Start(loops Loops, readsAtReplicas bool) {
 	m.loops = loops
 	m.tasks.Go(m.watchReach)
+	if m.source.Contact != nil {
+		m.tasks.Go(m.confirmMaster)
+	}
 	if readsAtReplicas {
 		m.tasks.Go(func(ctx context.Context) { m.Totals.run(ctx, m.isIdle) })
 	}

@@ -2,9 +2,11 @@ package report
 
 import (
 	"slices"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/route"
@@ -19,6 +21,9 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 	}
 	if err := r.Source.Stranded(func() bool { return health == nil }); err != nil { // Monitor.Stranded would block
 		cs.Problemf("stranded", "%v", err)
+	}
+	if r.Source.Contact.IsCutOff(time.Now()) {
+		cs.Problemf("cut-off", "%v", contact.ErrCutOff)
 	}
 	r.Source.ReportGroup(&cs)
 	for t := range r.Source.Current().Active {

@@ -1,6 +1,10 @@
 package chaos
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,25 +27,7 @@ func TestProxiesBehindABalancer(t *testing.T) {
 	testkit.RequireProgram(t, "haproxy")
 	inNetwork(t, func(t *testing.T, hub string) {
 		n := &sharing{network: startNetwork(t, hub)}
-		lines := docpage.Section(t, "connect.md", "Behind a load balancer").With(
-			"10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
-		file := filepath.Join(n.Opts.Dir, "haproxy.cfg")
-		if err := os.WriteFile(file, []byte(lines[0].Text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		cmd, out := exec.Command("haproxy", "-db", "-f", file), new(harness.SafeBuffer)
-		cmd.Stdout, cmd.Stderr = out, out
-		balancer, err := child.Start(cmd)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			balancer.Stop(t.Context(), 10*time.Second)
-			if t.Failed() {
-				t.Logf("haproxy said:\n%s", out)
-			}
-		})
-
+		n.haproxy()
 		c, s := &persistentClient{t: t, addr: "127.0.0.1:6380"}, &harness.Scenario{Cluster: n.Cluster}
 		t.Cleanup(func() { s.Thaw() })
 		proxies := n.State().Proxies
@@ -60,5 +46,84 @@ func TestProxiesBehindABalancer(t *testing.T) {
 		n.Kill(proxies[inUse()])
 		t.Logf("the proxy died: the client went on after %v", c.set())
 		c.hasAll()
+	})
+}
+
+// haproxy runs HAProxy in the hub with the lines of connect.md, and returns its log.
+func (n *network) haproxy() *harness.SafeBuffer {
+	t := n.T
+	lines := docpage.Section(t, "connect.md", "Behind a load balancer").With(
+		"10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
+	file := filepath.Join(n.Opts.Dir, "haproxy.cfg")
+	if err := os.WriteFile(file, []byte(lines[0].Text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd, out := exec.Command("haproxy", "-db", "-f", file), new(harness.SafeBuffer)
+	cmd.Stdout, cmd.Stderr = out, out
+	balancer, err := child.Start(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		balancer.Stop(t.Context(), 10*time.Second)
+		if t.Failed() {
+			t.Logf("haproxy said:\n%s", out)
+		}
+	})
+	return out
+}
+
+// The master's machine is cut off while clients still reach it. The balancer takes it out, and its fresh reads wait
+// for the next master. The other proxies stay in throughout the failover.
+func TestIsolatedMachineAnswersNoFreshRead(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	testkit.RequireProgram(t, "haproxy")
+	inNetwork(t, func(t *testing.T, hub string) {
+		n := startNetwork(t, hub, "--consistency", "fresh", "--hold-timeout", "1m")
+		log, host, epoch := n.haproxy(), hostOf(n.Master()), n.Epoch()
+		awaitLog := func(state string) {
+			harness.Await(t, 30*time.Second, "the balancer has the machine "+state, func() error {
+				if !strings.Contains(log.String(), fmt.Sprintf("holdfast/m%d is %s", host, state)) {
+					return errors.New("its log does not say so")
+				}
+				return nil
+			})
+		}
+		isolated := &persistentClient{t: t, addr: hostIP(host) + ":6380"}
+		isolated.do("SET", "k", "old")
+		n.isolate(host)
+		n.AwaitEpochPast(epoch)
+		(&persistentClient{t: t, addr: hostIP(othersThan(host)[0]) + ":6380"}).do("SET", "k", "new")
+		awaitLog("DOWN")
+		for path, want := range map[string]int{"/livez": http.StatusOK, "/healthz": http.StatusServiceUnavailable} {
+			res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + n.admins[host-1] + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if res.Body.Close(); res.StatusCode != want {
+				t.Errorf("%s: %s", path, res.Status)
+			}
+		}
+		for flag, passes := range map[string]bool{"--alive": true, "--connected": false} {
+			if out, err := exec.Command(harness.Program(), "health", flag, isolated.addr).CombinedOutput(); (err == nil) != passes {
+				t.Errorf("health %s: %v: %s", flag, err, out)
+			}
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		isolated.conn.Send("GET", "k")
+		if err := isolated.conn.Flush(ctx); err != nil {
+			t.Fatal(err)
+		}
+		n.healAll()
+		if v, err := isolated.conn.Receive(ctx); v.Text != "new" {
+			t.Errorf("the read at the isolated machine returned %q, %v", v.Text, err)
+		}
+		awaitLog("UP")
+		if failed := strings.Count(log.String(), "is DOWN, reason: Layer7 invalid response"); failed != 1 {
+			t.Errorf("%d proxies have failed the check", failed)
+		}
 	})
 }

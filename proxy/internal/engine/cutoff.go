@@ -1,0 +1,74 @@
+package engine
+
+import (
+	"time"
+
+	"holdfast/backend/netio"
+	"holdfast/proxy/internal/contact"
+	"holdfast/proxy/internal/nodeconn"
+)
+
+// cutOff stops a shard from using a master that may have been replaced without the proxy's knowledge (package
+// contact). The shard then does not serve, as in a failover, so every kind of request is held by the rules of
+// hold.go. That includes reads at replicas, whose rounds need the master.
+type cutOff struct {
+	active bool         // set by check, and cleared by shard.setTopology
+	timer  *netio.Timer // runs until the node queues have been told of a new proof
+}
+
+// proofCheck is how often a shard that is cut off looks for a new proof.
+const proofCheck = 10 * time.Millisecond
+
+// lacksProof reads the clock instead of relying on a timer: a proxy that was frozen finds its clients' requests first.
+func lacksProof(sh *shard) bool {
+	proofs := sh.loop.engine.source.Contact
+	return proofs != nil && proofs.Age(sh.topology, time.Now()) >= contact.Limit
+}
+
+// check reports whether sh is cut off, and stops it if so. It precedes each batch of requests to the master.
+func (o *cutOff) check(sh *shard) bool {
+	if !o.active && lacksProof(sh) {
+		o.active, sh.serves = true, false
+		o.watch(sh, 0)
+	}
+	return o.active
+}
+
+// watch makes the node queues hold their requests, and send them once there is a proof.
+func (o *cutOff) watch(sh *shard, after time.Duration) {
+	o.timer.Stop()
+	o.timer = sh.loop.io.After(after, func() {
+		if after == 0 || !lacksProof(sh) {
+			sh.setTopology(sh.topology)
+		}
+		if o.active {
+			o.watch(sh, proofCheck)
+		}
+	})
+}
+
+// isDoubtfulTimeout reports whether frame ends a blocking command without a result, at a master that may have been
+// replaced. The next master may have what the client waits for.
+func isDoubtfulTimeout(nq *nodeQueue, frame []byte) bool {
+	isNull := frame[0] == '_' || string(frame) == "*-1\r\n" || string(frame) == "$-1\r\n"
+	return isNull && nq.fifo.peek().kind == kindBlocking && lacksProof(nq.shard)
+}
+
+// quitReply returns the reply to QUIT. As the first request of a connection, QUIT is a load balancer's check, which a
+// proxy fails while it is cut off. A long request at the master is no reason: it would take out all proxies.
+func quitReply(c *client) []byte {
+	if c.input.from == 0 && c.loop.engine.source.Contact.IsCutOff(time.Now()) {
+		if master := c.loop.anyShard().master; master == nil || !master.executesLong {
+			return appendError("UNAVAILABLE " + contact.ErrCutOff.Error())
+		}
+	}
+	return ok
+}
+
+// AnyLogin implements monitor.Loops.
+func (eng *Engine) AnyLogin() nodeconn.Credentials {
+	for as := range eng.clientLogins() {
+		return as
+	}
+	return eng.own
+}

@@ -1,0 +1,62 @@
+package monitor
+
+import (
+	"context"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/proxy/internal/contact"
+	"holdfast/proxy/internal/nodeconn"
+)
+
+// confirmRetry is the pause after a master has not confirmed its role.
+const confirmRetry = 100 * time.Millisecond
+
+// confirmMaster supplies the second proof of package contact while the first is overdue. It runs until ctx is done.
+func (m *Monitor) confirmMaster(ctx context.Context) {
+	proofs, as := m.source.Contact, m.nodes.Own
+	for {
+		t, changed := m.group.Next()
+		if asked := time.Now(); proofs.Age(t, asked) >= contact.Overdue && t.Serves() {
+			err := m.askConfirmation(ctx, t.Master.Addr, as, changed)
+			if isDenied(err) { // a proxy needs no login of its own
+				as = m.loops.AnyLogin()
+				err = m.askConfirmation(ctx, t.Master.Addr, as, changed)
+			}
+			// A master that answers, but takes the query from no user or does not know it, is trusted. Otherwise the
+			// loss of the sentinels alone would stop it.
+			if err == nil || isDenied(err) || nodeconn.HasCode(err, "ERR unknown") {
+				proofs.NoteConfirmation(asked)
+			}
+		}
+		select {
+		case <-time.After(max(contact.Overdue-proofs.Age(t, time.Now()), confirmRetry)):
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func isDenied(err error) bool { return nodeconn.HasCode(err, "NOAUTH", "WRONGPASS", "NOPERM") }
+
+// askConfirmation sends HOLDFAST HEAD on a link for strong reads, where only a master that has not been replaced
+// answers it. It gives up when the topology changes.
+func (m *Monitor) askConfirmation(ctx context.Context, addr string, as nodeconn.Credentials, changed <-chan struct{}) error {
+	ctx, cancel := context.WithTimeout(ctx, contact.Limit)
+	defer cancel()
+	m.tasks.Go(func(context.Context) {
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	link := m.nodes.To(addr, as)
+	defer link.Close()
+	_, err := link.Do(ctx, protocol.HelloArgs(true, true)...)
+	if err == nil {
+		_, err = link.Do(ctx, protocol.HeadArgs()...)
+	}
+	return err
+}
