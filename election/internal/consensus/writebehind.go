@@ -108,17 +108,21 @@ func (s *writeBehind) Set(key, value []byte) error {
 	return s.sync()
 }
 
+// set writes the term of a vote only together with its candidate. After a power cut between the two, raft would
+// find a vote for the previous candidate in the new term, and confirm it without comparing the logs.
 func (s *writeBehind) set(key string, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !bytes.Equal(s.values[key], value) {
-		s.values[key] = value
-		s.writer.add(lazyWriteDelay, map[string][]byte{key: value})
-	}
-	if key == candidateKey {
+	changed := !bytes.Equal(s.values[key], value)
+	s.values[key] = value
+	switch {
+	case key == candidateKey:
+		s.writer.add(lazyWriteDelay, map[string][]byte{voteTermKey: s.values[voteTermKey], candidateKey: value})
 		s.voteTerm = binary.BigEndian.Uint64(s.values[voteTermKey])
 		close(s.voted)
 		s.voted = make(chan struct{})
+	case changed && key != voteTermKey:
+		s.writer.add(lazyWriteDelay, map[string][]byte{key: value})
 	}
 }
 
