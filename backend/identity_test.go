@@ -40,7 +40,7 @@ func copied(t *testing.T, dir string) string {
 func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	there := copied(t, dir)
-	for _, name := range []string{"node-id", "incarnation"} {
+	for _, name := range []string{"node-id", "incarnation", "alone"} {
 		edit(t, filepath.Join(there, name), func(text map[string]any, own member.Mark) {
 			text["inode"], text["born"], text["volume"] = own.Inode, own.Born, own.Volume
 		})

@@ -20,7 +20,6 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
 	n.keeper.NoteSnapshot(name)
-	n.alone.Inherit()
 	n.keeper.Look()
 	err := n.aof.OpenDir(cfg)
 	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {
@@ -57,6 +56,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 		n.life.fail(err)
 		return false
 	}
+	n.alone.Inherit()
 	n.keeper.Look()
 	n.Mu.Lock()
 	n.Loading.Store(false)

@@ -176,7 +176,7 @@ func TestUntil(t *testing.T) {
 // tail was never acknowledged.
 func TestCutDisproves(t *testing.T) {
 	t.Parallel()
-	const proof = `{"incarnation":"0123456789012345678901234567890123456789","by":"appendfsync always"}`
+	const proof = `{"incarnation":"0123456789012345678901234567890123456789","by":"appendfsync always","holders_version":1}`
 	whole := string(commands("SET a 1"))
 	for name, c := range map[string]struct {
 		text, proof string
@@ -190,15 +190,17 @@ func TestCutDisproves(t *testing.T) {
 		"of something else": {whole + "!" + whole, "my incarnation", check.AOFOptions{Fix: true}, true},
 	} {
 		dir := t.TempDir()
-		file := write(t, filepath.Join(dir, aof.ProofFile), []byte(c.proof))
+		files := []string{write(t, filepath.Join(dir, aof.ProofFile), []byte(c.proof)), write(t, filepath.Join(dir, aof.AloneFile), []byte(c.proof))}
 		if err := os.Mkdir(filepath.Join(dir, "aof"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := check.AOF(write(t, filepath.Join(dir, "aof", "a.aof"), []byte(c.text)), c.o); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := os.Stat(file); (err == nil) != c.stays {
-			t.Errorf("%s: the proof: %v", name, err)
+		for _, file := range files {
+			if _, err := os.Stat(file); (err == nil) != c.stays {
+				t.Errorf("%s: %s: %v", name, file, err)
+			}
 		}
 	}
 }

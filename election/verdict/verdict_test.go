@@ -213,6 +213,8 @@ func TestJudge(t *testing.T) {
 		{"one copy", 3, func(w *world) { w.loseNode(1); w.loseNode(2) }, "yynn 1", "copies-missing"},
 		{"the replicas were forgotten", 3, func(w *world) { w.nodes, w.holders, w.acks = w.nodes[:1], nil, 0 }, "yynn 1", "copies-missing"},
 		{"two copies of three", 3, func(w *world) { w.wanted = 2 }, "yyyn 1", "copies-missing"},
+		{"write-acks is still lowered", 3, func(w *world) { w.acks, w.holders = 0, nil }, "yynn 1", "acknowledges writes alone"},
+		{"… with promotion available", 3, func(w *world) { w.acks, w.holders, w.promotion = 0, nil, "available" }, "yyyn 1", "could be lost"},
 		{"write-acks 0", 3, func(w *world) { w.acks, w.wanted = 0, 0 }, "yyyy 0", "could be lost"},
 		{"not a holder yet", 3, func(w *world) { w.holders = []int{1} }, "yyyn 0", "only 1 of 2"},
 		{"the holders are changing", 3, func(w *world) { w.nodeInfo[0] = resp.Info{"holdfast_holders_pending": "2"} }, "yyyn 0", "changing"},

@@ -50,6 +50,7 @@ func sealedGroup(h group.Holders, old []string, answers ...sealedAs) (*group.Gro
 
 func TestChoose(t *testing.T) {
 	both := group.Holders{Version: 3, N: 1, Members: []string{"b", "c"}}
+	alone := group.Holders{Version: 3}
 	old := []string{"a"}
 	degrade := func(g *group.Group) { g.Settings.Strict = false }
 	known := func(addr, incarnation string) func(g *group.Group) {
@@ -100,6 +101,21 @@ func TestChoose(t *testing.T) {
 			answers: []sealedAs{{addr: "b", epoch: 4, offset: 10, priority: 1}, {addr: "c", epoch: 4, offset: 11}}, want: "b", loss: true},
 		"write-acks 0: no loss when the old master stepped down": {h: group.Holders{Version: 3}, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
 			answers: []sealedAs{{addr: "b", epoch: 4, offset: 11, priority: 1}, {addr: "a", epoch: 4, offset: 11}}, want: "b"},
+		"lowered: no replica is enough": {h: alone, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}, {addr: "c", epoch: 4, offset: 10}}, want: "waiting for the last master, a"},
+		"lowered: the offset ahead of the priority": {h: alone, change: degrade, down: "c",
+			answers: []sealedAs{{addr: "a", epoch: 4, offset: 11}, {addr: "b", epoch: 4, offset: 10, priority: 1}}, want: "a"},
+		"lowered: a master of priority 0 is not passed over": {h: alone, change: degrade,
+			answers: []sealedAs{{addr: "a", epoch: 4, offset: 11, priority: -1}, {addr: "b", epoch: 4, offset: 10}, {addr: "c"}}, want: "Give a a replica-priority"},
+		"lowered: unless an operator forces it": {h: alone, change: func(g *group.Group) { g.Attempt.Cause = group.ForForce },
+			answers: []sealedAs{{addr: "a", epoch: 4, offset: 11, priority: -1}, {addr: "b", epoch: 4, offset: 10}, {addr: "c"}}, want: "b", loss: true},
+		"write-acks 0: not a node that never had the data": {h: alone, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
+			answers: []sealedAs{{addr: "b"}, {addr: "c"}}, want: "waiting for a node with the data"},
+		"write-acks 0: nor one with the data of another group": {h: alone, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
+			answers: []sealedAs{{addr: "b", epoch: 9, offset: 99}, {addr: "c"}}, want: "waiting for a node with the data"},
+		"write-acks 0: nor beside a node of priority 0 that has it": {h: alone, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
+			answers: []sealedAs{{addr: "a", run: "a2"}, {addr: "b", epoch: 4, priority: -1}, {addr: "c"}}, want: "Give b a replica-priority"},
+		"write-acks 0: unless nobody has it": {h: alone, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
+			answers: []sealedAs{{addr: "a", run: "a2"}, {addr: "b"}, {addr: "c"}}, want: "a", loss: true},
 		"a first master waits for all": {change: func(g *group.Group) { g.Opened, g.Old = group.Master{}, nil }, answers: []sealedAs{{addr: "a"}, {addr: "b"}}, want: "once every known node has answered; missing c"},
 		"a first master is the configured one": {change: func(g *group.Group) { g.Opened, g.Attempt.Prefer = group.Master{}, "a" },
 			answers: []sealedAs{{addr: "a"}, {addr: "b", offset: 100}, {addr: "c"}}, want: "a"},
