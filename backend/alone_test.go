@@ -1,0 +1,120 @@
+package backend_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/member"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
+)
+
+// serveAlone makes the node the serving master of epoch 1, without holders.
+func (p *process) serveAlone() *process {
+	p.t.Helper()
+	p.group("", "SEAL g 1")
+	p.group("", "PROMOTE g 1 "+p.fact("g 1 1 0", "run-id")+" 1 0")
+	testkit.Eventually(p.t, "the holders are ready", func() bool { return p.fact("g 1 1 0", "holders-ready") == "1" })
+	testkit.Eventually(p.t, "it serves", func() bool { return p.fact("g 1 1 1", "serving") == "1" })
+	p.lease(1, time.Hour)
+	return p
+}
+
+// What a master that has acknowledged writes alone can prove after a crash.
+func TestRecordOfAMasterThatWasAlone(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--managed", "yes", "--appendonly", "yes"}
+	remove := func(name string) func(*testing.T, string) {
+		return func(t *testing.T, dir string) {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	set := func(name string, value any) func(*testing.T, string) {
+		return func(t *testing.T, dir string) {
+			edit(t, filepath.Join(dir, aof.AloneFile), func(text map[string]any, _ member.Mark) { text[name] = value })
+		}
+	}
+	for name, c := range map[string]struct {
+		command string                         // before the crash
+		change  func(t *testing.T, dir string) // after it
+		flags   []string
+		want    protocol.Alone
+	}{
+		"a crash":                         {want: protocol.Alone{Epoch: 1, HoldersVersion: 1, Complete: true}},
+		"a restart of the machine":        {change: set("cache", "another boot"), want: protocol.Alone{Epoch: 1, HoldersVersion: 1}},
+		"a copy of the directory":         {change: set("inode", 1)},
+		"a file that ends too early":      {change: set("offset", 1<<30)},
+		"only a snapshot":                 {command: "SAVE", change: remove("appendonlydir")},
+		"a start without the file":        {command: "SAVE", flags: []string{"--appendonly", "no"}},
+		"the file was turned off earlier": {command: "CONFIG SET appendonly no"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := life(t, t.TempDir(), flags...).serveAlone()
+			testkit.Eventually(t, "the record is stored", func() bool { _, err := os.Stat(filepath.Join(m.dir, aof.AloneFile)); return err == nil })
+			m.must("SET k v")
+			if c.command != "" {
+				m.must(c.command)
+			}
+			dir := crashed(t, m.dir)
+			if c.change != nil {
+				c.change(t, dir)
+			}
+			next := life(t, dir, slices.Concat(flags, c.flags)...)
+			next.group("", "HELLO 1 CAPA "+protocol.CapProgress)
+			sealed, err := protocol.ParseSealReply(next.group("", "SEAL g 2"))
+			if err != nil || sealed.Alone != c.want {
+				t.Errorf("it reports %+v (%v), want %+v", sealed.Alone, err, c.want)
+			}
+			if _, err := os.Stat(filepath.Join(dir, aof.AloneFile)); (err == nil) != (c.want.Epoch > 0) {
+				t.Errorf("the record: %v", err)
+			}
+		})
+	}
+}
+
+// However far the file's writer lags, a crash right after the reply loses nothing.
+func TestAMasterThatIsAloneWritesBeforeItReplies(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []string{"everysec", "no"} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			m := life(t, t.TempDir(), "--managed", "yes", "--appendonly", "yes", "--appendfsync", policy).serveAlone()
+			m.must("DEBUG AOF-FLUSH-SLEEP 100000")
+			for _, write := range []string{"SET first v", "EVAL redis.call('SET','second','v') 0", "RPUSH third v"} {
+				m.must(write)
+				if lag := field(m.must("INFO persistence").Text, "aof_buffer_length"); lag != "0" {
+					t.Errorf("%s bytes were not in the file after the reply to %s", lag, write)
+				}
+			}
+		})
+	}
+}
+
+// A write that does not reach the file is not acknowledged, and keeps neither reads nor messages waiting.
+func TestAMasterThatIsAloneHasAFullDisk(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes").loadedAsMember().serveAlone()
+	disk.Limit(0)
+	if _, err := ask(t, m.data, "SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
+		t.Fatalf("a write to a full disk: %v", err)
+	}
+	for _, request := range [][]string{{"GET", "k"}, {"DBSIZE"}, {"PUBLISH", "news", "text"}} {
+		testkit.Eventually(t, request[0]+" is answered", func() bool { _, err := ask(t, m.data, request...); return err == nil })
+	}
+	m.must("DEBUG AOF-FLUSH-SLEEP 100000")
+	disk.Limit(1 << 20)
+	testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, m.data, "SET", "k", "w"); return err == nil })
+	if lag := field(m.must("INFO persistence").Text, "aof_buffer_length"); lag != "0" {
+		t.Errorf("%s bytes were not in the file after the first reply", lag)
+	}
+}
