@@ -25,13 +25,17 @@ func life(t *testing.T, dir string, flags ...string) *process {
 
 func (p *process) incarnation() string { return p.fact("g 0 0 0", "incarnation") }
 
-// copied returns a copy of a directory.
-func copied(t *testing.T, dir string) string {
+// copied returns a copy of a directory. It begins again if a running node renames a temporary file meanwhile.
+func copied(t *testing.T, dir string) (there string) {
 	t.Helper()
-	there := t.TempDir()
-	if err := os.CopyFS(there, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Eventually(t, "the directory is copied", func() bool {
+		there = t.TempDir()
+		err := os.CopyFS(there, os.DirFS(dir))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 	return there
 }
 
