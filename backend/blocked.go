@@ -171,11 +171,8 @@ func (s *session) unblock() {
 
 func (b *blocking) leave(k dbKey, s *session) {
 	queue := b.queues[k]
-	for i, other := range queue {
-		if other == s {
-			queue = append(queue[:i:i], queue[i+1:]...)
-			break
-		}
+	if i := slices.Index(queue, s); i >= 0 {
+		queue = slices.Delete(queue, i, i+1) // in place, because thousands of a dead proxy's clients leave at once
 	}
 	if len(queue) == 0 {
 		delete(b.queues, k)

@@ -94,6 +94,8 @@ type controlSession struct {
 	knowsProgress bool // the peer announced the capability protocol.CapProgress in HOLDFAST HELLO
 	knowsMachines bool // the same for protocol.CapMachines
 	knowsZones    bool // the same for protocol.CapZones
+
+	downAfter time.Duration // the down-after-milliseconds that a sentinel has named in HOLDFAST HELLO, or 0
 }
 
 func (s *controlSession) answer(in []byte) (took int, out []byte, err error) {
@@ -186,6 +188,7 @@ func (s *controlSession) holdfast(args []string) {
 		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
 		s.knowsMachines = protocol.Declares(args[1:], protocol.CapMachines)
 		s.knowsZones = protocol.Declares(args[1:], protocol.CapZones)
+		s.downAfter = protocol.DeclaredDownAfter(args[1:])
 		hello := s.node.helloReply()
 		if s.knowsMachines {
 			hello.Announced = s.node.joiner.AnnouncedAddr()
@@ -273,6 +276,9 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	switch r.Command {
 	case protocol.Probe:
 		n.logins.note(s)
+		if s.downAfter > 0 { // only now is the sender known to lead this node's sentinels
+			n.links.dead.SetLimit(s.downAfter)
+		}
 		s.out = n.probe(r).AppendTo(s.out)
 		return nil
 	case protocol.Sentinels:

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/deadproxy"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
@@ -26,11 +28,12 @@ import (
 // slow script (freePausedLink).
 
 // proxyLinks tracks the proxy connections that have registered with HOLDFAST LINK. The engine lock
-// guards all fields except "names" and "long".
+// guards all fields except "names", "long" and "dead".
 type proxyLinks struct {
 	conns   map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
 	names   health.RequestLinks
 	long    health.RequestFeed
+	dead    deadproxy.Watcher[*session]
 	replies replycache.Cache
 	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
 
@@ -76,6 +79,9 @@ func nativeLink(s *session, x *commands.Ctx) {
 	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
 	s.keeper = nil
 	n.links.conns[id] = s
+	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
+		n.links.dead.Add(s, s.conn, protocol.ProxyOfLink(id))
+	}
 	x.Int(replycache.MaxReplies)
 }
 
@@ -111,6 +117,33 @@ func (s *session) skipsRequest(args [][]byte) bool {
 func (s *session) closeProxyLink() {
 	s.forget()
 	s.conn.Loop().Post(s.conn.Close)
+}
+
+// heartbeat is a frame that proxies of all releases ignore, because no replica has this run ID.
+var heartbeat = protocol.AppendReplicaConfirmed(nil, "alive", protocol.Position{})
+
+// sendHeartbeat gives the machine of a link's proxy something to acknowledge. It skips a link whose output waits for
+// replicas: a proxy leaves a replaced master only when such a link has fallen quiet.
+func sendHeartbeat(s *session, done func()) {
+	s.conn.Loop().Post(func() {
+		if s.pending.Empty() {
+			s.sendHere(heartbeat, 0, 0)
+		}
+		done()
+	})
+}
+
+// closeDeadLinks closes the links of a proxy whose machine is silent. If it was only cut off, it learns the outcome of
+// its requests with LINKPOS.
+func closeDeadLinks(ip string, links []*session) {
+	n := links[0].node
+	n.Mu.LockDuringScript()
+	for _, s := range links {
+		s.closeProxyLink()
+	}
+	n.Mu.Unlock()
+	n.Log.Warn("Closed the connections of a proxy whose machine does not answer, so that its blocked clients take no more data",
+		"ip", ip, "connections", len(links), "silent-for", n.links.dead.Limit())
 }
 
 // nativeLinkPos implements HOLDFAST LINKPOS id after epoch offset run-id [OVERTAKEN]. A proxy sends it
@@ -173,6 +206,7 @@ func (s *session) endProxyLink() {
 	}
 	if s.linkID != "" {
 		s.node.links.names.Remove(s.request)
+		s.node.links.dead.Remove(s)
 	}
 	s.linkID = ""
 }

@@ -162,7 +162,7 @@ func (l *loop) tuning(g *group.Group) probe.Tuning {
 	return probe.Tuning{
 		User: login.User, Password: login.Password, Fallback: fallback,
 		Group: settledID(g), Interval: interval, Phase: l.phase(g.Name, interval),
-		Timeout: min(maxWait, max(minWait, downAfter/2)), InfoPeriod: timings.InfoPeriod,
+		Timeout: min(maxWait, max(minWait, downAfter/2)), InfoPeriod: timings.InfoPeriod, DownAfter: downAfter,
 	}
 }
 

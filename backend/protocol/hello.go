@@ -2,7 +2,9 @@ package protocol
 
 import (
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"holdfast/backend/resp"
 )
@@ -132,4 +134,23 @@ func DeclareArgs() []string {
 // given capability.
 func Declares(args []string, capability string) bool {
 	return len(args) > 2 && strings.EqualFold(args[1], "CAPA") && slices.Contains(args[2:], capability)
+}
+
+const downAfterPrefix = "down-after="
+
+// DownAfterArg returns an argument that a sentinel appends to DeclareArgs, to tell a node the group's
+// down-after-milliseconds. Nodes up to 0.2.0 ignore it, like any capability that they do not know.
+func DownAfterArg(d time.Duration) string {
+	return downAfterPrefix + strconv.FormatInt(d.Milliseconds(), 10)
+}
+
+// DeclaredDownAfter returns the time of DownAfterArg among the arguments after HOLDFAST HELLO, or 0.
+func DeclaredDownAfter(args []string) time.Duration {
+	for _, arg := range args {
+		if ms, found := strings.CutPrefix(arg, downAfterPrefix); found {
+			d, _ := time.ParseDuration(ms + "ms")
+			return max(d, 0)
+		}
+	}
+	return 0
 }

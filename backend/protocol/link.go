@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"holdfast/backend/resp"
 )
@@ -54,6 +55,13 @@ func ParseLinkArgs(args [][]byte) (id string, shared, ok bool) {
 	}
 	return string(args[0]), shared, true
 }
+
+// LinkID returns the ID of a link from two hexadecimal strings: one that all links of the proxy process share, and one
+// of its own.
+func LinkID(proxy, link string) string { return proxy + "x" + link }
+
+// ProxyOfLink returns the first part of a LinkID. It is empty for the links of proxies up to 0.2.0.
+func ProxyOfLink(id string) string { return id[:max(strings.IndexByte(id, 'x'), 0)] }
 
 // isLinkID reports whether b is a valid ID for a connection from a proxy to a node. An ID consists of
 // digits and lower-case letters.

@@ -70,9 +70,10 @@ func (p *Probe) connectControl(ctx context.Context, addr string) error {
 	return nil
 }
 
-// declare tells the node this sentinel's capabilities. The node then also says which address it announces.
+// declare tells the node this sentinel's capabilities and down-after-milliseconds. The node then also says which address
+// it announces.
 func (p *Probe) declare(ctx context.Context) error {
-	v, refused, broken := p.do(ctx, protocol.DeclareArgs())
+	v, refused, broken := p.do(ctx, append(protocol.DeclareArgs(), protocol.DownAfterArg(p.tuningInUse.DownAfter)))
 	if refused != nil || broken != nil {
 		return broken
 	}

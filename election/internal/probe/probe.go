@@ -66,6 +66,7 @@ type Tuning struct {
 	Timeout  time.Duration // limit for each request
 
 	InfoPeriod time.Duration // time between two INFO requests; 0 means 10 seconds
+	DownAfter  time.Duration // the group's down-after-milliseconds, which a master applies to its proxies
 }
 
 // Login is a user with its password. The zero value sends no AUTH.
@@ -241,7 +242,7 @@ func (p *Probe) watch(ctx context.Context) error {
 		case <-p.probeNow:
 			err = p.ping(ctx)
 		case <-p.tuningChanged:
-			err = p.applyTuning(tick)
+			err = p.applyTuning(ctx, tick)
 		case <-tick.C:
 			tick.Next()
 			if err = p.ping(ctx); err == nil {
@@ -256,7 +257,7 @@ func (p *Probe) watch(ctx context.Context) error {
 
 // applyTuning applies the settings last passed to Tune. It returns an error, which causes a reconnect,
 // if the credentials have changed, or the node has moved or is not in the expected group.
-func (p *Probe) applyTuning(tick *pace.Timer) error {
+func (p *Probe) applyTuning(ctx context.Context, tick *pace.Timer) error {
 	t := *p.tuning.Load()
 	if t.User != p.tuningInUse.User || t.Password != p.tuningInUse.Password || t.Fallback != p.tuningInUse.Fallback {
 		return errLogin
@@ -264,8 +265,14 @@ func (p *Probe) applyTuning(tick *pace.Timer) error {
 	if p.mustLeave() {
 		return errMoved
 	}
+	outdated := t.DownAfter != p.tuningInUse.DownAfter && p.hello.Can(protocol.CapProgress)
 	p.tuningInUse = t
 	tick.Set(t.Interval, t.Phase)
+	if outdated {
+		if err := p.declare(ctx); err != nil {
+			return err
+		}
+	}
 	return p.hello.CheckGroup(p.opt.Addr, t.Group)
 }
 

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -312,5 +313,21 @@ func TestEndIsNoticedBetweenPings(t *testing.T) {
 	node.close()
 	if r := next(t, reports, Lost); !r.Broken {
 		t.Errorf("%+v", r)
+	}
+}
+
+// A node learns a changed down-after-milliseconds on the connection there is.
+func TestChangedDownAfterIsDeclared(t *testing.T) {
+	hello := protocol.HelloReply{RunID: "r1", Role: protocol.RoleNone, Capabilities: protocol.CapProgress}
+	node := listenAt(t, "127.0.0.1:0", map[string]string{"HOLDFAST HELLO": string(hello.AppendTo(nil)), "*": "+PONG\r\n"})
+	tuning := Tuning{Interval: time.Hour, Timeout: time.Minute, DownAfter: time.Second}
+	p, reports := run(t, Options{Addr: node.addr(), Control: node.addr(), Tuning: tuning})
+	next(t, reports, Connected)
+	before := node.asked("HOLDFAST HELLO")
+	tuning.DownAfter = time.Minute
+	p.Tune(tuning)
+	testkit.Eventually(t, "another HELLO", func() bool { return node.asked("HOLDFAST HELLO") > before })
+	if node.connections() != 1 {
+		t.Errorf("it took %d connections", node.connections())
 	}
 }

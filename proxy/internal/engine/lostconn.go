@@ -258,8 +258,14 @@ func (qc *queueConn) stillBlocked(at protocol.Position) {
 	}
 }
 
-func newLinkID() string {
-	var id [16]byte
-	rand.Read(id[:]) // never fails
-	return hex.EncodeToString(id[:])
+// processID begins the IDs of this process's links. A master tells by it which links share the fate of one machine,
+// even if several machines have the same address.
+var processID = randomHex(5)
+
+func newLinkID() string { return protocol.LinkID(processID, randomHex(10)) }
+
+func randomHex(bytes int) string {
+	b := make([]byte, bytes)
+	rand.Read(b) // never fails
+	return hex.EncodeToString(b)
 }
