@@ -82,7 +82,6 @@ var directions = []struct {
 	{"backend/internal/member", []string{"backend/internal/fsync", "conf"}},
 	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
 	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission", "backend/netio/resolver"}},
-	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission"}},
 	{"backend/internal/deadproxy", []string{"backend/netio/pace"}},
 	{"backend/internal/redact", []string{"backend/command", "conf"}},
 	{"backend/internal/debugcmd", []string{"backend/resp", "backend/internal/commands", "backend/internal/rdb", "backend/internal/store", "backend/internal/types"}},
