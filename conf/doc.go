@@ -15,7 +15,7 @@
 // replicas) or to one node. Directives whose effect clients can observe apply to the group. Directives
 // about a node's machine, files, addresses or replication apply to that node.
 //
-// From its environment the package reads only secrets (see Variable) and the machine's addresses. It does not
-// check whether an address is reachable or a certificate matches its key; the component that uses the value
-// reports that.
+// From its environment the package reads only secrets (see Variable), the machine's addresses, and whether a
+// system call is safe (see CheckSystemCall). It does not check whether an address is reachable or a certificate
+// matches its key; the component that uses the value reports that.
 package conf

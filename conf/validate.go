@@ -179,7 +179,7 @@ func (v validator) raft(c *SentinelConfig) {
 
 // memberHere returns the id of the one member that has an address of this machine; "" unless there is exactly one.
 func memberHere(members []Member) (id string) {
-	own, _ := net.InterfaceAddrs() // on error no member matches, and the user must set raft.id
+	own, _ := MachineAddrs() // on error no member matches, and the user must set raft.id
 	for _, m := range members {
 		host, _, _ := net.SplitHostPort(m.Addr)
 		ip := net.ParseIP(host)

@@ -138,7 +138,7 @@ func (m *machine) find(ctx context.Context, host, number string) (string, *port)
 
 // listensOn reports whether this machine's component has the port at ip.
 func (p *port) listensOn(ctx context.Context, ip net.IP) bool {
-	attached, _ := net.InterfaceAddrs() // without them, the loopback addresses remain
+	attached, _ := conf.MachineAddrs() // without them, the loopback addresses remain
 	local := ip.IsLoopback() || slices.ContainsFunc(attached, func(a net.Addr) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip)

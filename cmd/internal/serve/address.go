@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 // The ports of every machine, before port-offset is added.
@@ -55,7 +56,7 @@ func (o *options) findSelf(ctx context.Context) (string, error) {
 	if o.address != "" {
 		return o.address, o.checkAddress(ctx)
 	}
-	own, err := net.InterfaceAddrs()
+	own, err := conf.MachineAddrs()
 	if err != nil {
 		return "", fmt.Errorf("cannot list this machine's addresses: %w; name it with --address", err)
 	}

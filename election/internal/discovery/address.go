@@ -62,7 +62,7 @@ func routedHost(monitors []conf.Monitor) string {
 			return conn.LocalAddr().(*net.UDPAddr).IP.String()
 		}
 	}
-	own, _ := net.InterfaceAddrs() // on error only loopback remains
+	own, _ := conf.MachineAddrs() // on error only loopback remains
 	for _, a := range own {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
 			return n.IP.String()

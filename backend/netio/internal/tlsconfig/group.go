@@ -134,7 +134,7 @@ func machineNames() []string {
 	if host, _ := os.Hostname(); conf.IsHost(host) {
 		names = append(names, host)
 	}
-	addrs, _ := net.InterfaceAddrs()
+	addrs, _ := conf.MachineAddrs()
 	for _, a := range addrs {
 		if network, ok := a.(*net.IPNet); ok {
 			names = append(names, network.IP.String())
