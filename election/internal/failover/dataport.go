@@ -112,24 +112,23 @@ func (s *step) lostByProxies() *stall {
 		return nil
 	}
 	proxies := max(outages[len(outages)-1].proxies, len(outages))
-	f := &stall{kind: group.Unreachable, reached: s.g.Others()}
+	f := &stall{kind: group.Unreachable, clogged: true, reached: s.g.Others()}
 	var names []string
-	dropsLarge := true
 	for _, o := range outages {
-		f.slow, dropsLarge = f.slow || o.Connects, dropsLarge && o.DropsLarge
+		f.slow, f.clogged = f.slow || o.Connects, f.clogged && o.DropsLarge
 		f.reached = slices.DeleteFunc(f.reached, func(addr string) bool { return !slices.Contains(o.Reached, addr) })
 		names = append(names, o.Witness)
 	}
 	slices.Sort(names)
 	f.reason = fmt.Sprintf("the data port of the master %s does not answer %d of %d proxies (%s)",
 		s.g.Master.Addr, len(outages), proxies, strings.Join(slices.Compact(names), ", "))
-	if dropsLarge {
+	if f.clogged {
 		f.reason += " except in small packets"
 	}
 	switch {
 	case 2*len(outages) > proxies:
-		f.deserted = !dropsLarge || len(f.reached) > 0 // if every link drops them, only write-acks-policy can help
-	case 2*len(outages) == proxies, dropsLarge && 2*len(f.reached) > len(s.g.Nodes): // wait briefly, because a majority would allow a failover without backoff
+		f.deserted = !f.clogged || len(f.reached) > 0 // if every link drops them, only write-acks-policy can help
+	case 2*len(outages) == proxies, f.clogged && 2*len(f.reached) > len(s.g.Nodes): // wait briefly, because a majority would allow a failover without backoff
 		f.slow, f.unproved = true, outages[0].For < s.g.Settings.DownAfter+checkEvery
 	default:
 		f.slow, f.obstacle = false, "most proxies can still reach it"

@@ -27,17 +27,20 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 		why.Backoff = s.a.backoff.next(s.now)
 	}
 	fit := func(addr string) bool { return s.healthier(addr, f) }
-	if to := s.candidate(func(addr string) bool { return fit(addr) && s.acknowledges(addr) }); to != "" && f.kind != group.Stuck && g.Next == nil {
+	to := s.bestHolder(fit)
+	switch {
+	case to == "":
+		obstacle = "no replica with the current data is shown to be healthier"
+	case s.lacksOtherZone(to, s.canSeal):
+		obstacle = noOtherZone
+	default:
+		obstacle = s.needsMaster(f)
+	}
+	drains := f.kind != group.Stuck && g.Next == nil && (!f.clogged || obstacle != "" || g.Holders.N == 0)
+	if to := s.candidate(func(addr string) bool { return fit(addr) && s.acknowledges(addr) }); to != "" && drains {
 		return &group.Switch{Epoch: g.Epoch, Candidate: group.Master{Addr: to, RunID: s.runID(to), Epoch: g.Epoch}, Stall: why}, ""
 	}
-	to := s.bestHolder(fit)
-	if to == "" {
-		return nil, "no replica with the current data is shown to be healthier"
-	}
-	if s.lacksOtherZone(to, s.canSeal) {
-		return nil, noOtherZone
-	}
-	if obstacle := s.needsMaster(f); obstacle != "" {
+	if obstacle != "" {
 		return nil, obstacle
 	}
 	return &group.Seal{From: g.Epoch, Epoch: g.Epoch + 1, Cause: group.ForAsked, Prefer: to, Stall: why}, ""

@@ -33,6 +33,7 @@ type stall struct {
 	reason   string
 	slow     bool     // the master is only slow, perhaps from client load, so the minimum interval between failovers for slowness applies
 	deserted bool     // most proxies cannot reach the master
+	clogged  bool     // connections stay open and deliver nothing; after a switchover, proxies would wait for their last replies
 	unproved bool     // the stall is only suspected, so no failover begins yet
 	reached  []string // addresses of the possible successors: the nodes still reachable by those who cannot reach the master
 	obstacle string   // why this stall does not justify a failover, or ""
@@ -55,7 +56,7 @@ var remedies = map[group.StallKind]string{
 //  2. The successor must be healthier according to its own report, and its data port must be reachable
 //     by those who cannot reach the master (healthier).
 //  3. Failovers for slowness are at least a minute apart (backoff.go).
-//  4. If possible, the master first stops accepting writes and lets the successor catch up. Otherwise
+//  4. If possible and useful, the master first stops accepting writes and lets the successor catch up. Otherwise
 //     the failover proceeds without the master, provided that enough of the replicas that acknowledge
 //     writes answer. The stalled master is then passed over as a candidate (see withoutStalled).
 //  5. If neither is possible, the master stays and Conditions explains why.

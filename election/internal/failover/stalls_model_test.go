@@ -96,14 +96,14 @@ func (w *world) untilReplaced(master *modelNode) {
 	})
 }
 
-// A node that feeds no replica is chosen as the master, by a switchover or once more after a false alarm. It is
-// given up at its barrier.
+// A node that feeds no replica is chosen as the master: by a switchover, once more after a false alarm, or because
+// an attempt to replace it has failed. It is given up at its barrier.
 func TestModelChosenMasterFeedsNobody(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
-		w := patientWorld(t, seed, seed%4 > 1)
+	for seed := range uint64(12) {
+		w := patientWorld(t, seed, seed%2 > 0)
 		master, _, _ := w.cast()
-		if seed%2 == 0 {
+		if seed%3 == 0 {
 			w.switchover()
 			w.until(100, "the switchover begins", func() bool { return w.group().Phase == group.Switching })
 			master = w.nodes[w.group().Candidate.Addr]
@@ -111,7 +111,11 @@ func TestModelChosenMasterFeedsNobody(t *testing.T) {
 		} else {
 			w.afflict(master, cutLinks)
 			w.run(50)
-			w.apply(&group.Seal{From: w.group().Epoch, Epoch: w.group().Epoch + 1, Cause: group.ForODown})
+			seal := &group.Seal{From: w.group().Epoch, Epoch: w.group().Epoch + 1, Cause: group.ForODown}
+			if seed%3 == 2 {
+				seal.Cause, seal.Prefer, seal.Stall = group.ForAbort, master.addr, &group.Stall{Kind: group.Unreachable}
+			}
+			w.apply(seal)
 		}
 		w.until(1000, "it is chosen", func() bool { return w.group().Phase == group.Promoting && w.group().Master.Addr == master.addr })
 		w.untilReplaced(master)

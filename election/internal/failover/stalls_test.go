@@ -140,8 +140,9 @@ func TestStalls(t *testing.T) {
 		"it fails after real writes":          {feed: func(r *protocol.Replica, at time.Duration) { r.Acked, r.Lag = trialBytes, at.Milliseconds() }, onTrial: true, want: "seal for b, unreachable, 0s"},
 		"it fails alike, strict":              {feed: repeats, onTrial: true, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
 
-		"most proxies lose large packets": {outages: from(small, small), proxies: 3, change: slowAgo(0), vitals: vitalsOf{"a": {Known: true, Busy: true}}, want: "switch to b, unreachable, 0s"},
-		"the only busy proxy loses them":  {outages: from(small), proxies: 3, want: "switch to b, unreachable, 1m0s"},
+		"most proxies lose large packets": {outages: from(small, small), proxies: 3, change: slowAgo(0), vitals: vitalsOf{"a": {Known: true, Busy: true}}, want: "seal for b, unreachable, 0s"},
+		"the only busy proxy loses them":  {outages: from(small), proxies: 3, want: "seal for b, unreachable, 1m0s"},
+		"they are lost with write-acks 0": {outages: from(small, small), proxies: 3, change: acks(0, false), want: "switch to b, unreachable, 0s"},
 		"one proxy's machine drops them":  {outages: from(smallToB), proxies: 3, says: "1 of 3 proxies (p0) except in small packets"},
 		"every link drops them":           {feed: repeats, outages: from(smallToB, smallToC), proxies: 3, onTrial: true, want: "0 of []"},
 

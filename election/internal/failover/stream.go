@@ -64,7 +64,7 @@ func (s *step) streamLost() *stall {
 		*since = s.now
 	}
 	gone := slices.DeleteFunc(slices.Clone(unfed), func(addr string) bool { return !s.away(addr) })
-	f := &stall{kind: group.Unreachable, slow: s.a.onTrial && g.Settings.Strict, reached: g.Others(), reason: s.unfedText(unfed),
+	f := &stall{kind: group.Unreachable, clogged: true, slow: s.a.onTrial && g.Settings.Strict, reached: g.Others(), reason: s.unfedText(unfed),
 		unproved: len(gone) < 2 || s.now.Sub(*since) < g.Settings.DownAfter}
 	if s.a.onTrial && !g.Settings.Strict {
 		f.obstacle = "the previous master failed alike"
@@ -75,13 +75,14 @@ func (s *step) streamLost() *stall {
 // blamesChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does.
 func (s *step) blamesChosen() bool {
 	g := s.g
-	s.a.onTrial = g.Stall != nil && g.Stall.Kind == group.Unreachable
+	again := g.Master.RunID == g.Opened.RunID // no successor, and only enough holders can replace it
+	s.a.onTrial = g.Stall != nil && g.Stall.Kind == group.Unreachable && !again
 	if !s.watchProgress() || s.a.onTrial || g.Opened.Epoch == 0 || g.Holders.N == 0 || g.Attempt.Cause == group.ForForce ||
 		s.a.Level < group.LevelProgress || !s.barrierOverdue() {
 		return false
 	}
 	unfed := slices.DeleteFunc(s.unfed(), func(addr string) bool { return slices.Contains(s.streaming(), addr) && !s.acksStopped(addr) })
-	if !s.starves(unfed, *g.Next) {
+	if !s.starves(unfed, *g.Next) || again && s.needsMaster(&stall{kind: group.Unreachable}) != "" {
 		return false
 	}
 	why := &group.Stall{Kind: group.Unreachable, Reason: s.unfedText(unfed)}
