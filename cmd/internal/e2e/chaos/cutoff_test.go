@@ -20,14 +20,18 @@ func TestWritesContinueDuringSilentCuts(t *testing.T) {
 		s := harness.NewScenario(c.Cluster, load.VerifiedOptions{Clients: 2, Reads: 0.3})
 		for _, cut := range []func(){
 			func() {
-				master, replicas := c.Master(), c.Replicas()
-				f.drop(direction{master, replicas[0]})
-				f.drop(direction{replicas[1], master})
+				f.drop(direction{c.Master(), c.Replicas()[0]})
 				c.AwaitProblem("gets no acknowledgements")
 			},
 			func() {
-				f.drop(direction{c.State().Proxies[0], c.Master()})
+				master, replicas := c.Master(), c.Replicas()
+				f.drop(direction{master, replicas[0]}, direction{replicas[1], master})
 				c.AwaitFailoverFor("unreachable")
+			},
+			func() {
+				epoch := c.Epoch()
+				f.drop(direction{c.State().Proxies[0], c.Master()})
+				c.AwaitEpochPast(epoch)
 			},
 			func() {
 				epoch := c.Epoch()

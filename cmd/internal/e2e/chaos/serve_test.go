@@ -108,6 +108,7 @@ type server struct {
 	program            string // the executable that is installed on the machine
 	out                *harness.SafeBuffer
 	process            *child.Process
+	access             *view.Access // nil: the password is enough
 }
 
 type servers []*server
@@ -176,7 +177,12 @@ func (s *server) destroy() {
 	s.must(os.RemoveAll(filepath.Join(s.dir, "data")))
 }
 
-func (s *server) ctx() context.Context { return view.WithPassword(s.t.Context(), servePassword) }
+func (s *server) ctx() context.Context {
+	if s.access != nil {
+		return view.WithAccess(s.t.Context(), *s.access)
+	}
+	return view.WithPassword(s.t.Context(), servePassword)
+}
 
 // await repeats a command at a port of the machine until it succeeds, and returns the reply.
 func (s *server) await(port string, args ...string) (reply string) {
