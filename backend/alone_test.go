@@ -81,6 +81,23 @@ func TestRecordOfAMasterThatWasAlone(t *testing.T) {
 	}
 }
 
+// A file without its base does not load, so the master is not ready to be alone before the base is written.
+func TestAMasterWaitsForItsBaseFileBeforeItIsAlone(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	m := beginOn(t, disk, t.TempDir(), "--managed", "yes").loadedAsMember().serveAlone()
+	release := disk.Hold()
+	m.must("CONFIG SET appendonly yes")
+	m.group("", "HOLDERS g 1 2 0")
+	testkit.Eventually(t, "the rewrite waits for the disk", func() bool { return disk.Holding() > 0 })
+	ready := func() bool { return m.fact("g 1 1 1", "holders-ready") == "1" }
+	if ready() {
+		t.Error("the holders are ready without a base file")
+	}
+	release()
+	testkit.Eventually(t, "the holders are ready", ready)
+}
+
 // However far the file's writer lags, a crash right after the reply loses nothing.
 func TestAMasterThatIsAloneWritesBeforeItReplies(t *testing.T) {
 	t.Parallel()

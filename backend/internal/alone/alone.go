@@ -6,10 +6,10 @@
 //     sentinels commit the holders after that. A power failure thus loses nothing that replicas confirmed.
 //  3. A process that has loaded the same file reports the record in its reply to SEAL. The sentinels can then
 //     choose it without waiting for the other nodes.
-//  4. The record is removed before the node runs without the file.
+//  4. A master removes its record when the file is turned off or has lost writes.
 //
 // The record is only evidence. Without it a failover waits for more nodes, so a master whose disk is slow or
-// full serves anyway.
+// full serves anyway. The holders do wait for a file that still lacks its base, which a crash would leave unusable.
 package alone
 
 import (
@@ -48,6 +48,7 @@ type Keeper struct {
 type attempt struct {
 	record
 	began          time.Time
+	lacksBase      bool // the file cannot be loaded before its first rewrite ends, as after a full resync
 	stored, failed atomic.Bool
 }
 
@@ -81,16 +82,17 @@ func (k *Keeper) Inherited() protocol.Alone {
 // Update applies rules 1, 2 and 4. The node calls it when holders are proposed, when its configuration changes,
 // and periodically. The engine lock is held.
 func (k *Keeper) Update() {
-	version, last := k.Confirm.Alone(), k.last.Load()
+	version, last := k.Confirm.AloneVersion(), k.last.Load()
 	k.AOF.AwaitWrites(version > 0)
-	if last != nil && !last.failed.Load() && !k.AOF.Enabled() {
+	if last != nil && !last.failed.Load() && !k.AOF.Complete() {
 		k.withdraw()
 		last = nil
 	}
 	if version == 0 || k.Role.Kind != role.Master {
 		return
 	}
-	if last == nil || last.Epoch != k.Role.ActedEpoch || last.HoldersVersion != version || last.failed.Load() && last.overdue() {
+	isNew := last == nil || last.Epoch != k.Role.ActedEpoch || last.HoldersVersion != version
+	if isNew || last.failed.Load() && last.overdue() || last.lacksBase && !k.AOF.WritesBase() {
 		k.store(version)
 	}
 }
@@ -99,6 +101,7 @@ func (k *Keeper) Update() {
 func (k *Keeper) store(version uint64) {
 	k.Stream.Publish()
 	a := &attempt{record: record{Epoch: k.Role.ActedEpoch, HoldersVersion: version, Offset: k.Stream.Offset()}, began: time.Now()}
+	a.lacksBase = k.AOF.WritesBase()
 	k.last.Store(a)
 	if !k.AOF.Complete() || k.AOF.Err() != nil {
 		a.failed.Store(true)
@@ -126,7 +129,8 @@ func (k *Keeper) write(a *attempt) bool {
 // Ready reports whether the sentinels may commit the proposed holders of this version.
 func (k *Keeper) Ready(version uint64) bool {
 	a := k.last.Load()
-	return k.Confirm.Alone() != version || a != nil && a.HoldersVersion == version && (a.stored.Load() || a.failed.Load() || a.overdue())
+	settled := a != nil && a.HoldersVersion == version && !a.lacksBase && (a.stored.Load() || a.failed.Load() || a.overdue())
+	return settled || k.Confirm.AloneVersion() != version
 }
 
 // withdraw durably removes the record. The engine lock is held.

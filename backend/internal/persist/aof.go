@@ -64,6 +64,9 @@ func (a *AOF) Enabled() bool { return a.log != nil }
 // has not finished.
 func (a *AOF) LacksBase() bool { return a.log != nil && a.log.Fresh() }
 
+// WritesBase reports whether the base snapshot is missing, and nothing has failed that would keep it so.
+func (a *AOF) WritesBase() bool { return a.LacksBase() && a.failed == nil && !a.rewrite.failed }
+
 // Complete reports whether the AOF is enabled and has a base snapshot, so that it can restore all
 // data.
 func (a *AOF) Complete() bool { return a.log != nil && !a.log.Fresh() }

@@ -184,9 +184,9 @@ func (c *Confirm) Version() (current, pending uint64, ready bool) {
 // (N = 0). The master may then serve only while it holds a lease.
 func (c *Confirm) NeedsLease() bool { return c.confirmed.Load()&leased != 0 }
 
-// Alone returns the version of the pending or else the current quorum if it has no members, and otherwise 0. The
-// master then acknowledges writes alone. A group that is set to write-acks 0 lists the replicas that it has.
-func (c *Confirm) Alone() (version uint64) {
+// AloneVersion returns the version of the pending or else the current quorum if it has no members, and otherwise 0.
+// The master then acknowledges writes alone. With write-acks set to 0, that is so only while no replica is up.
+func (c *Confirm) AloneVersion() (version uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch t := &c.tally; {

@@ -196,6 +196,8 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 		return "", "a node with acknowledged writes is not in the sentinels' configuration: start it, or add it there"
 	case all:
 		return "every node answered, but those that held the last writes were restarted", ""
+	case backToHolders(g, a, sealed, waited):
+		return "the master acknowledged writes alone, and has returned without them", ""
 	case asynchronous(g) && g.Opened.Epoch > 0 && (have > 0 || !loading) && !awaitsStopped(g, a, sealed):
 		return "", ""
 	case overruled(g, waited) != "":

@@ -24,10 +24,9 @@ const (
 
 // modelStore is a node's files, and its side of package alone.
 type modelStore struct {
-	written, synced []record        // what outlives the process, and a power cut
-	record          protocol.Alone  // Complete until the next power cut
-	inherited       protocol.Alone  // what this process reports
-	answeredAlone   map[record]bool // by this disk's masters
+	written, synced []record       // what outlives the process, and a power cut
+	record          protocol.Alone // Complete until the next power cut
+	inherited       protocol.Alone // what this process reports
 }
 
 // alone returns the version of the holders under which the master acknowledges alone, or 0.
@@ -73,16 +72,6 @@ func (n *modelNode) awaitsFile(offset int) bool {
 	return n.w.files == logs && n.alone() > 0 && !shareHistory(n.store.written, n.history, offset) && n.w.fault != repliesBeforeWriting
 }
 
-func (n *modelNode) noteAlone(r record) {
-	if n.w.files == noFiles || n.alone() == 0 {
-		return
-	}
-	if n.store.answeredAlone == nil {
-		n.store.answeredAlone = map[record]bool{}
-	}
-	n.store.answeredAlone[r] = true
-}
-
 // load reads the files at the start of a process.
 func (n *modelNode) load() {
 	if n.w.files != noFiles {
@@ -94,14 +83,6 @@ func (n *modelNode) load() {
 func (n *modelNode) cutPower() {
 	n.w.log("power cut at %s", n.addr)
 	killAll(n)
-	if n.w.unsynced == nil {
-		n.w.unsynced = map[record]bool{}
-	}
-	for i, r := range n.history {
-		if n.store.answeredAlone[r] && !shareHistory(n.store.synced, n.history, i+1) {
-			n.w.unsynced[r] = true
-		}
-	}
 	n.store.written, n.store.record.Complete = n.store.synced, n.w.fault == hidesPowerCuts
 }
 

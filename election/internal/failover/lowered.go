@@ -16,8 +16,9 @@ import (
 //     went.
 //  2. A master that returns with its append-only file has those writes, also after a crash (loggedAlone).
 //     If the file may have lost its unsynced end, as in a power failure, possible data loss is announced.
-//  3. A master that returns without that file proves nothing. The choice then waits for every node, since each
-//     may have the last copy of a write, and announces possible data loss.
+//  3. A master that returns without that file has lost the writes that only it had, which is announced. The
+//     best replica takes over once it is known: when the last holders have sealed (backToHolders), or every
+//     node has. A replica that is away may have the last copy of an earlier write.
 //  4. An operator can end the wait with FORCE.
 
 // asynchronous reports whether the last master needed no acknowledgements, and the users have accepted that a
@@ -32,9 +33,18 @@ func lowered(g *group.Group) bool {
 }
 
 // loggedAlone reports whether the node has loaded the append-only file of the lowered master, or that of a
-// master chosen since.
+// master chosen since. A file that may have lost its end counts only if no replica can have confirmed that end.
 func (n sealedNode) loggedAlone(g *group.Group) bool {
-	return lowered(g) && (n.Alone.Epoch == g.Opened.Epoch && n.Alone.HoldersVersion == g.Holders.Version || n.Alone.Epoch > g.Opened.Epoch)
+	r := n.Alone
+	return lowered(g) && r.Epoch >= g.Opened.Epoch && r.HoldersVersion >= g.Holders.Version && (r.Complete || r.HoldersVersion > g.LastHolders.Version)
+}
+
+// backToHolders reports whether the lowered master has returned without its writes, and enough of the last holders
+// have sealed that one of them has every write that a replica ever confirmed.
+func backToHolders(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) bool {
+	members, last := countMembers(g, a, sealed), g.LastHolders
+	return lowered(g) && last.N > 0 && members.count(last) >= needed(last) && !a.Restored && g.Attempt.Cause != group.ForPromise &&
+		lastMasterSealed(g, sealed) && !moreMayCome(g, a, sealed, waited)
 }
 
 // drainedInto reports whether the last master has drained, and a node that can be chosen has all its data.
@@ -57,7 +67,7 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 			reason = "no node that could become the master has the writes that " + old.addr + " acknowledged alone" + priorityAdvice(g, *old)
 		}
 	case running == nil && !old.Succeeds(g.Opened.RunID) && !old.Alone.Complete:
-		loss = "the master acknowledged writes alone, and its machine or volume was restarted since"
+		loss = "the master acknowledged writes alone, and may have lost power since: its machine has booted, or its volume was mounted again"
 	}
 	return loss, reason
 }
@@ -65,7 +75,10 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 // loweredWait tells the operator what a lowered group waits for.
 func loweredWait(g *group.Group, a *Answers, sealed []sealedNode) string {
 	what := "the last master, " + g.Opened.Addr + ", which may have acknowledged writes that no other node has"
-	if lastMasterSealed(g, sealed) {
+	switch {
+	case restartedMaster(g, a, sealed) != nil:
+		return "the last master has returned; waiting a moment for the other nodes" + missing(g, a, sealed)
+	case lastMasterSealed(g, sealed):
 		what = "replicas, because the last master, " + g.Opened.Addr + ", has returned without proof that it has every acknowledged write"
 	}
 	return "promotion = safe: waiting for " + what + missing(g, a, sealed) + forceAdvice(g)

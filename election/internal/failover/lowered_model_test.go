@@ -82,6 +82,30 @@ func TestModelLoweredGroup(t *testing.T) {
 	}
 }
 
+// A master that returns empty is replaced by the last holder. The other replica, which left earlier, stays away.
+func TestModelLoweredMasterReturnsEmpty(t *testing.T) {
+	for seed := range uint64(4) {
+		w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, logs)
+		w.raiseDownAfter()
+		master, last, earlier := w.cast()
+		killAll(earlier)
+		w.until(5000, "one holder is left", w.heldOnlyBy(last))
+		w.run(50)
+		last.frozen = true
+		w.until(9000, "N falls", func() bool { return w.group().Holders.N == 0 })
+		serves := w.servesAfter(w.group().Epoch)
+		master.loseDisk()
+		last.comeBack()
+		if w.run(2500); serves() {
+			w.fail("a master serves before the last one has returned")
+		}
+		master.start()
+		if w.until(5000, "a master serves", serves); w.group().Master.Addr != last.addr || w.losses == 0 {
+			w.fail("%s was chosen, and %d losses were announced", w.group().Master.Addr, w.losses)
+		}
+	}
+}
+
 // The master fails while the other nodes make their first copy.
 func TestModelCrashWhileGrowing(t *testing.T) {
 	for name, s := range map[string]group.Settings{"lowered": {WriteAcks: 1}, "write-acks 0": {}, "promotion = available": {WriteAcks: 1, Available: true}} {
@@ -119,6 +143,8 @@ func (w *world) twoSteps() {
 	for range 3 {
 		_, first, second := w.cast()
 		if w.r.IntN(3) > 0 {
+			first.frozen = true
+			w.run(w.r.IntN(2) * 200)
 			w.lower(first, second)
 		}
 		for range 2 + w.r.IntN(5) {

@@ -323,7 +323,6 @@ func (n *modelNode) release() {
 			return
 		}
 		n.released = at
-		n.noteAlone(n.history[at-1])
 		n.w.answered(n, n.history[at-1], at)
 	}
 }

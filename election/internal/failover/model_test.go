@@ -109,7 +109,7 @@ func newWorld(t testing.TB, seed uint64, s group.Settings) *world {
 func newWorldOf(t testing.TB, seed uint64, s group.Settings, addrs []string) *world {
 	began := time.Unix(1000, 0)
 	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), seed: seed, addrs: addrs, began: began, now: began, state: group.NewState(), nodes: map[string]*modelNode{},
-		heard: map[string]time.Time{}, alarm: map[string]bool{}, island: map[string]bool{}, rates: map[string]float64{}}
+		heard: map[string]time.Time{}, alarm: map[string]bool{}, island: map[string]bool{}, rates: map[string]float64{}, promise: promise{alone: map[record]*modelNode{}}}
 	for _, addr := range addrs {
 		n := &modelNode{w: w, addr: addr}
 		n.start()
@@ -153,7 +153,9 @@ func (w *world) apply(c group.Command) {
 		w.log("refused %s: %v", group.KindOf(c), err)
 		return
 	}
-	w.state = next
+	if w.state = next; w.group().Holders.N > 0 {
+		clear(w.alone)
+	}
 	switch c := c.(type) {
 	case *group.Judge, *group.See, *group.Explain:
 	default:
@@ -222,6 +224,7 @@ func (w *world) answered(n *modelNode, r record, at int) {
 			w.fail("%s answered write %d in epoch %d, and the master of epoch %d lacks it", n.addr, r.id, n.acted, w.opened)
 		}
 	}
+	w.noteAnswer(n, r)
 	w.kept = append(w.kept, r)
 }
 

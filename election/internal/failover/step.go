@@ -225,7 +225,11 @@ func (s *step) promoting() {
 		s.commit(&group.Open{Epoch: g.Epoch, RunID: g.Master.RunID, Holders: g.Next.Version, ReplID: m.probe.ReplID, Synced: s.caughtUp()})
 	default:
 		s.ask(g.Master.Addr)
-		s.explainWait(fmt.Sprintf("%s becomes the master once %d of its replicas have confirmed epoch %d%s", g.Master.Addr, g.Next.N, g.Epoch, s.loadingText()))
+		once := fmt.Sprintf("%d of its replicas have confirmed epoch %d%s", g.Next.N, g.Epoch, s.loadingText())
+		if len(g.Next.Members) == 0 {
+			once = "it has written its append-only file, since no replica can confirm its writes"
+		}
+		s.explainWait(g.Master.Addr + " becomes the master once " + once)
 	}
 	s.followers()
 }

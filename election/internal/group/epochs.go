@@ -132,6 +132,13 @@ func (t *turn) next(n int, members []string) {
 	t.g.Next = &Holders{Version: t.g.LastVersion, N: n, Members: members}
 }
 
+// adoptNext makes the pending holders the current ones.
+func (g *Group) adoptNext() {
+	if g.Holders, g.Next = *g.Next, nil; g.Holders.N > 0 {
+		g.LastHolders = g.Holders
+	}
+}
+
 // Open ends a failover. It records that enough replicas have acknowledged the chosen master's first
 // replication record, so the master may serve clients.
 type Open struct {
@@ -154,7 +161,7 @@ func (c *Open) apply(t *turn) error {
 	if old.Epoch == 0 {
 		old.Addr = g.Master.Addr // there was no previous master
 	}
-	g.Holders, g.Next = *g.Next, nil
+	g.adoptNext()
 	g.Opened, g.Old = g.Master, []string{g.Master.RunID}
 	g.LongestLease = g.Settings.Lease // earlier masters' leases have expired, so only the current duration matters
 	g.Starts[len(g.Starts)-1].ReplID = c.ReplID
@@ -273,6 +280,9 @@ func (c *Change) apply(t *turn) error {
 		return fmt.Errorf("group: change to %d of %d holders is invalid: writes would need more acknowledgements than there are replicas to give them", c.N, len(c.Members))
 	}
 	t.next(c.N, c.Members)
+	if t.g.Holders.N == 0 && c.N > 0 {
+		t.g.LastHolders = Holders{Version: t.g.LastVersion}
+	}
 	return nil
 }
 
@@ -292,7 +302,7 @@ func (c *Adopt) apply(t *turn) error {
 	if t.g.Master.RunID != c.RunID || t.g.Next == nil || t.g.Next.Version != c.Version {
 		return stale("adopt", "process and version", fmt.Sprint(c.RunID, c.Version), fmt.Sprint(t.g.Master.RunID, t.g.Next))
 	}
-	t.g.Holders, t.g.Next = *t.g.Next, nil
+	t.g.adoptNext()
 	t.updateDegraded()
 	return nil
 }

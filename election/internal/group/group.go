@@ -163,6 +163,11 @@ type Group struct {
 	LastVersion uint64   `json:"holders_version"` // highest Holders.Version ever assigned, so that none is used twice
 	Degraded    bool     `json:"degraded"`        // writes need fewer acknowledgements than write-acks, and +write-acks-degraded was published
 
+	// LastHolders is the last value of Holders with an N above 0. If others were proposed while N was 0, it has only
+	// their Version: they may have confirmed writes, and may lack earlier ones. It follows from the entries, and is
+	// empty after a snapshot of 0.2.0 until the next change.
+	LastHolders Holders `json:"last_holders,omitzero"`
+
 	ZoneDegraded bool `json:"zone_degraded,omitempty"` // the master's zone alone can acknowledge a write, and +zone-degraded was published
 
 	LongestLease time.Duration `json:"longest_lease"` // longest time for which the sentinels may have allowed the current master to serve without hearing from them again
