@@ -23,9 +23,9 @@ const (
 	stepWork  = 2048 // comparisons of a channel with a subscription or another channel
 	stepBytes = 32 << 10
 
-	catchUpMessages = 8192 // the most new messages that raise stepWork
-	catchUpWork     = 4    // for each of them and each comparison that Hub.Publish would make for the subscriber
-	catchUpBytes    = 1 << 20
+	catchUpMessages = 8192    // the most new messages that raise stepWork
+	catchUpWork     = 4       // for each of them and each comparison that Hub.Publish would make for the subscriber
+	catchUpBytes    = 1 << 20 // if more is published in every iteration, the replay falls out of the log and ends with a gap
 )
 
 // Replay reads from a Log the messages that a subscriber has missed. In each chunk it first selects the messages that

@@ -90,5 +90,5 @@ func (n *modelNode) cutPower() {
 func (n *modelNode) loseDisk() {
 	n.w.log("%s loses its disk", n.addr)
 	killAll(n)
-	n.store, n.history, n.name, n.runs = modelStore{}, nil, "", nil
+	n.store = modelStore{}
 }
