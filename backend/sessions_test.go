@@ -34,6 +34,7 @@ func TestWire(t *testing.T) {
 		"arity":                   {send: "GET\r\nGET a b\r\n", want: strings.Repeat("-ERR wrong number of arguments for 'get' command\r\n", 2)},
 		"bad count":               {send: "*x\r\n", want: "-ERR Protocol error: invalid multibulk length\r\n", ends: true},
 		"huge count":              {send: "*2147483648\r\n", want: "-ERR Protocol error: invalid multibulk length\r\n", ends: true},
+		"large port check":        {send: strings.Repeat(" ", 4000) + "\r\n*??\r\n", want: "-ERR Protocol error: invalid multibulk length" + strings.Repeat(" ", 4000) + "\r\n", ends: true},
 		"no bulk":                 {send: "*1\r\nx4\r\n", want: "-ERR Protocol error: expected '$', got 'x'\r\n", ends: true},
 		"negative bulk":           {send: "*1\r\n$-1\r\n", want: "-ERR Protocol error: invalid bulk length\r\n", ends: true},
 		"huge bulk":               {send: "*1\r\n$536870913\r\n", want: "-ERR Protocol error: invalid bulk length\r\n", ends: true},
