@@ -30,7 +30,6 @@ func narrowLinks() (links []narrowLink) {
 	if !*allOperations {
 		return []narrowLink{
 			{master: true, leader: true, inbound: true},
-			{leader: true, inbound: true, outbound: true},
 			{master: true, outbound: true, dataPortOnly: true},
 		}
 	}
