@@ -118,7 +118,7 @@ func alive(ctx context.Context, addr string, cfg *tls.Config, connected bool) er
 	if _, err = conn.Do(ctx, "QUIT"); conn.Broken() != nil || expectsTLS(err) {
 		return fmt.Errorf("%s accepted the connection but did not answer QUIT: %w", addr, err)
 	}
-	if connected && err != nil {
+	if connected && err != nil && strings.HasPrefix(err.Error(), "UNAVAILABLE ") {
 		return fmt.Errorf("%s answers: %w", addr, err)
 	}
 	return nil

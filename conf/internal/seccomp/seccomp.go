@@ -49,7 +49,11 @@ func Check(call int) error {
 		return nil // EINVAL: the kernel has no filters
 	}
 	check, _ := checks.LoadOrStore(call, sync.OnceValue(func() error { return tryInChild(call) }))
-	return check.(func() error)()
+	err := check.(func() error)()
+	if _, ran := errors.AsType[*exec.ExitError](err); err != nil && !ran {
+		checks.Delete(call) // the child did not start, perhaps for lack of memory, so the next caller tries again
+	}
+	return err
 }
 
 func tryInChild(call int) error {

@@ -162,7 +162,7 @@ const (
 
 // errReconnect makes the proxy reconnect to a sentinel. It is returned when the time unconfirmedFor
 // has passed and the proxy is still not sure that the sentinel monitors the right group, and after an overdue report.
-var errReconnect = errors.New("the group is not confirmed to be this proxy's; reconnecting in case the address led to the wrong sentinel")
+var errReconnect = errors.New("reconnecting, in case the address led to the wrong sentinel or its reports are old")
 
 // learnSentinels takes the list of sentinels that one sentinel has reported, and starts to watch those
 // that the proxy did not know yet.
@@ -282,7 +282,7 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 			return errReconnect // the reports behind this one may be just as old
 		}
 		if previous = now; group.has(t) {
-			s.Contact.NoteReport(hello.Pairs()["id"].Text, t, now)
+			s.Contact.NoteReport(cmp.Or(hello.Pairs()["id"].Text, addr), t, now)
 			s.learnSentinels(ctx, addr, s.addresses.Each(t.Sentinels))
 		} else {
 			s.sentinels.heard(addr, nil)

@@ -38,6 +38,9 @@ func (o *cutOff) check(sh *shard) bool {
 func (o *cutOff) watch(sh *shard, after time.Duration) {
 	o.timer.Stop()
 	o.timer = sh.loop.io.After(after, func() {
+		if after == 0 {
+			flushCaches(sh)
+		}
 		if after == 0 || !lacksProof(sh) {
 			sh.setTopology(sh.topology)
 		}
@@ -45,6 +48,16 @@ func (o *cutOff) watch(sh *shard, after time.Duration) {
 			o.watch(sh, proofCheck)
 		}
 	})
+}
+
+// flushCaches makes the tracking clients of sh forget all keys. Their connections to the master stay open, and would
+// never tell of a change at its successor.
+func flushCaches(sh *shard) {
+	for p := range sh.pools {
+		for _, nq := range p.dedicated {
+			nq.flushCache()
+		}
+	}
 }
 
 // isDoubtfulTimeout reports whether frame ends a blocking command without a result, at a master that may have been
@@ -65,10 +78,27 @@ func quitReply(c *client) []byte {
 	return ok
 }
 
-// AnyLogin implements monitor.Loops.
+// CheckContact implements monitor.Loops.
+func (eng *Engine) CheckContact() {
+	eng.eachLoop(func(l *loop) { l.anyShard().cutOff.check(l.anyShard()) })
+}
+
+// AnyLogin implements monitor.Loops. The sets of queues outlive their clients, which may connect for one request.
 func (eng *Engine) AnyLogin() nodeconn.Credentials {
-	for as := range eng.clientLogins() {
-		return as
+	found := make(chan nodeconn.Credentials, 1)
+	eng.sumLoops(func(l *loop) int {
+		for key := range l.queueSets {
+			if key.cred.Login && !key.cred.ByCertificate && key.cred != eng.own {
+				select {
+				case found <- key.cred:
+				default:
+				}
+			}
+		}
+		return 0
+	})
+	if len(found) == 0 {
+		return eng.own
 	}
-	return eng.own
+	return <-found
 }

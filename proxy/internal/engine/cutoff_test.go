@@ -74,6 +74,13 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 			t.Errorf("BLPOP: %s", got)
 		}
 	}
+	for _, denial := range []string{"NOAUTH", "WRONGPASS", "NOPERM"} {
+		tests[denial+" is no proof"] = func(t *testing.T) {
+			g, _ := loseSentinel(t, true)
+			g.a.set(func() { g.a.denial = denial + " for the proxy" })
+			g.awaitCutOff(t)
+		}
+	}
 	tests["the holders return"] = func(t *testing.T) {
 		g, c := loseSentinel(t, true, "--hold-timeout", "1m")
 		g.awaitCutOff(t)

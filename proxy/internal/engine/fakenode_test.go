@@ -56,6 +56,7 @@ type fakeNode struct {
 	pollDelay time.Duration // how long the reply to INFO takes
 	heads     chan struct{} // if not nil, each answer to HOLDFAST HEAD leaves when it receives from here
 	unproven  bool          // its holders are gone, so it does not answer HOLDFAST HEAD on a link for strong reads
+	denial    string        // if not empty, its error for that query
 	timeout   chan struct{} // if not nil, BLPOP times out when this is closed
 	reach     func()        // what happens when HOLDFAST REACH finds it behind; if it still is, it refuses
 }
@@ -296,6 +297,9 @@ func (n *fakeNode) fresh(s *fakeConn, out []byte, args []string) []byte {
 			return protocol.AppendRefused(out, protocol.Lagging+" not yet")
 		}
 		return append(out, "+OK\r\n"...)
+	}
+	if s.strong && n.denial != "" {
+		return append(out, "-"+n.denial+"\r\n"...)
 	}
 	if s.strong && n.unproven {
 		return out

@@ -63,11 +63,6 @@ func unknownToReleases(c *client) bool {
 
 // staleLogins returns the credentials of logged-in clients that the master now refuses.
 func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
-	return eng.monitor.RefusedLogins(maps.Keys(eng.clientLogins()))
-}
-
-// clientLogins returns the credentials of the logged-in clients, apart from certificates and the proxy's own.
-func (eng *Engine) clientLogins() map[nodeconn.Credentials]bool {
 	var mu sync.Mutex
 	inUse := map[nodeconn.Credentials]bool{}
 	eng.sumLoops(func(l *loop) int {
@@ -82,7 +77,7 @@ func (eng *Engine) clientLogins() map[nodeconn.Credentials]bool {
 	})
 	mu.Lock()
 	defer mu.Unlock()
-	return maps.Clone(inUse) // if the proxy is stopping, a loop may still add to it
+	return eng.monitor.RefusedLogins(maps.Keys(inUse))
 }
 
 // moveBatch offers the remaining clients and their shared connections to the new process as one batch.

@@ -23,10 +23,10 @@ func (m *Monitor) confirmMaster(ctx context.Context) {
 				as = m.loops.AnyLogin()
 				err = m.askConfirmation(ctx, t.Master.Addr, as, changed)
 			}
-			// A master that answers, but takes the query from no user or does not know it, is trusted. Otherwise the
-			// loss of the sentinels alone would stop it.
-			if err == nil || isDenied(err) || nodeconn.HasCode(err, "ERR unknown") {
+			if err == nil || nodeconn.HasCode(err, "ERR unknown") { // a master before 0.2.0 lacks the query, and is trusted
 				proofs.NoteConfirmation(asked)
+			} else {
+				m.loops.CheckContact()
 			}
 		}
 		select {

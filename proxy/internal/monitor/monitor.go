@@ -31,6 +31,8 @@ type Loops interface {
 	Load() traffic.Load
 	// IsStalled reports whether a request has been waiting for its master since the previous call.
 	IsStalled() bool
+	// CheckContact makes the loops notice that the proxy is cut off, also if no client sends a request.
+	CheckContact()
 	// AnyLogin returns the credentials of a client, or the proxy's own if no client has others.
 	AnyLogin() nodeconn.Credentials
 }

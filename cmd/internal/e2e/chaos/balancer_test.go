@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
@@ -92,7 +94,24 @@ func TestIsolatedMachineAnswersNoFreshRead(t *testing.T) {
 		}
 		isolated := &persistentClient{t: t, addr: hostIP(host) + ":6380"}
 		isolated.do("SET", "k", "old")
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		invalidated, noteInvalidation := context.WithCancel(ctx)
+		defer noteInvalidation()
+		caching, err := client.Dial(ctx, isolated.addr, client.Options{OnPush: func(resp.Value) { noteInvalidation() }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer caching.Close()
+		for _, request := range []string{"HELLO 3", "CLIENT TRACKING ON", "GET k"} {
+			if _, err := caching.Do(ctx, strings.Fields(request)...); err != nil {
+				t.Fatal(err)
+			}
+		}
 		n.isolate(host)
+		if _, _ = caching.Receive(invalidated); ctx.Err() != nil { // only the push ends this wait
+			t.Fatal("a client that tracks keys at the idle proxy was not told to forget them")
+		}
 		n.AwaitEpochPast(epoch)
 		(&persistentClient{t: t, addr: hostIP(othersThan(host)[0]) + ":6380"}).do("SET", "k", "new")
 		awaitLog("DOWN")
@@ -111,8 +130,6 @@ func TestIsolatedMachineAnswersNoFreshRead(t *testing.T) {
 			}
 		}
 
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
 		isolated.conn.Send("GET", "k")
 		if err := isolated.conn.Flush(ctx); err != nil {
 			t.Fatal(err)
