@@ -1,6 +1,7 @@
 package days
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,7 +22,7 @@ var beginnings = []event{
 
 // install makes three to five new machines the members, without starting them.
 func (d *day) install() {
-	for range pick(d, []int{3, 3, 3, 4, 5, 5}) {
+	for range cmp.Or(*daysMachines, pick(d, []int{3, 3, 3, 4, 5, 5})) {
 		d.members = append(d.members, d.newMachine())
 	}
 	d.note("the machines are %v, with %v", d.members, d.settings)
@@ -37,14 +38,17 @@ func (d *day) listPeers() {
 	d.founder = nil
 }
 
-func (d *day) startAll() {
-	for _, i := range d.Perm(len(d.members)) {
-		d.revive(d.members[i])
+func (d *day) startAll() { d.start(d.members) }
+
+func (d *day) start(machines []*machine) {
+	for _, i := range d.Perm(len(machines)) {
+		d.revive(machines[i])
 		d.linger(500 * time.Millisecond)
 	}
 }
 
-func (d *day) growFromOne() {
+// beginAlone starts a group of one machine, with clients.
+func (d *day) beginAlone() *machine {
 	m := d.newMachine()
 	d.note("the machine is %s, with %v", m, d.settings)
 	d.members, d.founder = []*machine{m}, m
@@ -53,6 +57,11 @@ func (d *day) growFromOne() {
 	d.awaitWhole()
 	d.clients.start(d.members)
 	d.clients.awaitService("the machine is whole", m)
+	return m
+}
+
+func (d *day) growFromOne() {
+	m := d.beginAlone()
 	if d.oneIn(3) {
 		d.moveToNewDisk(m)
 	}
@@ -102,7 +111,7 @@ func (d *day) beginWithData() {
 	if d.oneIn(3) {
 		d.bring(f, pick(d, d.members)) // the same data twice is no conflict
 	}
-	d.clients.receipts = append(d.clients.receipts, f.key)
+	d.clients.receipts.add(f.key, nil)
 	d.startAll()
 }
 

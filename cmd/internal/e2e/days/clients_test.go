@@ -20,19 +20,17 @@ type clients struct {
 	halt     func()           // stops that load
 	slowRead []string
 
-	receipts []string // the keys that single writes have set since the day began
-	written  int      // number of single writes, acknowledged or not
-
-	mayLose   bool // the event may lose writes, if the sentinels announce that
-	announced int  // number of such announcements before the event
+	receipts  receipts
+	announced int // how often the sentinels had announced a possible loss before the event
 }
 
 // start moves the load to these machines' endpoints.
 func (c *clients) start(machines []*machine) {
 	d := c.day
 	c.stop()
+	endpoints, options := addrs(machines, d.endpointPort()), c.options()
 	v, err := load.StartVerified(d.Context(), load.VerifiedOptions{
-		Login: load.Login{Password: d.password}, Addrs: addrs(machines, proxyPort), Clients: len(machines), Reads: 0.3,
+		Login: load.Login{Password: d.password, TLS: d.tls}, Addrs: endpoints, Clients: len(machines), Reads: 0.3,
 		Interval: 20 * time.Millisecond, Timeout: 20 * time.Second, Prefix: fmt.Sprint("load", harness.LoadID.Add(1)),
 	})
 	d.must(v, err)
@@ -41,15 +39,20 @@ func (c *clients) start(machines []*machine) {
 		c.slowRead = d.slowRead(200 * time.Millisecond)
 	}
 	ctx, cancel := context.WithCancel(d.Context())
-	var reader sync.WaitGroup
-	options := client.Options{Password: d.password}
-	endpoints := addrs(machines, proxyPort)
-	reader.Go(func() { readSlowly(ctx, endpoints, options, c.slowRead) })
+	var others sync.WaitGroup
+	others.Go(func() { readSlowly(ctx, endpoints, options, c.slowRead) })
+	for i, m := range machines {
+		others.Go(func() { c.receipts.collect(ctx, m, endpoints[i], options) })
+	}
 	c.halt = func() {
 		cancel()
-		reader.Wait()
+		others.Wait()
 		v.Stop()
 	}
+}
+
+func (c *clients) options() client.Options {
+	return client.Options{Password: c.day.password, TLS: c.day.tls, Timeout: 20 * time.Second}
 }
 
 // readSlowly sends a request to one endpoint after the other, with pauses, until ctx is done.
@@ -76,11 +79,10 @@ func (c *clients) stop() {
 
 // write sets a new key through a machine's endpoint.
 func (c *clients) write(m *machine, limit time.Duration) error {
-	c.written++
-	key := fmt.Sprint("receipt", c.written)
+	key := c.receipts.newKey()
 	_, err := m.do(proxyPort, limit, "SET", key, "1")
 	if err == nil {
-		c.receipts = append(c.receipts, key)
+		c.receipts.add(key, m)
 	}
 	return err
 }
@@ -95,8 +97,11 @@ func (c *clients) awaitService(why string, machines ...*machine) {
 	})
 }
 
-// allowAnnouncedLoss marks an event that destroys more copies than the group promises to survive.
-func (c *clients) allowAnnouncedLoss() { c.mayLose, c.announced = true, c.announcements() }
+// excuse allows the loss of the writes since from. The event has destroyed all their copies, or given them up.
+func (c *clients) excuse(from time.Time) {
+	c.day.note("writes since %s may be lost", from.Format(clockTime))
+	c.receipts.excuse(from)
+}
 
 func (c *clients) announcements() (n int) {
 	for _, m := range c.day.machines {
@@ -109,34 +114,60 @@ func (c *clients) announcements() (n int) {
 func (c *clients) verify() {
 	d := c.day
 	c.stop()
-	lossAnnounced := c.mayLose && c.announcements() > c.announced
 	for _, m := range d.members {
 		c.awaitService("the group is whole", m)
-		if other := pick(d, d.members); d.settings["consistency"] == "" {
-			c.checkVisible(other, c.receipts[len(c.receipts)-1])
+		if other, keys := pick(d, d.members), c.receipts.keys(); d.readsAreFresh() {
+			c.checkVisible(other, keys[len(keys)-1])
 		}
 	}
+	excused := len(c.receipts.excused) > 0
+	missing := c.findMissing(d.members[0])
+	if err := c.receipts.settle(missing); err != nil {
+		d.Fatalf("a promise was broken: %v", err)
+	}
+	lost := len(missing) > 0
 	for _, v := range c.loads {
 		ctx, cancel := context.WithTimeout(d.Context(), time.Minute)
-		audit, err := v.AuditAt(ctx, d.members[0].ip+proxyPort)
+		audit, err := v.AuditAt(ctx, d.members[0].ip+d.endpointPort())
 		cancel()
 		d.must(audit, err)
 		d.tally["~ acknowledged writes that were read back"] += int(audit.Acknowledged)
-		if lossAnnounced {
+		if excused { // the load does not know when a write was acknowledged, so only the receipts can judge
+			lost = lost || audit.Lost > 0
 			audit.Lost, audit.Doubled, audit.Stale = 0, 0, 0 // after a loss, INCR repeats earlier values
 		}
 		if !audit.Clean() {
 			d.Fatalf("a promise was broken: %v", audit)
 		}
 	}
-	if lossAnnounced {
-		d.count("~ a possible loss was announced")
-		c.receipts = slices.DeleteFunc(c.receipts, func(key string) bool { return c.missing(d.master(), key) != nil })
+	if lost {
+		d.count("~ writes were lost with their last copy")
+		if c.announcements() == c.announced {
+			d.Fatal("the sentinels have not announced +possible-loss")
+		}
 	}
 	for _, m := range d.members {
-		d.await("the endpoint has every acknowledged write", func() error { return c.missing(m, c.receipts...) })
+		d.await("the endpoint has every acknowledged write", func() error { return c.missing(m, c.receipts.keys()...) })
 	}
-	c.loads, c.mayLose = nil, false
+	c.loads = nil
+}
+
+// findMissing returns the keys of the receipts that an endpoint lacks. It must just have acknowledged a write, so
+// that its reads are current.
+func (c *clients) findMissing(m *machine) map[string]bool {
+	missing := map[string]bool{}
+	for keys := range slices.Chunk(c.receipts.keys(), 5000) {
+		c.day.await("the endpoint answers", func() error {
+			v, err := m.do(proxyPort, 20*time.Second, append([]string{"MGET"}, keys...)...)
+			for i, value := range v.Elems {
+				if value.Text == "" {
+					missing[keys[i]] = true
+				}
+			}
+			return err
+		})
+	}
+	return missing
 }
 
 // checkVisible fails if the first read that an endpoint answers misses an acknowledged write.

@@ -1,6 +1,7 @@
 package days
 
 import (
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"maps"
@@ -18,12 +19,14 @@ import (
 )
 
 var (
-	daysFor    = flag.Duration("days.for", 0, "how long days are played; 0: one day")
-	daysSeed   = flag.Uint64("days.seed", 7, "seed of the first day; 0: a new one")
-	daysEvents = flag.Int("days.events", 2, "number of events in a day")
-	daysOnly   = flag.String("days.only", "", "draw only the events whose names match this regular expression")
-	daysBegin  = flag.String("days.begin", "", "draw only the beginnings whose names match this regular expression")
-	daysLogs   = flag.String("days.logs", "", "directory that keeps the machines' logs of failed days")
+	daysFor      = flag.Duration("days.for", 0, "how long days are played; 0: one day")
+	daysSeed     = flag.Uint64("days.seed", 9041292, "seed of the first day; 0: a new one")
+	daysEvents   = flag.Int("days.events", 2, "number of events in a day")
+	daysOnly     = flag.String("days.only", "", "draw only the events whose names match this regular expression")
+	daysBegin    = flag.String("days.begin", "", "draw only the beginnings whose names match this regular expression")
+	daysWith     = flag.String("days.with", "", "give every day the traits whose names match this regular expression")
+	daysMachines = flag.Int("days.machines", 0, "number of machines in a new group; 0: three to five")
+	daysLogs     = flag.String("days.logs", "", "directory that keeps the machines' logs of failed days")
 )
 
 // TestOperatorDays plays random days. A day that fails ends there, and the next one begins.
@@ -57,6 +60,8 @@ type day struct {
 	logs  string
 
 	named    bool              // the machines know each other by host names
+	limited  bool              // each machine has memoryLimit
+	tls      *tls.Config       // nil on a day without TLS
 	settings map[string]string // of all machines
 	password string
 
@@ -77,11 +82,8 @@ type event struct {
 
 func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day {
 	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), seed: seed, net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
-	d.named = d.oneIn(2)
 	d.settings = map[string]string{"enable-debug-command": `"yes"`, "admin": `"0.0.0.0` + adminPort + `"`}
-	if d.oneIn(2) {
-		d.settings["consistency"] = `"session"`
-	}
+	d.drawTraits()
 	d.clients.day = d
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -93,32 +95,40 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 
 func (d *day) play() {
 	defer d.clients.stop()
-	d.perform(d.draw(beginnings, *daysBegin))
+	d.perform(d.draw(*daysBegin, beginnings, beginnings, pairs(firstGrowth)))
 	for i := range *daysEvents {
 		d.Rand = rand.New(rand.NewPCG(d.seed, uint64(i+1))) // how much an event draws depends on what the group does
 		if d.oneIn(3) {
 			d.backUp(pick(d, d.members))
 		}
 		d.clients.start(d.members)
-		d.perform(d.draw(slices.Concat(faults, chores, mistakes), *daysOnly))
+		d.perform(d.draw(*daysOnly, faults, faults, chores, mistakes, pairs(states...), pairs(states...)))
 	}
 }
 
-// draw returns one of the events that are possible now and match a pattern.
-func (d *day) draw(events []event, pattern string) event {
+// draw returns one of the events that are possible now and match a pattern. It draws a table first, so that the
+// many pairs do not crowd out the other events. A table that is given twice is twice as likely.
+func (d *day) draw(pattern string, tables ...[]event) event {
 	only := regexp.MustCompile(pattern)
-	events = slices.DeleteFunc(slices.Clone(events), func(e event) bool {
-		return !only.MatchString(e.name) || e.possible != nil && !e.possible(d)
-	})
-	if len(events) == 0 {
+	var left [][]event
+	for _, events := range tables {
+		events = slices.DeleteFunc(slices.Clone(events), func(e event) bool {
+			return !only.MatchString(e.name) || e.possible != nil && !e.possible(d)
+		})
+		if len(events) > 0 {
+			left = append(left, events)
+		}
+	}
+	if len(left) == 0 {
 		return event{name: "~ no event that matches " + pattern + " is possible", play: func(*day) {}}
 	}
-	return pick(d, events)
+	return pick(d, pick(d, left))
 }
 
 func (d *day) perform(e event) {
 	d.count(e.name)
 	epoch := d.epoch()
+	d.clients.announced = d.clients.announcements()
 	e.play(d)
 	d.awaitWhole()
 	d.testWhole()
@@ -129,9 +139,11 @@ func (d *day) perform(e event) {
 	d.checkWholeVerdicts()
 }
 
+const clockTime = "15:04:05.000"
+
 // note logs a step with its time, by which it can be found in the machines' logs.
 func (d *day) note(format string, args ...any) {
-	fmt.Fprintln(d.Output(), time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+	fmt.Fprintln(d.Output(), time.Now().Format(clockTime), fmt.Sprintf(format, args...))
 }
 
 // count notes a step, and counts it for the summary.
@@ -177,7 +189,10 @@ func (d *day) victim() *machine {
 
 // newMachine installs a machine with an empty disk. It has yet to be given its peers.
 func (d *day) newMachine() *machine {
-	m := &machine{home: d.TempDir(), etc: d.TempDir()}
+	m := &machine{home: d.TempDir(), etc: d.TempDir(), tls: d.tls}
+	if d.limited {
+		m.cgroup = harness.MemoryGroup(d.T, memoryLimit)
+	}
 	m.disk = harness.NewImageDisk(d.T, m.home)
 	m.host = d.net.newHost(d.T)
 	m.name = m.ip

@@ -16,10 +16,13 @@ var faults = []event{
 	{name: "a process is killed", play: (*day).killProcess},
 	{name: "a machine or a process freezes", play: (*day).freeze},
 	{name: "a machine is cut off", play: (*day).cutOff},
+	{name: "a machine drops large packets", play: (*day).dropLargePackets},
+	{name: "a machine with waiting workers is lost", play: (*day).loseWorkers},
 	{name: "two machines cannot reach each other", play: (*day).cutLink},
 	{name: "two of five machines are lost", play: (*day).loseTwo, possible: func(d *day) bool { return len(d.members) == 5 }},
 	{name: "all machines crash", play: (*day).crashAll},
 	{name: "all machines lose power", play: (*day).powerCut},
+	{name: "all machines lose power during an election", play: (*day).cutPowerAtElection},
 	{name: "a disk is full", play: (*day).fillDisk},
 	{name: "a disk is read-only", play: (*day).protectDisk},
 	{name: "a clock is wrong", play: (*day).wrongClock, possible: func(*day) bool { return runtime.GOARCH == "amd64" }},
@@ -58,14 +61,6 @@ func (d *day) freeze() {
 	m.signal(syscall.SIGCONT, "")
 }
 
-func (d *day) cutOff() {
-	m := d.victim()
-	m.isolate()
-	d.clients.awaitService("only one machine is cut off", without(d.members, m)...)
-	d.endure(d.members)
-	m.reconnect()
-}
-
 func (d *day) cutLink() {
 	m := d.victim()
 	other := pick(d, without(d.members, m))
@@ -93,22 +88,31 @@ func (d *day) loseTwo() {
 	d.revive(second)
 }
 
-// endAll ends all machines at the same moment, and starts them again.
-func (d *day) endAll(end func(*machine)) {
-	for _, m := range d.members {
+// endAll ends machines at the same moment.
+func endAll(machines []*machine, end func(*machine)) {
+	for _, m := range machines {
 		m.signal(syscall.SIGSTOP, "")
 	}
-	for _, m := range d.members {
+	for _, m := range machines {
 		end(m)
 	}
+}
+
+func (d *day) crashAll() {
+	endAll(d.members, (*machine).crash)
 	d.startAll()
 }
 
-func (d *day) crashAll() { d.endAll((*machine).crash) }
+// cutPower takes the power from all machines that run, and with it every copy of the last writes.
+func (d *day) cutPower(running []*machine) {
+	began := time.Now()
+	endAll(running, (*machine).losePower)
+	d.clients.excuse(began.Add(-unsynced))
+}
 
 func (d *day) powerCut() {
-	d.clients.allowAnnouncedLoss() // the append-only file is synced once a second
-	d.endAll((*machine).losePower)
+	d.cutPower(d.members)
+	d.startAll()
 }
 
 // restartDuringFault sometimes restarts a machine whose disk has a fault. Its proxy must serve again.

@@ -2,6 +2,7 @@ package days
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ import (
 const (
 	nodePort     = ":6379"
 	proxyPort    = ":6380"
+	proxyTLSPort = ":6381"
 	sentinelPort = ":26379"
 	adminPort    = ":9121" // the proxy's
 )
@@ -38,6 +40,8 @@ type machine struct {
 	log      string
 	disk     *harness.SmallDisk
 	password string
+	tls      *tls.Config // for all ports but proxyPort; nil without TLS
+	cgroup   string      // the cgroup.procs of its memory limit, if it has one
 
 	process *child.Process // nil while the unit is stopped
 	started time.Time
@@ -122,7 +126,11 @@ func (m *machine) start() {
 	}
 	defer log.Close()
 	harness.MustRun(m.t, "sync", "--file-system", m.home) // what the operator has copied there
-	cmd := m.command(context.Background(), harness.Program(), "serve", m.file())
+	words := []string{harness.Program(), "serve", m.file()}
+	if m.cgroup != "" {
+		words = append([]string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, m.cgroup}, words...)
+	}
+	cmd := m.command(context.Background(), words...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if m.process, err = child.Start(cmd); err != nil {
 		m.t.Fatal(err)
@@ -251,7 +259,11 @@ func (m *machine) filesWith(text string) []string {
 func (m *machine) do(port string, limit time.Duration, args ...string) (resp.Value, error) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), limit)
 	defer cancel()
-	conn, err := client.Dial(ctx, m.ip+port, client.Options{Password: m.password})
+	options := client.Options{Password: m.password}
+	if port != proxyPort {
+		options.TLS = m.tls
+	}
+	conn, err := client.Dial(ctx, m.ip+port, options)
 	if err != nil {
 		return resp.Value{}, err
 	}

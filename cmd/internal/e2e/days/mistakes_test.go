@@ -163,11 +163,12 @@ func (d *day) restoreSentinels() {
 	stale.stop()
 	time.Sleep(3 * time.Second)
 	d.clients.awaitService("only one machine is down", master)
-	d.clients.allowAnnouncedLoss()
 	part := pick(d, []string{"sentinel", "sentinel/raft.db"})
 	d.note("each machine gets its old %s", part)
-	for _, m := range append(replicas, master) {
-		m.crash()
+	began := time.Now()
+	endAll(d.members, (*machine).crash)
+	d.clients.excuse(began.Add(-unsynced)) // replicas acknowledge from memory
+	for _, m := range d.members {
 		m.restore(copies[m], part)
 	}
 	master.empty("node", "appendonlydir")

@@ -125,7 +125,30 @@ func (h *host) drop(addresses string) {
 	h.must("nft 'add table ip cut; " + fmt.Sprintf(rule, "input", "saddr", addresses) + fmt.Sprintf(rule, "output", "daddr", addresses) + "'")
 }
 
-func (h *host) reconnect() { h.must("nft flush ruleset") }
+// reconnect undoes isolate and drop.
+func (h *host) reconnect() { h.admit("cut") }
+
+// discard drops the arriving packets that match one of the nft expressions, so their senders notice nothing. Each
+// fault has its own table, and can end while another lasts.
+func (h *host) discard(table string, matches ...string) {
+	script := fmt.Sprintf("add table ip %[1]s; add chain ip %[1]s input { type filter hook input priority 0; };", table)
+	for _, match := range matches {
+		script += fmt.Sprintf("add rule ip %s input %s drop;", table, match)
+	}
+	h.must("nft '" + script + "'")
+}
+
+// admit removes a table of rules, if the host has it.
+func (h *host) admit(table string) {
+	h.must(fmt.Sprintf("nft 'add table ip %[1]s; delete table ip %[1]s'", table))
+}
+
+// throttle limits what the host receives to about 125 KB a second.
+func (h *host) throttle() {
+	shell(h.t, `tc qdisc replace dev "$0" root tbf rate 1mbit burst 32kb latency 50ms`, h.cable)
+}
+
+func (h *host) unthrottle() { shell(h.t, `tc qdisc delete dev "$0" root`, h.cable) }
 
 // processes returns the IDs of the host's processes. If component is not empty, it is their subcommand.
 func (h *host) processes(component string) (pids []int) {

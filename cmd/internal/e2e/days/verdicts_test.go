@@ -212,7 +212,8 @@ func (d *day) hasOtherMembers() error {
 
 func (d *day) topology() (*topology.Topology, error) {
 	running := slices.DeleteFunc(slices.Clone(d.members), func(m *machine) bool { return !m.runs() })
-	return view.AskTopology(view.WithPassword(d.Context(), d.password), addrs(running, sentinelPort), up.Group)
+	access := view.Access{Sentinels: view.Login{Password: d.password}, TLS: d.tls}
+	return view.AskTopology(view.WithAccess(d.Context(), access), addrs(running, sentinelPort), up.Group)
 }
 
 func (d *day) memberAt(addr string) *machine {

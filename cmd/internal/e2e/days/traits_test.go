@@ -1,0 +1,54 @@
+package days
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+
+	"holdfast/backend/netio"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/conf"
+)
+
+// traits are the ways in which all machines of a day may differ from the defaults.
+var traits = []struct {
+	name  string
+	oneIn int
+	apply func(d *day)
+}{
+	{"host names", 2, func(d *day) { d.named = true }},
+	{"session reads", 3, func(d *day) { d.settings["consistency"] = `"session"` }},
+	{"TLS", 3, (*day).useTLS},
+	{"memory limits", 3, func(d *day) { d.limited = true }},
+}
+
+// memoryLimit is shared by the processes of a machine, on a day with that trait.
+const memoryLimit = 160 << 20
+
+func (d *day) drawTraits() {
+	for _, trait := range traits {
+		if d.oneIn(trait.oneIn) || *daysWith != "" && regexp.MustCompile(*daysWith).MatchString(trait.name) {
+			d.count("~ a day with " + trait.name)
+			trait.apply(d)
+		}
+	}
+}
+
+func (d *day) useTLS() {
+	ca := filepath.Join(d.TempDir(), "group-ca.pem")
+	harness.MustRun(d.T, harness.Program(), "ca", "create", ca)
+	d.settings["tls-group-ca"] = fmt.Sprintf("%q", ca)
+	var err error
+	d.tls, err = netio.ClientTLS(&conf.TLS{GroupCA: ca})
+	d.must(nil, err)
+}
+
+// endpointPort returns the port that the day's applications use.
+func (d *day) endpointPort() string {
+	if d.tls != nil {
+		return proxyTLSPort
+	}
+	return proxyPort
+}
+
+func (d *day) readsAreFresh() bool { return d.settings["consistency"] == "" }
