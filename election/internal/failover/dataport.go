@@ -104,8 +104,9 @@ func (s *step) cutOffProxies() (most []proxyOutage) {
 // lostByProxies detects a master that does not respond to proxies. If most proxies have lost the
 // master, only a node that all of those proxies can reach may replace it, so that fewer are cut off
 // afterwards. If exactly half have lost it, repeated failovers could move the master back and forth,
-// so a pause between failovers (backoff) is enforced. Fewer count like half if they lose only large packets,
-// and exchange those with most nodes: the fault is then not at their end, and an idle proxy does not notice it.
+// so a pause between failovers (backoff) is enforced. Proxies that lose only large packets are judged
+// by what else they reach, whatever their number, because an idle proxy notices nothing. If they miss a healthy replica
+// too, the fault is at their end. If they reach most nodes, it is at the master.
 func (s *step) lostByProxies() *stall {
 	outages := s.cutOffProxies()
 	if len(outages) == 0 {
@@ -125,11 +126,17 @@ func (s *step) lostByProxies() *stall {
 	if f.clogged {
 		f.reason += " except in small packets"
 	}
+	missed := func(addr string) bool { return s.couldServe(addr) && !slices.Contains(f.reached, addr) }
+	early := outages[0].For < s.g.Settings.DownAfter+checkEvery // wait briefly, because a majority would allow a failover without backoff
 	switch {
+	case f.clogged && (len(f.reached) == 0 || slices.ContainsFunc(s.g.Others(), missed)):
+		f.slow, f.obstacle = false, "those proxies lose large packets to other nodes too"
 	case 2*len(outages) > proxies:
-		f.deserted = !f.clogged || len(f.reached) > 0 // if every link drops them, only write-acks-policy can help
-	case 2*len(outages) == proxies, f.clogged && 2*len(f.reached) > len(s.g.Nodes): // wait briefly, because a majority would allow a failover without backoff
-		f.slow, f.unproved = true, outages[0].For < s.g.Settings.DownAfter+checkEvery
+		f.deserted = true
+	case f.clogged && 2*len(f.reached) > len(s.g.Nodes): // only a master that was lost from its start may be moved back and forth
+		f.slow, f.unproved = s.inPhase()-outages[0].For < trialFor, early
+	case 2*len(outages) == proxies:
+		f.slow, f.unproved = true, early
 	default:
 		f.slow, f.obstacle = false, "most proxies can still reach it"
 	}

@@ -313,6 +313,7 @@ func (n *modelNode) release() {
 	for n.alive && !n.frozen && n.role == protocol.RoleMaster && n.inForce.version > 0 && n.released < len(n.history) && n.mayServe() {
 		at := n.released + 1
 		old, next := n.confirmed(n.inForce, at), n.pending == nil || n.confirmed(*n.pending, at)
+		next = next && !(n.pending != nil && len(n.pending.members) == 0 && n.inForce.n > 0 && at > n.pending.noted)
 		switch {
 		case n.w.fault == heedsOldPairAlone:
 			next = true

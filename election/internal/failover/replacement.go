@@ -126,7 +126,7 @@ func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
 //  3. The stalled master never served, and the successor has all the data with which it was chosen.
 func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (sealedNode, string) {
 	stalled := g.Opened
-	if g.Attempt.Cause == group.ForAsked { // the last chosen master, which differs only after blamesChosen
+	if g.Attempt.Cause == group.ForAsked { // the last chosen master, which differs only after giveUpChosen
 		stalled = g.Master
 	}
 	if g.Stall == nil || best.RunID != stalled.RunID || g.Attempt.Prefer == best.addr {

@@ -101,7 +101,8 @@ func TestStalls(t *testing.T) {
 	cut, toC := protocol.Outage{Reached: []string{"b", "c"}}, protocol.Outage{Reached: []string{"c"}}
 	mute := protocol.Outage{Connects: true, Reached: cut.Reached}
 	small := protocol.Outage{Connects: true, DropsLarge: true, Reached: cut.Reached}
-	smallToB, smallToC := small, small
+	smallToB, smallToC, lately := small, small, small
+	lately.For = 2 * time.Second
 	smallToB.Reached, smallToC.Reached = []string{"b"}, toC.Reached
 	reconnects := func(p *protocol.ProbeReply, at time.Duration) {
 		if at%time.Second > 600*time.Millisecond {
@@ -138,13 +139,21 @@ func TestStalls(t *testing.T) {
 		"the successor fails alike":           {feed: repeats, onTrial: true, want: "0 of []"},
 		"it fails alike after small writes":   {feed: func(r *protocol.Replica, _ time.Duration) { r.Acked = 900 }, onTrial: true, want: "0 of []"},
 		"it fails after real writes":          {feed: func(r *protocol.Replica, at time.Duration) { r.Acked, r.Lag = trialBytes, at.Milliseconds() }, onTrial: true, want: "seal for b, unreachable, 0s"},
-		"it fails alike, strict":              {feed: repeats, onTrial: true, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
+		"it fails after a quiet trial": {feed: func(r *protocol.Replica, at time.Duration) {
+			if at < trialFor+200*time.Millisecond {
+				r.Acked = 1000
+			}
+		}, onTrial: true, want: "seal for b, unreachable, 0s"},
+		"it fails alike, strict": {feed: repeats, onTrial: true, change: acks(1, true), want: "seal for b, unreachable, 1m0s"},
 
-		"most proxies lose large packets": {outages: from(small, small), proxies: 3, change: slowAgo(0), vitals: vitalsOf{"a": {Known: true, Busy: true}}, want: "seal for b, unreachable, 0s"},
-		"the only busy proxy loses them":  {outages: from(small), proxies: 3, want: "seal for b, unreachable, 1m0s"},
-		"they are lost with write-acks 0": {outages: from(small, small), proxies: 3, change: acks(0, false), want: "switch to b, unreachable, 0s"},
-		"one proxy's machine drops them":  {outages: from(smallToB), proxies: 3, says: "1 of 3 proxies (p0) except in small packets"},
-		"every link drops them":           {feed: repeats, outages: from(smallToB, smallToC), proxies: 3, onTrial: true, want: "0 of []"},
+		"most proxies lose large packets":                      {outages: from(small, small), proxies: 3, change: slowAgo(0), vitals: vitalsOf{"a": {Known: true, Busy: true}}, want: "seal for b, unreachable, 0s"},
+		"the only busy proxy loses them":                       {outages: from(small), proxies: 3, want: "seal for b, unreachable, 1m0s"},
+		"it does so soon after a failover":                     {outages: from(lately), proxies: 3, change: slowAgo(0), want: "seal for b, unreachable, 0s"},
+		"half of the proxies are on a machine that drops them": {outages: from(smallToB, smallToB), proxies: 4, says: "to other nodes too"},
+		"all of them are":                                      {outages: from(smallToB), proxies: 1, says: "to other nodes too"},
+		"they are lost with write-acks 0":                      {outages: from(small, small), proxies: 3, change: acks(0, false), want: "switch to b, unreachable, 0s"},
+		"one proxy's machine drops them":                       {outages: from(smallToB), proxies: 3, says: "1 of 3 proxies (p0) except in small packets"},
+		"every link drops them":                                {feed: repeats, outages: from(smallToB, smallToC), proxies: 3, onTrial: true, want: "0 of []"},
 
 		"both replicas read":                   {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, says: "problem0:replica-reading"},
 		"both read, strict":                    {feed: silent, vitals: vitalsOf{"b": reading, "c": reading}, change: acks(1, true), says: "problem0:replica-reading"},

@@ -204,7 +204,7 @@ func (s *step) promised() (e uint64) {
 // have acknowledged the new master's first replication record, it commits the end of the failover.
 func (s *step) promoting() {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
-	if s.blamesChosen() {
+	if s.giveUpChosen() {
 		return
 	}
 	if cause := s.failed(); cause != "" {

@@ -14,14 +14,17 @@ import (
 // Lowering write-acks would leave the only copy of new writes on the failing machine. The rules:
 //
 //  1. If writes wait while two or more replicas are unfed, the master is replaced, whether it serves (streamLost)
-//     or waits at its barrier (blamesChosen). The holders stay as they are meanwhile.
+//     or waits at its barrier (giveUpChosen). The holders stay as they are meanwhile.
 //  2. A replica that reconnects is still unfed until its acknowledged offset rises (noteAcks).
-//  3. The successor of an unreachable master is on trial until a replica has acknowledged trialBytes of its stream.
-//     If it fails alike before that, write-acks-policy applies: degrade lowers write-acks, and strict tries
-//     further masters with the pauses of backoff.go. A new leader knows of no trial, and tries one more master.
+//  3. The successor of an unreachable master is on trial until a replica has acknowledged trialBytes of its stream,
+//     or it has fed its replicas for trialFor. If it fails alike before that, write-acks-policy applies: degrade lowers
+//     write-acks, and strict tries further masters with the pauses of backoff.go. A new leader knows of no trial, and
+//     tries one more master.
 
-// trialBytes is more than a barrier, heartbeats and a few small writes, which also pass a network that drops large packets.
-const trialBytes = 16 << 10
+const (
+	trialBytes = 16 << 10        // more than a barrier, heartbeats and a few small writes
+	trialFor   = 3 * time.Second // long enough for the writes that the previous master could not replicate to be repeated
+)
 
 // unfed returns the replicas that the leader reaches and that get no stream, although they are not loading, copying or
 // reading. A replica whose acknowledgements arrive, but lag behind its data, is waiting for its own disk.
@@ -53,9 +56,7 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 // streamLost detects a serving master that starves its replicas. That is only a suspicion until they would count as gone.
 func (s *step) streamLost() *stall {
 	g, since, unfed := s.g, &s.a.progress.unfedSince, s.unfed()
-	s.a.onTrial = s.a.onTrial && !slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool {
-		return r.Acked-g.Starts[len(g.Starts)-1].Offset >= trialBytes
-	})
+	s.a.onTrial = s.a.onTrial && !s.passedTrial(unfed)
 	if !s.starves(unfed, g.Holders) {
 		*since = time.Time{}
 		return nil
@@ -72,8 +73,15 @@ func (s *step) streamLost() *stall {
 	return f
 }
 
-// blamesChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does.
-func (s *step) blamesChosen() bool {
+// passedTrial reports whether the serving master has shown that it does better than its predecessor.
+func (s *step) passedTrial(unfed []string) bool {
+	fed := func(r protocol.Replica) bool { return r.Acked-s.g.Starts[len(s.g.Starts)-1].Offset >= trialBytes }
+	return len(unfed) < 2 && s.inPhase() > trialFor || slices.ContainsFunc(s.heard(), fed)
+}
+
+// giveUpChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does. It
+// also begins the trial of a successor.
+func (s *step) giveUpChosen() bool {
 	g := s.g
 	again := g.Master.RunID == g.Opened.RunID // no successor, and only enough holders can replace it
 	s.a.onTrial = g.Stall != nil && g.Stall.Kind == group.Unreachable && !again
