@@ -23,6 +23,8 @@ type fake struct {
 	mu         sync.Mutex
 	requests   []string
 	interrupt  func() // called at the request that an endless mode repeats
+	accepted   string // the peer of the last connection
+	round      int    // requests count only on the connections of the current round
 }
 
 var fakeReplies = map[string]string{
@@ -40,13 +42,29 @@ func startFake(t *testing.T, addr string, cfg *tls.Config) *fake {
 			if cfg != nil {
 				conn = tls.Server(conn, cfg)
 			}
-			go f.serve(conn)
+			f.mu.Lock()
+			f.accepted = conn.RemoteAddr().String()
+			go f.serve(conn, f.round)
+			f.mu.Unlock()
 		}
 	}()
 	return f
 }
 
-func (f *fake) serve(conn net.Conn) {
+// beginRound makes f ignore the connections of earlier commands. One that was interrupted may have left a request.
+func (f *fake) beginRound(t *testing.T) {
+	last, err := net.Dial("tcp", f.addr)
+	must(t, err)
+	defer last.Close()
+	testkit.Eventually(t, "all earlier connections are accepted", func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.round++
+		return f.accepted == last.LocalAddr().String()
+	})
+}
+
+func (f *fake) serve(conn net.Conn, round int) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for last := ""; last != "REPLCONF ACK 0"; {
@@ -69,7 +87,10 @@ func (f *fake) serve(conn net.Conn) {
 		}
 		last = strings.Join(words, " ")
 		reply := "+OK\r\n"
-		f.mu.Lock()
+		if f.mu.Lock(); round != f.round {
+			f.mu.Unlock()
+			return
+		}
 		if words[0] == "ECHO" {
 			reply, last = "+"+words[1]+"\r\n", "ECHO"
 		} else if known := fakeReplies[words[0]]; known != "" {
@@ -102,6 +123,7 @@ type outcome struct {
 func (f *fake) observe(t *testing.T, line string) (o outcome) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
+	f.beginRound(t)
 	if f.take(nil); strings.Contains(line, "--stat") || strings.Contains(line, "--latency") || strings.HasPrefix(line, "drill") {
 		f.take(cancel)
 	}
