@@ -290,5 +290,8 @@ func (g *ackGate) abandon(f func(*session)) {
 // waiting for that file to reach the disk get an error instead.
 func (g *ackGate) failUnsynced(err error) {
 	synced, text := g.durable.Releasable(), aofErrorText(err)
+	if g.durable.Awaited() != nil { // the write stays in memory, and clients take MISCONF for a refusal
+		text = "NOACKS not confirmed by a replica or the append-only file (" + err.Error() + "); the outcome of a write is unknown"
+	}
 	g.abandon(func(s *session) { s.failPending(synced, text) })
 }

@@ -116,13 +116,29 @@ func TestAMasterThatIsAloneWritesBeforeItReplies(t *testing.T) {
 	}
 }
 
+// A write that waited for a replica is not acknowledged alone if the file has failed meanwhile.
+func TestLoweringReleasesNoWriteThatTheFileLacks(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes", "--write-acks-timeout", "0").loadedAsMember().serveAlone()
+	m.group("", "HOLDERS g 1 2 1 "+strings.Repeat("a", 40))
+	m.must("DEBUG AOF-FLUSH-SLEEP 200000")
+	disk.Limit(0)
+	writer := testkit.DialRaw(t, m.addr())
+	writer.Send("SET k v\r\n")
+	testkit.Eventually(t, "the file fails", func() bool { return field(m.must("INFO persistence").Text, "aof_last_write_status") == "err" })
+	m.degrade(3)
+	writer.Expect("-")
+	disk.Limit(1 << 20)
+}
+
 // A write that does not reach the file is not acknowledged, and keeps neither reads nor messages waiting.
 func TestAMasterThatIsAloneHasAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := disktest.New()
 	m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes").loadedAsMember().serveAlone()
 	disk.Limit(0)
-	if _, err := ask(t, m.data, "SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
+	if _, err := ask(t, m.data, "SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "NOACKS") && !strings.HasPrefix(err.Error(), "MISCONF") {
 		t.Fatalf("a write to a full disk: %v", err)
 	}
 	for _, request := range [][]string{{"GET", "k"}, {"DBSIZE"}, {"PUBLISH", "news", "text"}} {

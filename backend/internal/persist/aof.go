@@ -27,11 +27,9 @@ type AOFDeps struct {
 	Saves   *Saver
 	Durable *aof.DurableOffset // replication offset up to which the AOF is on disk; may be read without a lock
 
-	Released func() // called with the engine lock held when the AOF is turned off, so that replies to clients stop waiting for an fsync
-
-	// These functions are called by the file's writer, without the engine lock.
-	Synced func()      // called when more of the stream is on disk (see Durable)
-	Failed func(error) // called when the file cannot be written
+	Released func()      // called with the engine lock held when the AOF is turned off, so that replies to clients stop waiting for an fsync
+	Failed   func(error) // called with the engine lock held when the file cannot be written
+	Synced   func()      // called by the file's writer, without the engine lock, when Durable has advanced
 }
 
 // AOF manages the append-only file. The engine lock guards it.
@@ -80,8 +78,18 @@ func (a *AOF) Err() error { return a.failed }
 // AwaitWrites sets whether a reply waits until its write is in the file. That is suspended while the file cannot
 // be written: writes are refused then, and reads must not wait for the failed ones.
 func (a *AOF) AwaitWrites(on bool) {
-	if a.awaited = on; !on || a.failed == nil {
+	if on != a.awaited {
+		a.awaited = on
 		a.Durable.AwaitWrites(on)
+		a.failReplies()
+	}
+}
+
+// failReplies fails the replies that wait for a file that cannot be written, and then lets the others pass.
+func (a *AOF) failReplies() {
+	if a.failed != nil {
+		a.Failed(a.failed)
+		a.Durable.AwaitWrites(false)
 	}
 }
 
@@ -150,25 +158,22 @@ func (a *AOF) skipsSync() bool {
 // the error, because those writes may never reach the disk.
 func (a *AOF) writerChanged() {
 	a.Mu.Lock()
+	defer a.Mu.Unlock()
 	var err error
 	if a.log != nil {
 		err = a.log.Err()
 	}
 	if err == nil && a.failed != nil {
 		a.rewrite.forgetFailures()
+		a.Durable.AwaitWrites(a.awaited)
 	}
 	if a.failed == nil {
 		a.failingSince = time.Now()
 	}
 	a.failed = err
-	a.AwaitWrites(a.awaited)
 	a.Disk.Set(byLog, err)
 	a.RefreshFlags()
-	a.Mu.Unlock()
-	if err != nil {
-		a.Failed(err)
-		a.Durable.AwaitWrites(false) // only now, or the replies that Failed replaces could be sent
-	}
+	a.failReplies()
 }
 
 // HistoryMoved is called when the replication ID changes, and records the new ID in the file. If replaced
@@ -247,6 +252,7 @@ func (a *AOF) Stop() {
 	a.log, a.failed, a.rewrite.scheduled = nil, nil, false
 	a.Disk.Set(byLog, nil)
 	a.Durable.Release()
+	a.Durable.AwaitWrites(a.awaited) // a failure may have suspended it
 	a.Released()
 	a.RefreshFlags()
 	a.Tasks.Go(func() {

@@ -189,6 +189,9 @@ func TestReplayOvertakesPublishers(t *testing.T) {
 		}
 		publish(10_000)
 		r, err := l.Replay(protocol.Cursor{Log: l.ID()})
+		if err != nil {
+			t.Fatal(err)
+		}
 		for steps, done := 0, false; !done; steps++ {
 			if _, done, err = r.Step(nil, 2, s); err != nil || steps > 50 {
 				t.Fatalf("%s: %d bytes are left after %d steps: %v", name, l.End()-r.index, steps, err)

@@ -32,7 +32,8 @@ const leased = 1 << 63
 //     of Open, Standalone or Close. Each of these calls ends a term, so acknowledgements from an
 //     earlier period as master never count.
 //  3. While a new quorum is replacing the old one, an offset is confirmed only if both have confirmed
-//     it.
+//     it. If the new one is empty, later writes wait for its Commit: the master has synced its file only up to the
+//     change, and must lose nothing that replicas confirmed (package alone).
 //  4. The new quorum is ready when it has confirmed the offset at which the change began. Only then can
 //     Commit make it replace the old quorum.
 //  5. A newly promoted master has no old quorum, and nothing is confirmed before its first Commit. This

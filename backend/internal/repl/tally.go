@@ -136,6 +136,8 @@ func (t *tally) allowed() uint64 {
 		return 0
 	case t.pending == nil:
 		return t.confirmedBy(t.current)
+	case len(t.pending.Members) == 0 && t.current.N > 0:
+		return min(t.confirmedBy(t.current), t.pending.noted)
 	}
 	return min(t.confirmedBy(t.current), t.confirmedBy(&t.pending.Holders))
 }

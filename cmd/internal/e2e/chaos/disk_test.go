@@ -140,7 +140,7 @@ func TestReplicasReturnToAMasterWhoseDiskIsFull(t *testing.T) {
 	for _, d := range disks {
 		d.Free()
 	}
-	s.OnlyErrors(s.Verify(), []string{"MISCONF"})
+	s.OnlyErrors(s.Verify(), []string{"MISCONF", "NOACKS"}) // the last writes reached neither a replica nor the file
 }
 
 // A proxy that starts before the rest of the group serves as soon as the group is ready. Clients
