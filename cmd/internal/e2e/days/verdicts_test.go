@@ -98,8 +98,8 @@ func (d *day) testServing(ask source, m *machine) {
 }
 
 // checkWholeVerdicts checks that a whole group says so everywhere. Otherwise a source that never claims
-// anything would pass all other tests. It spares the releases in HOLDFAST_RELEASED, which lack the verdicts, so
-// that they get as far as their other faults.
+// anything would pass all other tests. It spares the releases in HOLDFAST_RELEASED, most of which lack the verdicts,
+// so that they get as far as their other faults.
 func (d *day) checkWholeVerdicts() {
 	m := pick(d, d.members)
 	if slices.Contains(filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")), harness.Program()) {
