@@ -152,11 +152,14 @@ func (c *clients) verify() {
 	c.loads = nil
 }
 
-// findMissing returns the keys of the receipts that an endpoint lacks. It must just have acknowledged a write, so
-// that its reads are current.
+// findMissing returns the keys of the receipts that an endpoint lacks. It writes there first, and names that key in
+// each read: a session read need not see what other endpoints have acknowledged since.
 func (c *clients) findMissing(m *machine) map[string]bool {
+	c.awaitService("the group is whole", m)
 	missing := map[string]bool{}
-	for keys := range slices.Chunk(c.receipts.keys(), 5000) {
+	all := c.receipts.keys()
+	for keys := range slices.Chunk(all, 5000) {
+		keys = append(keys, all[len(all)-1])
 		c.day.await("the endpoint answers", func() error {
 			v, err := m.do(proxyPort, 20*time.Second, append([]string{"MGET"}, keys...)...)
 			for i, value := range v.Elems {
