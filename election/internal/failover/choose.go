@@ -182,6 +182,8 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	all := len(sealed) == len(g.Nodes)
 	loading := slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool { return a.node(addr).starting(g.Epoch) })
 	switch {
+	case len(sealed) == 0 && lowered(g):
+		return "", loweredWait(g, a, sealed)
 	case len(sealed) == 0:
 		return "", "no node has answered"
 	case h.N >= 1 && len(h.Members) > 0 && have >= need:

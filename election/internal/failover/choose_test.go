@@ -102,6 +102,7 @@ func TestChoose(t *testing.T) {
 		"write-acks 0: no loss when the old master stepped down": {h: group.Holders{Version: 3}, change: func(g *group.Group) { g.Settings.WriteAcks = 0 },
 			answers: []sealedAs{{addr: "b", epoch: 4, offset: 11, priority: 1}, {addr: "a", epoch: 4, offset: 11}}, want: "b"},
 		"lowered: no replica is enough": {h: alone, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}, {addr: "c", epoch: 4, offset: 10}}, want: "waiting for the last master, a"},
+		"lowered: nobody":               {h: alone, want: "waiting for the last master, a"},
 		"lowered: the offset ahead of the priority": {h: alone, change: degrade, down: "c",
 			answers: []sealedAs{{addr: "a", epoch: 4, offset: 11}, {addr: "b", epoch: 4, offset: 10, priority: 1}}, want: "a"},
 		"lowered: a master of priority 0 is not passed over": {h: alone, change: degrade,
