@@ -26,12 +26,18 @@ var states = []state{
 // firstGrowth is a state in which a day can begin.
 var firstGrowth = state{name: "a single machine grows", enter: (*day).growSingleSlowly, onlyCopy: true}
 
+// unwritten is how old a write may be that a killed replica had only in memory. It writes its file every 10 ms.
+const unwritten = 200 * time.Millisecond
+
 // loseReplicas takes away all nodes but the master. The sentinels remain, and lower write-acks to 0.
 func (d *day) loseReplicas() situation {
 	master := d.master()
 	s := situation{master: master, affected: without(d.members, master), aloneSince: time.Now()}
 	frozen := d.oneIn(2)
 	d.note("the replicas are frozen: %v; otherwise they are killed, and their supervisors are frozen", frozen)
+	if !frozen {
+		s.aloneSince = s.aloneSince.Add(-unwritten)
+	}
 	for _, m := range s.affected {
 		if frozen {
 			m.signal(syscall.SIGSTOP, "node")
