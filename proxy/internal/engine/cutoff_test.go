@@ -30,7 +30,7 @@ func loseSentinel(t *testing.T, cutOff bool, flags ...string) (*group, *conn) {
 	g.s.say(1, topology.Stable, g.a, g.b)
 	g.p, g.addr = startProxy(t, append([]string{"--sentinels", g.s.addr, "--group", "g", "--event-loops", "1", "--consistency", "fresh"}, flags...)...)
 	c := connect(t, g.addr)
-	c.want("old", "GET", "k")
+	testkit.Eventually(t, "the proxy serves", func() bool { return c.do("GET", "k") == "old" }) // hold-timeout may be short
 	g.s.stop()
 	return g, c
 }
