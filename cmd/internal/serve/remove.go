@@ -196,9 +196,11 @@ func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) 
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (bool, error) {
 		v, err := r.do(ctx, "RAFT", "REMOVE", id)
-		return !strings.HasPrefix(v.Text, "TRYAGAIN"), err
+		unheard := strings.Contains(v.Text, "raft cannot reach") && time.Since(began) < restartWait // a new leader has not heard from everyone yet
+		return !strings.HasPrefix(v.Text, "TRYAGAIN") && !unheard, err
 	})
 }
 
