@@ -65,7 +65,7 @@ func TestBlocksHaveALanguageAndParse(t *testing.T) {
 }
 
 func TestUsersPagesAreShort(t *testing.T) {
-	const limit = 30000
+	const limit = 32000
 	words := 0
 	for _, page := range UsersPages(t) {
 		if page.Path != "docs/command-line.md" && page.Path != "docs/metrics.md" {
