@@ -1,11 +1,14 @@
 package election
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
@@ -95,5 +98,25 @@ func TestLogRestoredAloneIsDoubted(t *testing.T) {
 		if r.doubts(g) != start.doubted {
 			t.Errorf("%+v: doubts is %v", start, !start.doubted)
 		}
+	}
+}
+
+// 0.2.0 reads and writes the mark: its bytes must not change.
+func TestMarkHasTheReleasedFormat(t *testing.T) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	file := filepath.Join(dir, "log-mark")
+	r := openRestoredLog(dir, log)
+	r.versions["f1"] = 7
+	r.marker()(t.Context())
+	var s unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_BTIME, &s); err != nil || s.Mask&unix.STATX_BTIME == 0 {
+		t.Fatalf("%v: the file system must record creation times", err)
+	}
+	want := fmt.Sprintf("%d%09d\nf1 7\n", s.Btime.Sec, s.Btime.Nsec)
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Fatalf("got %q, %v; want %q", got, err, want)
+	}
+	if r = openRestoredLog(dir, log); r.confirmed != nil || r.versions["f1"] != 7 {
+		t.Errorf("%q was read as %+v", want, r)
 	}
 }

@@ -1,13 +1,17 @@
 package member
 
 import (
-	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Released nodes read and write these files: their bytes must not change.
@@ -44,19 +48,7 @@ func TestFilesInDir(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mark := func(name string) string {
-		f, err := os.Open(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		m, err := MarkOf(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, _ := json.Marshal(m)
-		return strings.Trim(string(b), "{}")
-	}
+	mark := func(name string) string { return releasedMark(t, filepath.Join(dir, name)) }
 	is("node-id", `{"id":"`+id+`",`+mark("node-id")+"}\n")
 	p := &Proof{Incarnation: strings.Repeat("ab", 20), By: ByEnd, ReplID: strings.Repeat("cd", 20), Epoch: 3, Offset: 1234}
 	if err := p.Write(dir); err != nil {
@@ -107,5 +99,41 @@ func TestCopiedProof(t *testing.T) {
 	}
 	if _, err := ReadProof(copied); err == nil {
 		t.Error("a copy counts")
+	}
+}
+
+// releasedMark returns the fields that 0.2.0 stores in a file to recognize it. It asks the kernel itself.
+func releasedMark(t *testing.T, file string) string {
+	t.Helper()
+	var s unix.Statx_t
+	var system unix.Statfs_t
+	if err := errors.Join(unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_INO|unix.STATX_BTIME, &s), unix.Statfs(file, &system)); err != nil {
+		t.Fatal(err)
+	}
+	text := fmt.Sprintf(`"inode":%d`, s.Ino)
+	if s.Mask&unix.STATX_BTIME != 0 {
+		text += fmt.Sprintf(`,"born":%q`, time.Unix(s.Btime.Sec, int64(s.Btime.Nsec)).UTC().Format("2006-01-02T15:04:05.999999999Z"))
+	}
+	if slices.Contains([]int64{0xef53, 0x9123683e, 0x2fc12fc1}, int64(system.Type)) { // ext4, btrfs and ZFS
+		text += fmt.Sprintf(`,"volume":"%08x%08x"`, uint32(system.Fsid.Val[0]), uint32(system.Fsid.Val[1]))
+	}
+	return text
+}
+
+// A node-id as 0.2.0 wrote it is valid in its own file, and in no other.
+func TestReleasedIDIsRead(t *testing.T) {
+	dir, id := t.TempDir(), strings.Repeat("5e", 20)
+	file := filepath.Join(dir, "node-id")
+	read := func(mark string) (string, error) {
+		if err := os.WriteFile(file, []byte(`{"id":"`+id+`",`+mark+"}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return ReadID(dir)
+	}
+	if _, err := read(`"inode":131,"born":"2026-03-12T22:03:41.52Z","volume":"0a1b2c3d4e5f6071"`); !errors.Is(err, ErrCopied) {
+		t.Errorf("with the mark of another file: %v", err)
+	}
+	if got, err := read(releasedMark(t, file)); got != id || err != nil {
+		t.Errorf("with its own mark: %q, %v", got, err)
 	}
 }

@@ -1,0 +1,38 @@
+package serve
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// 0.2.0 reads and writes the origin: its bytes must not change.
+func TestOriginHasTheReleasedFormat(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "sentinel", "origin")
+	must(t, os.Mkdir(filepath.Dir(file), 0o700))
+	for rest, o := range map[string]origin{
+		``:               {},
+		`,"copied":true`: {Copied: true},
+		`,"emptied":"2026-03-12T22:03:41Z","claimed_by":"b"`: {Emptied: time.Date(2026, 3, 12, 22, 3, 41, 0, time.UTC), ClaimedBy: "b"},
+	} {
+		must(t, o.write(dir))
+		var s unix.Statx_t
+		must(t, unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_INO|unix.STATX_BTIME, &s))
+		want := fmt.Sprintf(`{"file":{"inode":%d,"born":%d}%s}`+"\n", s.Ino, s.Btime.Sec*1e9+int64(s.Btime.Nsec), rest)
+		if got, err := os.ReadFile(file); string(got) != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
+		}
+		if sentinelIsCopy(dir) != o.Copied {
+			t.Errorf("%q is a copy: %v", want, !o.Copied)
+		}
+	}
+	must(t, os.WriteFile(file, []byte(`{"file":{"inode":131,"born":1773353021520000000}}`+"\n"), 0o600))
+	if !sentinelIsCopy(dir) {
+		t.Error("the origin of another file counts as an original")
+	}
+}
