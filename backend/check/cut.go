@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/fsync"
 	"holdfast/conf"
 )
 
@@ -100,7 +99,7 @@ func removeMarker(dir, name, field string) error {
 	if err := os.Remove(marker); err != nil {
 		return err
 	}
-	return fsync.Dir(dir)
+	return conf.SyncDir(dir)
 }
 
 // Line returns the number of the first invalid line, counted from the start of the commands in the file.

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/fsync"
 	"holdfast/backend/internal/member"
+	"holdfast/conf"
 )
 
 // record states that the append-only file was synced up to Offset, and that the master of Epoch wrote every
@@ -46,7 +46,7 @@ func removeRecord(dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, fsync.Dir(dir))
+	return errors.Join(err, conf.SyncDir(dir))
 }
 
 // cacheOf names the page cache that holds the unsynced writes in dir: this boot of the machine, and this mount

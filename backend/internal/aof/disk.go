@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/backend/internal/fsync"
+	"holdfast/conf"
 )
 
 // Disk abstracts the file system that holds the append-only files. Tests substitute one that loses
@@ -114,4 +114,4 @@ func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osDisk) Remove(name string) error { return os.Remove(name) }
 
-func (osDisk) SyncDir(dir string) error { return fsync.Dir(dir) }
+func (osDisk) SyncDir(dir string) error { return conf.SyncDir(dir) }

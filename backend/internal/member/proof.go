@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"holdfast/backend/internal/fsync"
+	"holdfast/conf"
 )
 
 // Proof records that the data in a node's directory is complete, so that the node may keep its incarnation after a
@@ -103,7 +103,7 @@ func (p *Proof) Write(dir string) error {
 func RemoveProof(dir string) error {
 	err := os.Remove(filepath.Join(dir, ProofFile))
 	if err == nil {
-		err = fsync.Dir(dir)
+		err = conf.SyncDir(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot remove the incarnation file, which marks this node's data as complete: %w", err)

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/backend/internal/fsync"
+	"holdfast/conf"
 )
 
 // Dir is a Store in a directory, its root. Only the owner can read what it creates.
@@ -69,7 +69,7 @@ func (d Dir) publish(file, name string) (err error) {
 	}
 	for err == nil && name != "." { // another Put may have made a directory on the way, and not synced it yet
 		name = path.Dir(name)
-		err = fsync.Dir(d.path(name))
+		err = conf.SyncDir(d.path(name))
 	}
 	return err
 }
@@ -85,7 +85,7 @@ func makeDirs(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return fsync.Dir(filepath.Dir(dir))
+	return conf.SyncDir(filepath.Dir(dir))
 }
 
 // removeLeftovers removes the unfinished files of processes that crashed. It takes the time from a new file, because

@@ -14,7 +14,6 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/fsync"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/protocol"
@@ -60,7 +59,7 @@ func (k *Keeper) KeepData(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(fsync.Dir(dir), fsync.Dir(cfg.Dir))
+	return errors.Join(conf.SyncDir(dir), conf.SyncDir(cfg.Dir))
 }
 
 // keptTemp is the file that KeepData writes before it is complete. It differs from that of Saver, which

@@ -9,7 +9,6 @@ import (
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
-	"holdfast/backend/internal/fsync"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
@@ -192,7 +191,7 @@ func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 		return 0, err
 	}
 	s.Keeper.NoteSnapshot(name)
-	return dirty, fsync.Dir(cfg.Dir)
+	return dirty, conf.SyncDir(cfg.Dir)
 }
 
 // Header returns the metadata for a snapshot of the current data. It includes the replication ID and

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/fsync"
 	"holdfast/conf"
 )
 
@@ -61,7 +60,7 @@ func preserve(dir string, files ...string) error {
 		}
 	}
 	if err == nil {
-		err = errors.Join(fsync.Dir(dir), fsync.Dir(filepath.Dir(dir)))
+		err = errors.Join(conf.SyncDir(dir), conf.SyncDir(filepath.Dir(dir)))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot preserve the unused files in %s: %w. Free some disk space, or move %v away", dir, err, files)

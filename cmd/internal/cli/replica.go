@@ -16,6 +16,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 )
 
 const (
@@ -240,9 +241,5 @@ func writeAtomic(name string, fill func(io.Writer) error) (size int64, err error
 	if err := os.Rename(f.Name(), name); err != nil {
 		return 0, err
 	}
-	d, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return 0, err
-	}
-	return size, errors.Join(d.Sync(), d.Close())
+	return size, conf.SyncDir(filepath.Dir(name))
 }

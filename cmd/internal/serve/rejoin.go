@@ -69,13 +69,5 @@ func moveAside(folder string, keep ...string) error {
 			return err
 		}
 	}
-	return errors.Join(syncDir(folder), syncDir(dir))
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(conf.SyncDir(folder), conf.SyncDir(dir))
 }

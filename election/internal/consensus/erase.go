@@ -12,7 +12,8 @@ import (
 // Erase removes the log and the snapshots of the stopped member in dir. found is false if there is
 // no log. With dryRun it only checks that the member is stopped.
 func Erase(dir string, dryRun bool) (found bool, err error) {
-	f, err := os.OpenFile((&Config{Dir: dir}).storePath(), os.O_RDWR, 0)
+	cfg := Config{Dir: dir}
+	f, err := os.OpenFile(cfg.storePath(), os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
@@ -32,5 +33,5 @@ func Erase(dir string, dryRun bool) (found bool, err error) {
 	if err := os.Remove(f.Name()); err != nil { // remove raft.db last, so that an interrupted Erase can be repeated
 		return true, err
 	}
-	return true, syncDir(dir)
+	return true, cfg.syncDir(dir)
 }

@@ -3,26 +3,14 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"syscall"
+
+	"holdfast/conf"
 )
 
 // An fsync of a file does not make its name durable. If raft.db vanished in a power failure, the member would
 // start empty and could vote a second time in a term.
-
-// syncDir makes the names in a directory durable, if the file system supports that.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	if err := d.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	return nil
-}
 
 // syncNames makes the names of raft.db and of the snapshots' directory durable. For a new store it does the
 // same for Dir and its ancestors, which the sentinel or its supervisor may just have created.
@@ -38,6 +26,7 @@ func (c *Config) syncNames(isNew bool) error {
 	return err
 }
 
+// syncDir makes the names in a directory durable, if the file system supports that.
 func (c *Config) syncDir(dir string) error {
 	switch {
 	case c.dirSyncer != nil:
@@ -45,5 +34,8 @@ func (c *Config) syncDir(dir string) error {
 	case c.NoSync:
 		return nil
 	}
-	return syncDir(dir)
+	if err := conf.SyncDir(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
 }

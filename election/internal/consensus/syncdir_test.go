@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/conf"
 )
 
 func TestNamesOfFilesAreSynced(t *testing.T) {
@@ -30,7 +31,7 @@ func TestNamesOfFilesAreSynced(t *testing.T) {
 		for _, e := range entries {
 			durable.Store(e.Name(), true)
 		}
-		return errors.Join(err, syncDir(dir))
+		return errors.Join(err, conf.SyncDir(dir))
 	}
 	want := func(names ...string) {
 		t.Helper()
