@@ -18,4 +18,6 @@
 // From its environment the package reads only secrets (see Variable), the machine's addresses, and whether a
 // system call is safe (see CheckSystemCall). It does not check whether an address is reachable or a certificate
 // matches its key; the component that uses the value reports that.
+//
+// All components also use it for their own small files: see ReplaceFile, SyncDir and FileMark.
 package conf

@@ -10,9 +10,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"holdfast/conf"
 	"holdfast/election/internal/group"
@@ -106,9 +103,8 @@ func (r *restoredLog) marker() func(context.Context) {
 
 // creationTime returns the file's creation time, or "" if the file system records none.
 func creationTime(file string) string {
-	var s unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_BTIME, &s) != nil || s.Mask&unix.STATX_BTIME == 0 {
-		return ""
+	if m, _ := conf.MarkOf(file); !m.Born.IsZero() {
+		return strconv.FormatInt(m.Born.UnixNano(), 10)
 	}
-	return strconv.FormatInt(time.Unix(s.Btime.Sec, int64(s.Btime.Nsec)).UnixNano(), 10)
+	return ""
 }

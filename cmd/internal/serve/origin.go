@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"holdfast/backend"
 	"holdfast/conf"
 )
@@ -46,7 +44,7 @@ func (o origin) write(dir string) error {
 	})
 }
 
-// fileID distinguishes a file from its copies, except those made below the file system.
+// fileID is the part of a conf.FileMark that the origin stores.
 type fileID struct {
 	Inode uint64 `json:"inode"`
 	Born  int64  `json:"born"` // creation time in Unix nanoseconds; 0 if the file system records none
@@ -54,12 +52,9 @@ type fileID struct {
 
 // idOf returns the zero value for a missing file.
 func idOf(file string) (id fileID) {
-	var s unix.Statx_t
-	if unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_INO|unix.STATX_BTIME, &s) != nil {
-		return id
-	}
-	if id.Inode = s.Ino; s.Mask&unix.STATX_BTIME != 0 {
-		id.Born = time.Unix(s.Btime.Sec, int64(s.Btime.Nsec)).UnixNano()
+	m, _ := conf.MarkOf(file)
+	if id.Inode = m.Inode; !m.Born.IsZero() {
+		id.Born = m.Born.UnixNano()
 	}
 	return id
 }
