@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 )
 
 // Restore reads a snapshot file and calls send with the requests that load it into a server: a SELECT per
@@ -45,19 +45,23 @@ func restore(name string, p Progress, send func(words ...[]byte) error, warn fun
 		in = io.TeeReader(snapshot, p)
 	}
 	db := -1
+	var payload []byte
 	var refused error
-	info, at, err := rdb.Dumps(in, func(d rdb.Dumped) error {
-		if d.DB != db {
-			db = d.DB
+	info, at, err := rdb.Keys(in, types.DefaultLimits(), func(k *Key) (err error) {
+		if payload, err = k.AppendDump(payload[:0]); err != nil {
+			return err
+		}
+		if k.DB != db {
+			db = k.DB
 			refused = send([]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10))
 		}
 		expire, how := int64(0), [][]byte{[]byte("REPLACE")}
-		if d.Expire != store.NoExpire {
-			expire, how = d.Expire, append(how, []byte("ABSTTL"))
+		if k.Expires() {
+			expire, how = k.Expire, append(how, []byte("ABSTTL"))
 		}
 		if refused == nil {
 			keys++
-			refused = send(append([][]byte{[]byte("RESTORE"), d.Key, strconv.AppendInt(nil, expire, 10), d.Payload}, how...)...)
+			refused = send(append([][]byte{[]byte("RESTORE"), k.Name, strconv.AppendInt(nil, expire, 10), payload}, how...)...)
 		}
 		return refused
 	})

@@ -27,7 +27,7 @@ const checkedDatabases = 1 << 10
 // end of the snapshot. It returns the offset of that end, or of the first error. A value with a
 // corrupt listpack is an error here, although a node would load and preserve it.
 func Check(in io.Reader, visit func(Entry)) (info Info, at int64, err error) {
-	return eachKey(in, true, func(l *loader, v store.Value, began, expire int64) error {
+	return eachKey(in, types.DefaultLimits(), true, func(l *loader, v store.Value, began, expire int64) error {
 		e := Entry{DB: l.db.Index(), Key: l.name, Type: v.Type, Elements: v.Len(), Bytes: l.at - began, End: l.at, Expires: expire != store.NoExpire}
 		if v.Type == store.String {
 			e.Elements = len(v.Bytes)
@@ -37,33 +37,8 @@ func Check(in io.Reader, visit func(Entry)) (info Info, at int64, err error) {
 	})
 }
 
-// Dumped is a key with its value as DUMP returns it.
-type Dumped struct {
-	DB      int
-	Key     []byte // Key and Payload are valid only until the visit callback returns
-	Payload []byte
-	Expire  int64 // expiry time in Unix milliseconds, or store.NoExpire
-}
-
-// Dumps reads a snapshot and calls visit with each key and its value in DUMP format. Unlike Check, it
-// accepts values with a corrupt listpack. It stops if visit returns an error.
-func Dumps(in io.Reader, visit func(Dumped) error) (info Info, at int64, err error) {
-	var payload []byte
-	return eachKey(in, false, func(l *loader, v store.Value, _, expire int64) (err error) {
-		if payload, err = AppendDump(payload[:0], v); err != nil {
-			return err
-		}
-		return visit(Dumped{DB: l.db.Index(), Key: l.name, Payload: payload, Expire: expire})
-	})
-}
-
 // eachKey reads a snapshot and calls visit with each key, which is discarded afterwards.
-func eachKey(in io.Reader, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
-	return eachKeyWith(in, types.DefaultLimits(), strict, visit)
-}
-
-// eachKeyWith is like eachKey with other limits for the compact encodings.
-func eachKeyWith(in io.Reader, limits types.Limits, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
+func eachKey(in io.Reader, limits types.Limits, strict bool, visit func(l *loader, v store.Value, began, expire int64) error) (info Info, at int64, err error) {
 	scratch, err := store.New(checkedDatabases)
 	if err != nil {
 		return Info{}, 0, err

@@ -18,11 +18,11 @@ type Key struct {
 	db    *store.DB
 }
 
-// Keys reads a snapshot and calls visit with each key, encoded as by a node with the given limits. Like
-// Dumps, it accepts values with a corrupt listpack, and stops if visit returns an error.
+// Keys reads a snapshot and calls visit with each key, encoded as by a node with the given limits. Unlike
+// Check, it accepts values with a corrupt listpack. It stops if visit returns an error.
 func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
 	var k Key
-	return eachKeyWith(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
+	return eachKey(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
 		if expire == store.NoExpire {
 			expire = math.MaxInt64
 		}
