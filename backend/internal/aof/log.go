@@ -182,13 +182,6 @@ func (l *Log) Err() error {
 	return l.err
 }
 
-// Lost reports that a sync has failed or commands were skipped. Only a rewrite can make the files reliable again.
-func (l *Log) Lost() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lost
-}
-
 // Fresh reports whether the current incremental AOF file still lacks its base file, which a rewrite
 // must write.
 func (l *Log) Fresh() bool {

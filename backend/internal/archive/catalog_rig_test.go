@@ -276,7 +276,7 @@ func (s *modelSink) Snapshot(r *bufio.Reader) error {
 		return err
 	}
 	defer scratch.Close()
-	info, err := rdb.Load(r, scratch)
+	info, err := rdb.LoadUnder(r, scratch, rdb.Watch{})
 	s.WriteString(info.Setup)
 	s.db = info.StreamDB
 	return err

@@ -70,9 +70,6 @@ func (e *Effects) extend(words, request [][]byte) {
 // Replace reports whether the commands in e are replicated instead of the original request.
 func (e *Effects) Replace() bool { return e.replace }
 
-// Len returns the number of commands.
-func (e *Effects) Len() int { return len(e.counts) }
-
 // Each calls f for every command in order. The arguments are valid only during the call.
 func (e *Effects) Each(f func(args [][]byte)) {
 	word, from, borrowed := 0, 0, e.borrowed

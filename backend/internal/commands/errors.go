@@ -19,5 +19,4 @@ const (
 	errTimeoutNeg   = "ERR timeout is negative"
 	errMinMaxFloat  = "ERR min or max is not a float"
 	errMinMaxLex    = "ERR min or max not valid string range item"
-	errOOM          = "OOM command not allowed when used memory > 'maxmemory'."
 )

@@ -192,7 +192,7 @@ func TestMasterMaySendAnyFieldExpiry(t *testing.T) {
 func TestHgetdelKeepsWhatItCannotReturn(t *testing.T) {
 	r := newRig(t)
 	r.do("HSET", "h", "a", "1", "b", strings.Repeat("x", unasked))
-	r.Memory = &Memory{Ask: func(int64) string { return errOOM }}
+	r.Memory = &Memory{Ask: func(int64) string { return "OOM command not allowed when used memory > 'maxmemory'." }}
 	if r.do(words("HGETDEL h FIELDS 2 a b")...); !r.CutShort() {
 		t.Error("the reply was not refused")
 	}

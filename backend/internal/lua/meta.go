@@ -221,9 +221,6 @@ func (l *Thread) equal(a, b Value) bool {
 	return l.callMethod(f, a, b).Truth()
 }
 
-// Equal compares with metamethods.
-func (l *Thread) Equal(a, b Value) bool { return a.Equal(b) || l.equal(a, b) }
-
 // less is a < b, with metamethods.
 func (l *Thread) less(a, b Value) bool {
 	if a.Kind() != b.Kind() {

@@ -391,7 +391,6 @@ func (s *parser) function(method bool, line int) expression {
 	s.parameters()
 	s.take(')')
 	s.statements()
-	s.g.last = s.line
 	s.close(tokenEnd, tokenFunction, line)
 	inner := s.g
 	p := s.end()

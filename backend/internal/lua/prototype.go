@@ -2,15 +2,15 @@ package lua
 
 // Prototype is a compiled function, from which closures are made.
 type Prototype struct {
-	code       []instruction
-	constants  []Value
-	functions  []*Prototype
-	lines      []int32 // source line of each instruction
-	locals     []localVariable
-	upvalues   []string // names of the captured variables
-	chunk      string   // name of the script, as passed to Compile
-	source     string   // name of the script, as shown in error messages
-	line, last int      // first and last source line; 0 for the main chunk
+	code      []instruction
+	constants []Value
+	functions []*Prototype
+	lines     []int32 // source line of each instruction
+	locals    []localVariable
+	upvalues  []string // names of the captured variables
+	chunk     string   // name of the script, as passed to Compile
+	source    string   // name of the script, as shown in error messages
+	line      int      // first source line; 0 for the main chunk
 
 	parameters int
 	registers  int

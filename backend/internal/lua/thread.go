@@ -121,9 +121,6 @@ func (w *World) newThread() *Thread {
 	return &Thread{world: w, env: w.Globals, stack: make([]Value, firstStack), frames: make([]frame, 1, 8)}
 }
 
-// World returns the World that the thread belongs to.
-func (l *Thread) World() *World { return l.world }
-
 // Load makes a function of a compiled script.
 func (l *Thread) Load(p *Prototype) *Function { return &Function{proto: p, env: l.env} }
 
@@ -283,9 +280,6 @@ func (l *Thread) Reset() {
 	}
 	l.open, l.top, l.nesting, l.env = nil, 0, 0, l.world.Globals
 }
-
-// Running returns the running Go function, or nil outside a call.
-func (l *Thread) Running() *Function { return l.frame().f }
 
 // Call calls the function that was pushed before its n arguments, and replaces the function and the
 // arguments with the requested number of results. Pass All to keep every result. It returns the number

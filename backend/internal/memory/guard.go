@@ -105,7 +105,6 @@ func (g *Guard) Bears(n int64) bool {
 // Shortage is the out-of-memory error that Demand returns.
 type Shortage struct {
 	Limits
-	Need int64 // number of bytes requested
 }
 
 func (s *Shortage) Error() string {
@@ -124,7 +123,7 @@ func (g *Guard) Demand(n int64) error {
 	if g.Bears(n) {
 		return nil
 	}
-	return &Shortage{g.Limits(), n}
+	return &Shortage{g.Limits()}
 }
 
 // MakeWay returns enough free heap pages to the operating system to make room for n more bytes. It is

@@ -13,7 +13,7 @@ import (
 // brokenListpack returns a listpack whose frame is whole and whose second element reaches
 // beyond its end.
 func brokenListpack() []byte {
-	lp := types.NewListpack(64).Append([]byte("a")).Append([]byte("b"))
+	lp := types.InitListpack(nil).Append([]byte("a")).Append([]byte("b"))
 	lp[9] = 0x80 | 63
 	return lp
 }
@@ -22,7 +22,7 @@ func brokenListpack() []byte {
 func damagedBodies() map[string][]byte {
 	lp := blob(brokenListpack())
 	node := slices.Concat([]byte{1, types.StreamIDSize}, make([]byte, types.StreamIDSize), lp)
-	sound := blob(types.NewListpack(64).Append([]byte("x")))
+	sound := blob(types.InitListpack(nil).Append([]byte("x")))
 	return map[string][]byte{
 		"hash":       slices.Concat([]byte{typeHashPack}, lp),
 		"sorted set": slices.Concat([]byte{typeZSetPack}, lp),

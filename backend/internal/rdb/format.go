@@ -80,7 +80,7 @@ const (
 
 // Info holds the metadata in a snapshot's AUX fields.
 type Info struct {
-	Version      int    // RDB format version, set by Load
+	Version      int    // RDB format version, set by the loader
 	RedisVersion string // redis-ver: version of the server that wrote it
 	Created      int64  // ctime, Unix seconds; 0: unknown
 	UsedMemory   int64  // used-mem, bytes; 0: unknown
@@ -89,16 +89,16 @@ type Info struct {
 	StreamOffset uint64
 	StreamDB     int
 	DataEpoch    uint64
-	OwnPosition  bool     // set by Load: Holdfast wrote the replication position
+	OwnPosition  bool     // set by the loader: Holdfast wrote the replication position
 	CommitInfo   string   // encoded repl.CommitInfo: how much of the stream the replicas have confirmed
 	Backup       string   // encoded repl.Stamps: what the next master needs to continue the backup
 	ReplyCache   string   // encoded replies to recent writes, which proxies may not have received yet (package replycache)
 	Setup        string   // "<group ID>:<the group's shared scripts, users and settings>" (package groupsetup); "" if unknown
 	Empty        []string // keys that were skipped: collections without elements
 	Damaged      []string // keys with corrupt values, which are preserved as raw bytes that commands cannot read
-	Warnings     []string // sentences for the operator about what Load has left out or changed
+	Warnings     []string // sentences for the operator about what the loader has left out or changed
 	Functions    []string // source code of every function library
-	ScanOrder    string   // secret that determines the order in which SCAN returns keys; Load applies it to the store and leaves this field empty
+	ScanOrder    string   // secret that determines the order in which SCAN returns keys; the loader applies it to the store and leaves this field empty
 
 	// Keys holds the key counts of each database. The Writer stores them so that a loader can size its
 	// tables in advance, and chooses the RDB version by them.

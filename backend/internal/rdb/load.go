@@ -20,13 +20,6 @@ const (
 	maxOffsetBits = 62
 )
 
-// Load reads a snapshot into an empty store, up to the end of the snapshot. It may have buffered
-// bytes after that end. Keys keep their expiry even if it has passed. After an error the store is
-// incomplete, and the caller closes it.
-func Load(in io.Reader, into *store.Store) (Info, error) {
-	return LoadUnder(in, into, Watch{})
-}
-
 // Watch holds functions that the loader calls while it reads a snapshot. An error of one of them ends
 // the load. They may be nil.
 type Watch struct {
@@ -37,7 +30,9 @@ type Watch struct {
 	Database func(into *store.Store, db uint64) error
 }
 
-// LoadUnder is like Load, but calls the hooks in watch while it reads.
+// LoadUnder reads a snapshot into an empty store, and calls the hooks in watch meanwhile. It may have buffered
+// bytes after the end of the snapshot. Keys keep their expiry even if it has passed. After an error the store is
+// incomplete, and the caller closes it.
 func LoadUnder(in io.Reader, into *store.Store, watch Watch) (Info, error) {
 	l := newLoader(in, into)
 	l.watch = watch

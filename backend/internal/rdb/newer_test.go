@@ -36,7 +36,7 @@ func encode(parts ...any) (out []byte) {
 }
 
 func listpackOf(elements ...any) string {
-	lp := types.NewListpack(256)
+	lp := types.InitListpack(nil)
 	for _, e := range elements {
 		lp = lp.Append(fmt.Append(nil, e))
 	}

@@ -169,7 +169,7 @@ func TestOldEncodings(t *testing.T) {
 		{"scores as text", entry(typeZSet, "k", number(4), blob([]byte("a")), []byte("\x033.5"), blob([]byte("b")), []byte{254},
 			blob([]byte("c")), []byte{255}, blob([]byte("d")), []byte("\x02-1")), "zset c:-Inf d:-1 a:3.5 b:+Inf"},
 		{"set", entry(typeSet, "k", number(2), blob([]byte("a")), blob([]byte("b"))), "set a b"},
-		{"packed set", entry(typeSetPack, "k", blob(types.NewListpack(64).Append([]byte("a")).Append([]byte("7")))), "set 7 a"},
+		{"packed set", entry(typeSetPack, "k", blob(types.InitListpack(nil).Append([]byte("a")).Append([]byte("7")))), "set 7 a"},
 		{"empty list", entry(typeList, "k", number(0)), "nothing"},
 		{"empty ziplist", entry(typeListZip, "k", blob(zip())), "nothing"},
 		{"empty hash", entry(typeHash, "k", number(0)), "nothing"},
@@ -278,7 +278,7 @@ func TestLZF(t *testing.T) {
 func FuzzLoad(f *testing.F) {
 	f.Add(snapshotOf(f, sample(f, 1))[:4000])
 	f.Add(file(10, entry(typeListZip, "l", blob(zip("a", 1, 70000))), entry(typeZipmap, "m", blob(zipmapOf("f", "v")))))
-	f.Add(file(12, entry(typeSetPack, "s", blob(types.NewListpack(64).Append([]byte("a")))), []byte{opSelectDB, 1, opResizeDB, 9, 9},
+	f.Add(file(12, entry(typeSetPack, "s", blob(types.InitListpack(nil).Append([]byte("a")))), []byte{opSelectDB, 1, opResizeDB, 9, 9},
 		entry(typeZSetZip, "z", blob(zip("a", "1.5"))), entry(typeHashZip, "h", blob(zip("a", 1)))))
 	f.Add(file(3, entry(typeString, "s", []byte{0xc3, 4, 4, 2, 'a', 'b', 'c'}), entry(typeIntset, "i", blob([]byte("\x02\x00\x00\x00\x01\x00\x00\x00\x05\x00")))))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -346,7 +346,7 @@ func sealed(body []byte) []byte { return Seal(bytes.Clone(body)) }
 // if somebody asks to look.
 func TestRestoreFindsTwins(t *testing.T) {
 	pack := func(elements ...string) []byte {
-		lp := types.NewListpack(64)
+		lp := types.InitListpack(nil)
 		for _, e := range elements {
 			lp = lp.Append([]byte(e))
 		}

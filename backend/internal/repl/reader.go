@@ -150,14 +150,6 @@ func (r *Reader) Wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Err returns why the reader was dropped, or nil if it was not.
-func (r *Reader) Err() error {
-	if r.dropped() {
-		return r.why
-	}
-	return nil
-}
-
 // Close releases the part of the backlog that is kept for the reader.
 func (r *Reader) Close() {
 	r.b.mu.Lock()

@@ -10,9 +10,6 @@ import (
 	"holdfast/backend/resp"
 )
 
-// DefaultBacklog is the default of repl-backlog-size, in bytes.
-const DefaultBacklog = 1 << 20
-
 // noDB as the selected database forces a SELECT before the next command in the stream.
 const noDB = -1
 

@@ -7,20 +7,16 @@ import (
 	"holdfast/backend/internal/lua"
 )
 
-const (
-	errReadonly = "Attempt to modify a readonly table"
-	errNoGlobal = "Script attempted to access nonexistent global variable '%s'"
-)
+const errNoGlobal = "Script attempted to access nonexistent global variable '%s'"
 
 // world is a Lua state with Redis's Lua libraries, used either for EVAL scripts or for functions. All
 // its tables are read-only, so a script leaves no state behind.
 type world struct {
 	*lua.World
-	kind  Kind
-	title string // how error messages refer to the Lua code that runs in this state
-	run   *run   // the script execution in progress, or nil
-	json  jsonConfig
-	null  lua.Value // cjson.null
+	kind Kind
+	run  *run // the script execution in progress, or nil
+	json jsonConfig
+	null lua.Value // cjson.null
 
 	// These fields are used only in the Lua state that runs Redis functions (FCALL), not for EVAL.
 	// openLibrary sets them.
@@ -39,7 +35,7 @@ type world struct {
 }
 
 func newWorld(e *Engine, kind Kind) *world {
-	w := &world{World: lua.NewWorld(), kind: kind, title: scriptChunk}
+	w := &world{World: lua.NewWorld(), kind: kind}
 	w.Steps, w.Watch, w.Take = watchSteps, w.watch, w.take
 	w.OpenBase()
 	w.OpenTable()
@@ -57,7 +53,6 @@ func newWorld(e *Engine, kind Kind) *world {
 	missing.Register(map[string]lua.Native{"__index": noGlobal})
 	w.Globals.SetMetatable(missing)
 	if kind == Function {
-		w.title = functionChunk
 		w.openLibrary(e, missing)
 	}
 	protect(w.Globals, map[*lua.Table]bool{})

@@ -163,9 +163,6 @@ func (s *Store) SetTableLimit(bytes int64) { s.heap.arena.SetTableLimit(bytes) }
 // command or transaction, so that no key expires in the middle of a transaction.
 func (s *Store) SetNow(ms int64) { s.now = ms }
 
-// Now returns the time that SetNow has set.
-func (s *Store) Now() int64 { return s.now }
-
 // SetExpiry sets what lookups do with expired keys.
 func (s *Store) SetExpiry(e Expiry) { s.expiry = e }
 

@@ -263,12 +263,6 @@ func (d *Dict) describe(t int) TableStats {
 	return s
 }
 
-// Clear frees all entries and the tables.
-func (d *Dict) Clear() {
-	for !d.ClearStep(1 << 20) {
-	}
-}
-
 // ClearStep frees the entries of up to n buckets and reports whether it has finished. Between its first
 // call and the last the dictionary may only be cleared further; it is then empty and ready for reuse.
 func (d *Dict) ClearStep(n int) bool {

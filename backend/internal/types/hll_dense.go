@@ -47,12 +47,6 @@ func (h HLL) Dense() (HLL, error) {
 	return dense, err
 }
 
-// Registers returns the value of every register.
-func (h HLL) Registers() (r [HLLRegisters]byte, err error) {
-	err = h.Merge(&r)
-	return r, err
-}
-
 // Merge sets each into[i] to the maximum of its current value and register i of h.
 func (h HLL) Merge(into *[HLLRegisters]byte) error {
 	if h.Sparse() {

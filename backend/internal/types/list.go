@@ -54,9 +54,6 @@ func (l *List) Settle() { l.shrink(1) }
 // Root returns the list's encoding and location, which the keyspace stores under the key.
 func (l *List) Root() Root { return l.root }
 
-// Encoding returns listpack or quicklist.
-func (l *List) Encoding() Encoding { return l.root.Encoding }
-
 // Free frees the list's memory. l must not be used afterwards.
 func (l *List) Free() { l.sp.Free(l.root) }
 

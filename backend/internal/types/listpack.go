@@ -32,11 +32,6 @@ func InitListpack(buf []byte) Listpack {
 	return append(buf[:0], lpEmptySize, 0, 0, 0, 0, 0, lpEnd)
 }
 
-// NewListpack returns an empty listpack on the Go heap with room for capacity bytes.
-func NewListpack(capacity int) Listpack {
-	return InitListpack(make([]byte, 0, max(capacity, lpEmptySize)))
-}
-
 // listpackIn returns the listpack at the start of a block that may be longer.
 func listpackIn(block []byte) Listpack {
 	return block[:binary.LittleEndian.Uint32(block)]
@@ -183,14 +178,6 @@ func (e Element) Bytes(scratch *[MaxIntLen]byte) []byte {
 		return AppendInt(scratch[:0], e.Int)
 	}
 	return e.Str
-}
-
-// Size returns the length of the element as a string, in bytes.
-func (e Element) Size() int {
-	if e.Str == nil {
-		return intLen(e.Int)
-	}
-	return len(e.Str)
 }
 
 // Equal reports whether the element is this string.

@@ -14,44 +14,6 @@ func (lp Listpack) Insert(p int, value []byte) Listpack {
 // Append puts value at the end.
 func (lp Listpack) Append(value []byte) Listpack { return lp.Insert(lp.End(), value) }
 
-// Prepend puts value at the beginning.
-func (lp Listpack) Prepend(value []byte) Listpack { return lp.Insert(lpHeaderSize, value) }
-
-// AppendInt puts the integer n at the end.
-func (lp Listpack) AppendInt(n int64) Listpack {
-	e := encodeInt(n)
-	return lp.splice(lp.End(), 0, &e, 1)
-}
-
-// Replace puts value in the place of the element at p.
-func (lp Listpack) Replace(p int, value []byte) Listpack {
-	e := encodeString(value)
-	return lp.splice(p, lp.spanAt(p), &e, 0)
-}
-
-// Delete removes up to n elements starting at position p. The element that followed them, if any, is
-// then at p.
-func (lp Listpack) Delete(p, n int) Listpack {
-	end, removed := p, 0
-	for removed < n && lp[end] != lpEnd {
-		end += lp.spanAt(end)
-		removed++
-	}
-	if removed == 0 {
-		return lp
-	}
-	return lp.splice(p, end-p, &element{}, -removed)
-}
-
-// DeleteIndex removes up to n elements starting at an index (negative from the end).
-func (lp Listpack) DeleteIndex(index, n int) Listpack {
-	p := lp.Seek(index)
-	if p < 0 {
-		return lp
-	}
-	return lp.Delete(p, n)
-}
-
 // splice replaces lp[p:p+old] with element e, and adds countDelta to the element count. All edits go
 // through splice.
 func (lp Listpack) splice(p, old int, e *element, countDelta int) Listpack {

@@ -42,9 +42,6 @@ func (sp *Space) OpenStream(r Root) Stream { return Stream{sp, r.Ref} }
 // Root returns the stream's encoding and location, which the keyspace stores under the key.
 func (s *Stream) Root() Root { return Root{Encoding: EncodingStream, Ref: s.ref} }
 
-// Encoding always returns EncodingStream.
-func (s *Stream) Encoding() Encoding { return EncodingStream }
-
 // Free frees the stream's memory. s must not be used afterwards.
 func (s *Stream) Free() { s.sp.Free(s.Root()) }
 

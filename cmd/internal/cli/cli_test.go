@@ -53,7 +53,7 @@ func TestRaw(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := Raw(v); got != "a\n1\n\n" {
+	if got := RawBetween(v, "\n"); got != "a\n1\n" {
 		t.Errorf("%q", got)
 	}
 }

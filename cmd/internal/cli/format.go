@@ -115,9 +115,6 @@ func formatElements(b *strings.Builder, v resp.Value, indent string) {
 	}
 }
 
-// Raw writes a reply as redis-cli does for a pipe: bare values, one per line.
-func Raw(v resp.Value) string { return RawBetween(v, "\n") + "\n" }
-
 // RawBetween writes the bare values of a reply with a separator between them.
 func RawBetween(v resp.Value, between string) string {
 	switch {

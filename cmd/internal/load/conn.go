@@ -88,9 +88,6 @@ func (c *Conn) Reply() ([]byte, error) {
 	}
 }
 
-// Buffered reports whether bytes of a further reply have been read already.
-func (c *Conn) Buffered() bool { return c.next < len(c.buf) }
-
 // fill reads from the connection into c.buf once. It first moves any incomplete reply to the front, so
 // the buffer needs room only for the largest reply plus one read.
 func (c *Conn) fill() error {

@@ -39,7 +39,7 @@ type ledger struct {
 	client   int
 	elements []Outcome // outcome of each list push, indexed by element number (the order of sending)
 	counter  struct{ acknowledged, unknown, last int64 }
-	version  struct{ sent, acknowledged, seen int64 }
+	version  struct{ sent, seen int64 }
 	stale    int64 // number of reads that returned an older version than the client had already written or read
 	backward int64 // number of INCR replies that were not greater than an earlier reply
 }
@@ -62,7 +62,6 @@ func (l *ledger) incremented(o Outcome, value int64) {
 // that SET is acknowledged, a read of a lower number counts as stale.
 func (l *ledger) versionSet(o Outcome, n int64) {
 	if o == Acknowledged {
-		l.version.acknowledged = n
 		l.version.seen = n
 	}
 }

@@ -48,7 +48,6 @@ type Verified struct {
 
 // VerifiedResult is what the clients saw.
 type VerifiedResult struct {
-	Elapsed       time.Duration
 	Writes, Reads int64                   // successful requests
 	Errors        map[string]int64        // number of failures of each kind; see Kind
 	WorstClient   int64                   // the most errors that one client saw
@@ -95,7 +94,6 @@ func (v *Verified) Stop() *VerifiedResult {
 	v.done.Wait()
 	now := time.Now()
 	r := &VerifiedResult{
-		Elapsed:      now.Sub(v.writePauses.start),
 		Errors:       make(map[string]int64),
 		WritePause:   v.writePauses.finish(now),
 		WriteLatency: newHistogram(),

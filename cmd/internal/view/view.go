@@ -43,8 +43,6 @@ type Node struct {
 
 	DiskTrouble string // describes the node's failure to write a snapshot or its append-only file, or is ""
 
-	Conditions protocol.Conditions
-
 	info resp.Info
 }
 
@@ -62,8 +60,6 @@ type Sentinel struct {
 
 	Outside []string // one line for each node that the sentinel refused to let join, with the reason
 	Members []Member // raft members; sentinels of earlier releases do not report them
-
-	Conditions protocol.Conditions
 
 	info    resp.Info
 	replies []resp.Value // to verdict.SentinelQueries
@@ -115,7 +111,6 @@ func (n *Node) fromInfo(info resp.Info) {
 	n.Replicas, _ = strconv.Atoi(info["connected_slaves"])
 	n.Version, n.Zone = info["holdfast_version"], info["availability_zone"]
 	n.WaitsFor = info["holdfast_waits_for"]
-	n.Conditions = protocol.ParseConditions(info)
 	if info["rdb_last_bgsave_status"] == "err" {
 		n.DiskTrouble = "its last save failed"
 	}
@@ -153,7 +148,7 @@ func inspectSentinel(ctx context.Context, addr string, queries [][]string) Senti
 		s.Version, s.Zone = info["holdfast_version"], info["availability_zone"]
 		s.ID, s.Leader = info["holdfast_raft_id"], info["holdfast_raft_leader"]
 		s.Term, _ = strconv.ParseInt(info["holdfast_raft_term"], 10, 64)
-		s.info, s.Conditions = info, protocol.ParseConditions(info)
+		s.info = info
 		s.Groups = groupNames(info)
 		for i := 0; info[outside(i)] != ""; i++ {
 			s.Outside = append(s.Outside, info[outside(i)])

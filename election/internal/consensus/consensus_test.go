@@ -326,3 +326,6 @@ func TestOverTCP(t *testing.T) {
 		t.Fatalf("a directory in use: %v", err)
 	}
 }
+
+// ID returns this member's ID.
+func (n *Node) ID() string { return n.cfg.ID }

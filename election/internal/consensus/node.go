@@ -260,9 +260,6 @@ func (n *Node) Leader() string {
 // Term returns the current raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// ID returns this member's ID.
-func (n *Node) ID() string { return n.cfg.ID }
-
 // StepDown hands the leadership to another member. It does nothing on a follower.
 func (n *Node) StepDown() error {
 	if !n.IsLeader() {

@@ -270,9 +270,6 @@ func (a *Answers) Rechecked(sentinel, runID string, down bool) {
 	}
 }
 
-// Down reports whether this sentinel considers the node down, as last recorded by Judged.
-func (a *Answers) Down(addr string) bool { return a.node(addr).down }
-
 // Probe returns a node's last PROBE reply, nil before the first.
 func (a *Answers) Probe(addr string) *protocol.ProbeReply { return a.node(addr).probe }
 
