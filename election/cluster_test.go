@@ -18,6 +18,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/consensus/memnet"
 	"holdfast/election/internal/group"
 	"holdfast/election/topology"
 )
@@ -50,7 +51,7 @@ var testDownAfter = 400 * time.Millisecond * patience
 type cluster struct {
 	t         *testing.T
 	nodes     *fakeGroup
-	network   *consensus.Network
+	network   *memnet.Network[consensus.Greeting]
 	dirs      map[string]string
 	sentinels map[string]*Sentinel
 	logs      map[string]*logBuffer
@@ -62,7 +63,7 @@ type cluster struct {
 var ids = []string{"s1", "s2", "s3"}
 
 func newCluster(t *testing.T, nodes int, options ...func(*cluster)) *cluster {
-	c := &cluster{t: t, nodes: newFakeGroup(t, nodes), network: consensus.NewNetwork(), dirs: map[string]string{},
+	c := &cluster{t: t, nodes: newFakeGroup(t, nodes), network: memnet.New[consensus.Greeting](), dirs: map[string]string{},
 		sentinels: map[string]*Sentinel{}, logs: map[string]*logBuffer{}, writeAcks: 1}
 	for _, o := range options {
 		o(c)

@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/consensus/memnet"
 	"holdfast/election/internal/events"
 	"holdfast/election/topology"
 )
@@ -205,7 +206,7 @@ func TestScriptsInFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.network = consensus.NewNetwork()
+			s.network = memnet.New[consensus.Greeting]()
 			if err := s.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -240,7 +241,7 @@ func TestScriptsInFile(t *testing.T) {
 			if s, err = load(); err != nil {
 				t.Fatal(err)
 			}
-			s.network = consensus.NewNetwork()
+			s.network = memnet.New[consensus.Greeting]()
 			if err := s.Start(); err != nil {
 				t.Fatalf("a sentinel does not start with that file: %v", err)
 			}

@@ -42,7 +42,7 @@ type Sentinel struct {
 	users    *acl.Users
 	file     *localconf.File
 	log      *slog.Logger
-	network  *consensus.Network      // raft without sockets, for tests
+	network  consensus.Network       // raft without sockets, for tests
 	wrapRaft func(proposer) proposer // for tests: intercepts the loop's calls to raft
 
 	tls tlsContexts

@@ -17,6 +17,7 @@ import (
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 // connect connects to an address, and logs in unless the user is empty. The password of every user is p.
@@ -196,7 +197,7 @@ func alone(t *testing.T, file string) (s *Sentinel, log *logBuffer, err error) {
 	if s, err = New(settings, slog.New(slog.NewTextHandler(log, nil))); err != nil {
 		return nil, nil, err
 	}
-	s.network = consensus.NewNetwork()
+	s.network = memnet.New[consensus.Greeting]()
 	if err := s.Start(); err != nil {
 		return nil, nil, err
 	}

@@ -149,10 +149,13 @@ func (n *Node) Heard(id string) time.Time {
 
 // Greet asks the sentinel at a raft address who it is.
 func (n *Node) Greet(ctx context.Context, addr string) (Greeting, error) {
-	if n.cfg.Network != nil {
-		return n.cfg.Network.greet(addr)
+	if n.cfg.Network == nil {
+		return n.greet(ctx, addr)
 	}
-	return n.greet(ctx, addr)
+	if g := n.cfg.Network.Greet(addr); g.ID != "" {
+		return g, nil
+	}
+	return Greeting{}, errors.New("no member at that address in the in-memory raft network")
 }
 
 func (n *Node) greeting() Greeting {

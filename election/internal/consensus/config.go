@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // Member is one sentinel: a stable ID and the host:port of its raft listener.
@@ -43,11 +45,17 @@ type Config struct {
 	Discovery func() json.RawMessage
 
 	Logger  *slog.Logger // nil means slog.Default
-	Network *Network     // tests only: members in one process, no sockets
+	Network Network      // tests only: replaces the sockets
 	NoSync  bool         // tests only: the log is not forced to disk
 
 	wrapDisk  func(disk) disk        // tests only: intercepts writes to raft.db
 	dirSyncer func(dir string) error // tests only: replaces the fsync of directories
+}
+
+// Network connects members within one process. Package memnet implements it.
+type Network interface {
+	Join(addr raft.ServerAddress, greeting func() Greeting) raft.Transport
+	Greet(addr string) Greeting // its ID is empty if no member is open at addr
 }
 
 // DefaultTimeout is how long the leader may be silent before an election starts. Including the vote, the

@@ -16,6 +16,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 func TestMain(m *testing.M) {
@@ -69,7 +70,7 @@ const raftTimeout = time.Second
 
 type trio struct {
 	t       *testing.T
-	network *Network
+	network *memnet.Network[Greeting]
 	members []Member
 	dirs    map[string]string
 	nodes   map[string]*Node
@@ -88,7 +89,7 @@ func newTrio(t *testing.T) *trio {
 
 // emptyTrio is one of which nobody was ever started.
 func emptyTrio(t *testing.T) *trio {
-	c := &trio{t: t, network: NewNetwork(), dirs: map[string]string{}, nodes: map[string]*Node{}, lists: map[string]*list{}}
+	c := &trio{t: t, network: memnet.New[Greeting](), dirs: map[string]string{}, nodes: map[string]*Node{}, lists: map[string]*list{}}
 	for _, id := range []string{"s1", "s2", "s3"} {
 		c.members = append(c.members, Member{ID: id, Addr: id + ":1"})
 		c.dirs[id] = t.TempDir()
@@ -109,8 +110,12 @@ func (c *trio) start(id string) {
 }
 
 func (c *trio) config(id string) Config {
-	return Config{ID: id, Members: c.members, Dir: c.dirs[id], Network: c.network, NoSync: true,
+	cfg := Config{ID: id, Members: c.members, Dir: c.dirs[id], NoSync: true,
 		Timeout: raftTimeout, Logger: slog.New(slog.DiscardHandler), wrapDisk: c.wrapDisk}
+	if c.network != nil { // otherwise the members use sockets
+		cfg.Network = c.network
+	}
+	return cfg
 }
 
 func (c *trio) open(id string, adjust func(*Config)) {

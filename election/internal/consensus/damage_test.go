@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 var damageRounds = flag.Int("damage-rounds", 2, "random faults of each kind that TestDamagedFiles puts into each page")
@@ -28,7 +29,7 @@ func noError(t *testing.T, err error) {
 }
 
 func openAlone(dir string) (*Node, error) {
-	return Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, NoSync: true, Network: NewNetwork(), Logger: slog.New(slog.DiscardHandler)}, &list{})
+	return Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, NoSync: true, Network: memnet.New[Greeting](), Logger: slog.New(slog.DiscardHandler)}, &list{})
 }
 
 // usedDir returns a directory with two snapshots, and the log there, which continues only the newer one.

@@ -17,6 +17,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 // faultyDisk calls a function before each write, which may wait or make the write fail.
@@ -224,7 +225,7 @@ func TestStalledDiskAtElection(t *testing.T) {
 // A member that is a majority by itself has an entry on disk when Propose returns.
 func TestSingleMemberWaitsForItsDisk(t *testing.T) {
 	t.Parallel()
-	n, err := Open(Config{ID: "a", Members: []Member{{"a", "a:1"}}, Single: true, Dir: t.TempDir(), Network: NewNetwork(), NoSync: true,
+	n, err := Open(Config{ID: "a", Members: []Member{{"a", "a:1"}}, Single: true, Dir: t.TempDir(), Network: memnet.New[Greeting](), NoSync: true,
 		Logger:   slog.New(slog.DiscardHandler),
 		wrapDisk: func(d disk) disk { return slowDisk{d, func() { time.Sleep(20 * time.Millisecond) }} }}, &list{})
 	if err != nil {

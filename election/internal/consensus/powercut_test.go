@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/election/internal/consensus/memnet"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -47,10 +49,10 @@ var rivalIDs = []string{"s2", "s3"}
 // newVoter must be called in a synctest bubble.
 func newVoter(t *testing.T) *voter {
 	v := &voter{t: t, rivals: map[string]raft.Transport{}, votes: map[uint64]string{}}
-	v.cfg = Config{ID: "s1", Members: []Member{{"s1", "s1"}, {"s2", "s2"}, {"s3", "s3"}}, Dir: t.TempDir(), Network: NewNetwork(),
+	v.cfg = Config{ID: "s1", Members: []Member{{"s1", "s1"}, {"s2", "s2"}, {"s3", "s3"}}, Dir: t.TempDir(), Network: memnet.New[Greeting](),
 		NoSync: true, Logger: slog.New(slog.DiscardHandler), wrapDisk: func(d disk) disk { v.disk.disk = d; return v.disk }}
 	for _, id := range rivalIDs {
-		v.rivals[id] = v.cfg.Network.join(raft.ServerAddress(id), nil)
+		v.rivals[id] = v.cfg.Network.Join(raft.ServerAddress(id), nil)
 		go v.follow(v.rivals[id].Consumer())
 	}
 	t.Cleanup(v.cutPower)

@@ -17,6 +17,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 var (
@@ -129,7 +130,7 @@ func TestUnfinishedFirstStart(t *testing.T) {
 			if err := leave(filepath.Join(dir, "raft.db")); err != nil {
 				t.Fatal(err)
 			}
-			n, err := Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, Network: NewNetwork(), Logger: slog.New(slog.DiscardHandler)}, &list{})
+			n, err := Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, Network: memnet.New[Greeting](), Logger: slog.New(slog.DiscardHandler)}, &list{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -163,7 +164,7 @@ func TestUnreadableStore(t *testing.T) {
 			if err := leave(path); err != nil {
 				t.Fatal(err)
 			}
-			n, err := Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, Network: NewNetwork(), Logger: slog.New(slog.DiscardHandler)}, &list{})
+			n, err := Open(Config{ID: "s1", Members: []Member{{"s1", "s1:1"}}, Single: true, Dir: dir, Network: memnet.New[Greeting](), Logger: slog.New(slog.DiscardHandler)}, &list{})
 			if err == nil {
 				n.Close()
 			}

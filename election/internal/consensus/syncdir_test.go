@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 func TestNamesOfFilesAreSynced(t *testing.T) {
@@ -21,7 +22,7 @@ func TestNamesOfFilesAreSynced(t *testing.T) {
 		t.Fatal(err)
 	}
 	var durable sync.Map // the base names that were in a directory when it was synced
-	cfg := Config{ID: "a", Members: []Member{{"a", "a:1"}}, Single: true, Dir: dir, Network: NewNetwork(), NoSync: true,
+	cfg := Config{ID: "a", Members: []Member{{"a", "a:1"}}, Single: true, Dir: dir, Network: memnet.New[Greeting](), NoSync: true,
 		Timeout: shortTimeout, Logger: slog.New(slog.DiscardHandler)}
 	cfg.dirSyncer = func(dir string) error {
 		if !strings.HasPrefix(dir, top) {

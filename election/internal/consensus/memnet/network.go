@@ -1,0 +1,71 @@
+// Package memnet provides an in-memory raft network for tests.
+package memnet
+
+import (
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// Network implements consensus.Network. Any two members can be cut off from each other. G is
+// consensus.Greeting, which this package cannot import, because the tests of consensus import this one.
+type Network[G any] struct {
+	mu      sync.Mutex
+	members map[raft.ServerAddress]*raft.InmemTransport
+	greets  map[raft.ServerAddress]func() G
+	cut     map[[2]raft.ServerAddress]bool
+}
+
+// New returns a network without members.
+func New[G any]() *Network[G] {
+	return &Network[G]{members: map[raft.ServerAddress]*raft.InmemTransport{}, greets: map[raft.ServerAddress]func() G{}, cut: map[[2]raft.ServerAddress]bool{}}
+}
+
+// Join implements consensus.Network.
+func (w *Network[G]) Join(addr raft.ServerAddress, greeting func() G) raft.Transport {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, t := raft.NewInmemTransport(addr)
+	w.members[addr], w.greets[addr] = t, greeting
+	w.wire()
+	return t
+}
+
+// Greet implements consensus.Network.
+func (w *Network[G]) Greet(addr string) (g G) {
+	w.mu.Lock()
+	greeting := w.greets[raft.ServerAddress(addr)]
+	w.mu.Unlock()
+	if greeting != nil {
+		g = greeting()
+	}
+	return g
+}
+
+// Cut drops everything between two members.
+func (w *Network[G]) Cut(a, b string) { w.set(a, b, true) }
+
+// Heal undoes Cut.
+func (w *Network[G]) Heal(a, b string) { w.set(a, b, false) }
+
+func (w *Network[G]) set(a, b string, cut bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.cut[[2]raft.ServerAddress{raft.ServerAddress(a), raft.ServerAddress(b)}] = cut
+	w.cut[[2]raft.ServerAddress{raft.ServerAddress(b), raft.ServerAddress(a)}] = cut
+	w.wire()
+}
+
+func (w *Network[G]) wire() {
+	for from, t := range w.members {
+		for to, peer := range w.members {
+			switch {
+			case from == to:
+			case w.cut[[2]raft.ServerAddress{from, to}]:
+				t.Disconnect(to)
+			default:
+				t.Connect(to, peer)
+			}
+		}
+	}
+}
