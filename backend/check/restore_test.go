@@ -12,8 +12,8 @@ import (
 	"holdfast/backend/internal/rdb"
 )
 
-// twoDatabases has the key a in database 0, and in database 3 the key b, which expires at 258 ms, and the key c.
-const twoDatabases = "REDIS0010\xf5\x04code\x00\x01a\x01x\xfe\x03\xfc\x02\x01\x00\x00\x00\x00\x00\x00\x00\x01b\x02yy\x00\x01c\x01z" + snapshotEnd
+// twoDatabases has the key a in database 0, and b and c in database 3. Only b expires, at the latest possible time.
+const twoDatabases = "REDIS0010\xf5\x04code\x00\x01a\x01x\xfe\x03\xfc\xff\xff\xff\xff\xff\xff\xff\x7f\x00\x01b\x02yy\x00\x01c\x01z" + snapshotEnd
 
 func TestRestoreSendsEveryKey(t *testing.T) {
 	var got []string
@@ -24,7 +24,7 @@ func TestRestoreSendsEveryKey(t *testing.T) {
 	dump := func(value string) string { return string(rdb.Seal(fmt.Appendf(nil, "\x00%c%s", len(value), value))) }
 	want := []string{
 		"[SELECT 0]", "[RESTORE a 0 " + dump("x") + " REPLACE]",
-		"[SELECT 3]", "[RESTORE b 258 " + dump("yy") + " REPLACE ABSTTL]", "[RESTORE c 0 " + dump("z") + " REPLACE]",
+		"[SELECT 3]", "[RESTORE b 9223372036854775807 " + dump("yy") + " REPLACE ABSTTL]", "[RESTORE c 0 " + dump("z") + " REPLACE]",
 		"[FUNCTION RESTORE " + check.FunctionPayload("code") + " REPLACE]",
 	}
 	if keys != 3 || err != nil || !slices.Equal(got, want) {

@@ -14,8 +14,9 @@ type Key struct {
 	Name   []byte
 	Expire int64 // Unix ms; math.MaxInt64 if the key has no time to live
 
-	value store.Value
-	db    *store.DB
+	expires bool // math.MaxInt64 is also a valid expiry time
+	value   store.Value
+	db      *store.DB
 }
 
 // Keys reads a snapshot and calls visit with each key, encoded as by a node with the given limits. Unlike
@@ -23,16 +24,16 @@ type Key struct {
 func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
 	var k Key
 	return eachKey(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
-		if expire == store.NoExpire {
-			expire = math.MaxInt64
+		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, expires: expire != store.NoExpire, value: v, db: l.db}
+		if !k.expires {
+			k.Expire = math.MaxInt64
 		}
-		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, value: v, db: l.db}
 		return visit(&k)
 	})
 }
 
 // Expires reports whether the key has a time to live.
-func (k *Key) Expires() bool { return k.Expire != math.MaxInt64 }
+func (k *Key) Expires() bool { return k.expires }
 
 // Ends returns the time in Unix ms at which the key disappears: when it expires, or when its last field does.
 func (k *Key) Ends() int64 {
