@@ -385,6 +385,8 @@ func TestLongOutageIsOneGap(t *testing.T) {
 	p := begin(t, t.TempDir(), v.flags("--repl-backlog-size", "16kb", "--repl-backlog-max-size", "256kb")...)
 	p.awaitBackup()
 	v.disconnect()
+	p.must("SET refused 1")
+	p.awaitInfo("holdfast_backup_state", "failing") // the master knows of the outage, so it begins no snapshot during it
 	p.churn(1024)
 	p.awaitInfo("holdfast_backup_gaps", "1")
 	p.churn(1024)
@@ -394,6 +396,25 @@ func TestLongOutageIsOneGap(t *testing.T) {
 	}
 	v.reconnect()
 	v.expect(p, 1)
+}
+
+// A burst can overflow the backlog before the master knows of an outage, so a snapshot begins. If the backlog
+// overflows again, that is a second gap only if the store still gets this snapshot.
+func TestEachGapEndsWithOneSnapshot(t *testing.T) {
+	v := newBackupDir(t)
+	p := begin(t, t.TempDir(), v.flags("--repl-backlog-size", "16kb", "--repl-backlog-max-size", "256kb")...)
+	p.awaitBackup()
+	p.must("CONFIG SET rdb-key-save-delay 2000000000")
+	v.disconnect()
+	p.must("SET filler " + strings.Repeat("x", 1<<20))
+	p.awaitInfo("holdfast_backup_gaps", "1")
+	p.awaitInfo("holdfast_backup_state", "failing")
+	p.churn(1024)
+	v.reconnect()
+	p.awaitInfo("holdfast_backup_state", "starting")
+	p.must("CONFIG SET rdb-key-save-delay 0")
+	p.awaitBackup()
+	v.expect(p, len(v.objects(".rdb"))-1)
 }
 
 func TestEmptiedStoreIsFilledAgain(t *testing.T) {
