@@ -60,7 +60,8 @@
 // # Limits
 //
 //   - Pub/Sub messages, invalidations, MONITOR, INFO and DEBUG do not wait for confirmation, so a failover
-//     may undo what they report.
+//     may undo what they report. The exception is a proxy's link with cursors, which gets a message only
+//     once it is confirmed (cursors.go).
 //   - With write-acks 0, replies are sent immediately, as in Redis. In a group, a lease then limits how long a replaced
 //     master keeps serving.
 //   - With appendfsync everysec or no, a power failure loses the last writes unless a replica has them.

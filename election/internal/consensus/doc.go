@@ -1,9 +1,12 @@
 // Package consensus maintains the sentinels' replicated log. It is the only package that imports the raft
 // library.
 //
-// A Node is one member. All members are configured with the same initial list. There is no discovery,
-// because different lists at the first start would create separate clusters. Propose appends an entry,
-// waits until a majority has it on disk and this member has applied it, and returns the result.
+// A Node is one member. Propose appends an entry, waits until a majority has it on disk and this member has
+// applied it, and returns the result.
+//
+// A cluster begins with one list of members, because different lists would create separate clusters. Either
+// all members are configured with the same list, or they start without one, and package discovery chooses
+// the list and the member that calls Bootstrap (discovery.go). A later member waits for the leader to add it.
 //
 // The raft library's writes return before they are on disk. Instead, the transport delays each message
 // until the writes that it depends on are durable (durable.go). Members therefore write in parallel,
