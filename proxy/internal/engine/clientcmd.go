@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // clientUnknown handles CLIENT with a subcommand that the proxy does not know.
@@ -150,12 +150,12 @@ func (c *client) describe(asking int) string {
 			sub[kind] = len(set)
 		}
 	}
-	if s := c.subscriptions(); s != nil {
-		for kind, set := range s.sets {
+	if s := c.mirror(); s != nil {
+		for kind, set := range s.topics {
 			sub[kind] += len(set)
 		}
 	}
-	if s := trackingState(c); s != nil && s.tracking != nil {
+	if s := trackingState(c); s.isOn() {
 		redirection = 0 // tracking without REDIRECT
 		if s.redirect != nil {
 			redirection = int(s.redirect.id)
@@ -175,19 +175,19 @@ func (c *client) describe(asking int) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
-		c.queues.key.db, sub[channels], sub[patterns], sub[shardChannels], multi, c.tx.watchedKeys,
+		c.queues.key.db, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
 		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.libName, c.libVersion)
 }
 
 // flagLetters returns the flags field of CLIENT LIST.
 func (c *client) flagLetters() string {
-	s := trackingState(c)
+	m, t := c.mirror(), trackingState(c)
 	var b strings.Builder
 	for _, f := range []struct {
 		letter byte
 		on     bool
-	}{{'O', s != nil && s.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', s != nil && s.tracking != nil},
-		{'B', s != nil && bytes.Contains(bytes.ToLower(s.tracking), []byte("\nbcast\r"))}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watchLost}, {'e', c.noEvict}, {'T', s != nil && s.noTouch}} {
+	}{{'O', m != nil && m.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', t.isOn()},
+		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watchLost}, {'e', c.noEvict}, {'T', m != nil && m.noTouch}} {
 		if f.on {
 			b.WriteByte(f.letter)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // subscriberSet returns the connections for the hub of a new subscriber. It gets its own, so that PUBLISH
@@ -21,7 +22,7 @@ func (v *clusterView) subscriberSet(s *session) *queueSet {
 
 // mainShard returns the shard at which messages for the topic are published.
 func (t topic) mainShard(h *hub) *shard {
-	if h.view != nil && t.kind == shardChannels {
+	if h.view != nil && t.kind == subscriber.ShardChannels {
 		if owner := h.view.owner(cluster.Slot([]byte(t.name))); owner != nil {
 			return owner
 		}
@@ -31,7 +32,7 @@ func (t topic) mainShard(h *hub) *shard {
 
 // hearsEvents reports whether the topic may deliver keyspace events.
 func (t topic) hearsEvents() bool {
-	return t.kind == channels && cluster.IsEventChannel([]byte(t.name)) || t.kind == patterns && cluster.MayMatchEvents(t.name)
+	return t.kind == subscriber.Channels && cluster.IsEventChannel([]byte(t.name)) || t.kind == subscriber.Patterns && cluster.MayMatchEvents(t.name)
 }
 
 // shards returns the shards at which the topic has to be subscribed.
@@ -66,8 +67,8 @@ func (h *hub) withholds(b *broadcast, frame []byte) bool {
 	name, rest := cutBulk(rest)
 	switch string(word) {
 	case "sunsubscribe":
-		t := topic{shardChannels, string(name)}
-		if q.inFlight() > 0 && !awaitsMark && bytes.HasPrefix(q.firstFrame(), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)) {
+		t := topic{subscriber.ShardChannels, string(name)}
+		if q.inFlight() > 0 && !awaitsMark && bytes.HasPrefix(q.firstFrame(), resp.AppendCommand(nil, t.kind.Unsubscribe(), t.name)) {
 			return false
 		}
 		h.lose(b, t)

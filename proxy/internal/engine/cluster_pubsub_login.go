@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
 )
 
 // followUser runs after the client has logged in. If the client has a hub to itself, that hub logs in as the
@@ -68,7 +69,7 @@ func (b *broadcast) logIn(set *queueSet) {
 	}, func() {
 		nq.loop.io.Post(func() {
 			if nq.conn == qc {
-				nq.disconnect("AUTH could not be sent in time", false)
+				nq.disconnect(link.Dropped, "AUTH could not be sent in time")
 			}
 		})
 	})

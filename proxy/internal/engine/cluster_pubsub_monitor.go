@@ -6,6 +6,9 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/subscriber"
 )
 
 func init() { handleInCluster(monitorCluster, "monitor") }
@@ -51,8 +54,8 @@ func newMonitorTaps(c *client) *monitorTaps {
 // open adds a connection to a shard's master. Its output is dropped until it has an owner.
 func (m *monitorTaps) open(sh *shard) *nodeQueue {
 	nq := m.client.queues.to(sh).newDedicated(nil)
-	nq.takesMessages()
-	nq.subscriptions.monitoring, m.taps[sh] = true, nq
+	nq.takesMessages().adopt(&reload.Subscriptions{Monitoring: true})
+	m.taps[sh] = nq
 	return nq
 }
 
@@ -83,7 +86,8 @@ func (m *monitorTaps) followLayout() {
 	for _, sh := range shards {
 		if m.taps[sh] == nil {
 			nq := m.open(sh)
-			nq.owner, nq.subscriptionsLost = m.client, true // subscriptions.restore sends MONITOR
+			nq.owner = m.client
+			nq.loseSubscriptions(subscriber.Master{}, link.Dropped) // restoring them sends MONITOR
 			nq.settleSoon()
 		}
 	}

@@ -20,7 +20,7 @@ import (
 //     redirect or a lost connection, and at each review while a connection is not tracked.
 type tracker struct {
 	client  *client
-	state   subscriptions // only the fields for tracking are used
+	state   tracking
 	queue   invalidationQueue
 	filter  migrationFilter
 	home    *queueSet                 // the only connections that use BCAST; see followSession
@@ -100,7 +100,7 @@ func (t *tracker) configure(options []string, done func(reply []byte)) {
 func (t *tracker) sendOptions(options []string, done func(reply []byte)) {
 	var asked []*nodeQueue
 	var result []byte
-	mode, isFirst := trackingMode{options: options}, t.state.tracking == nil
+	mode, isFirst := trackingMode{options: options}, !t.state.isOn()
 	for qc, was := range t.conns {
 		nq, feed := qc.nodeQueue, t.feedOf(qc)
 		if feed == nil || !isFirst && was != feed || !t.needsTracking(nq, parseTrackingMode(mode.request())) {
@@ -173,8 +173,7 @@ func (t *tracker) connected(qc *queueConn) {
 	if t == nil || t.closed || nq.dryRun || nq.node != nil {
 		return
 	}
-	held := nq.fifo
-	nq.fifo = fifo{}
+	held := nq.fifo.takeAll()
 	if nq.set == t.feeds {
 		nq.pushOwn(clientIDRequest, 1, func(reply []byte) {
 			v, _ := resp.Parse(reply)
@@ -187,14 +186,14 @@ func (t *tracker) connected(qc *queueConn) {
 		t.conns[qc] = nil
 		t.restore(qc, nq == t.home.to(nq.shard).master)
 	}
-	held.each(func(e *entry, frame []byte, _ bool) { nq.fifo.push(*e, frame) })
+	nq.fifo.pushAll(&held)
 }
 
 // restore turns tracking on for a connection that lacks it. afterGap is true if invalidations may be missing.
 func (t *tracker) restore(qc *queueConn, afterGap bool) {
 	nq, feed := qc.nodeQueue, t.feedOf(qc)
 	switch {
-	case feed != nil && t.conns[qc] == feed, t.state.tracking == nil, !t.needsTracking(nq, parseTrackingMode(t.state.tracking)):
+	case feed != nil && t.conns[qc] == feed, !t.state.isOn(), !t.needsTracking(nq, t.state.mode()):
 		return
 	case feed == nil:
 		t.flush()
@@ -204,7 +203,7 @@ func (t *tracker) restore(qc *queueConn, afterGap bool) {
 	}
 	t.conns[qc] = feed
 	nq.pushOwn(trackingOffRequest, 1, func([]byte) {}, nil)
-	for _, request := range t.state.trackingRequests() {
+	for _, request := range t.state.requests() {
 		nq.pushOwn(parseTrackingMode(request).requestOn(nq, feed), 1, func(reply []byte) {
 			if reply[0] == '-' {
 				t.setFeed(qc, nil)
@@ -243,7 +242,7 @@ func (t *tracker) followSession() bool {
 	if c.queues == old {
 		return true
 	}
-	if mode := parseTrackingMode(t.state.tracking); !mode.has("BCAST") || !mode.has("NOLOOP") {
+	if mode := t.state.mode(); !mode.has("BCAST") || !mode.has("NOLOOP") {
 		return true
 	}
 	if c.pending > 0 {
@@ -306,7 +305,7 @@ func (t *tracker) followLayout() {
 // the invalidation of all keys makes up for that. After NO, the redirector sends the request again on a
 // connection that is not tracked, unless NOLOOP has to hide its writes.
 func (t *tracker) sendCaching(nq *nodeQueue, p *replyPlace) {
-	request, mode, c := t.state.cachingRequest(), parseTrackingMode(t.state.tracking), t.client
+	request, mode, c := t.state.cachingRequest(), t.state.mode(), t.client
 	if request == nil || p.refused != nil {
 		return
 	}
@@ -343,7 +342,7 @@ func (s *queueSet) untracked() *queueSet {
 // noteServed runs after each request of the client has been dispatched.
 func (t *tracker) noteServed(cmd *command.Command) {
 	if !keepsCaching(cmd) && !t.client.tx.inMulti {
-		t.state.caching = false
+		t.state.noteCaching(cmd, nil)
 	}
 	if t.state.flushOwed && cmd != nil && (cmd.Name == "hello" || cmd == execCommand) { // the protocol may change
 		t.flush()
@@ -356,7 +355,7 @@ func (t *tracker) close() {
 		return
 	}
 	l := t.client.loop
-	t.closed, t.state, t.queue.frames = true, subscriptions{}, nil
+	t.closed, t.state, t.queue.frames = true, tracking{}, nil
 	t.timer.Stop()
 	t.queue.timer.Stop()
 	t.moveClient()

@@ -47,8 +47,9 @@ func (x *trackingChange) configureTracker() {
 	}
 	c.suspend()
 	t.configure(options, func(reply []byte) {
-		t.state.noteTracking(true, trackingMode{options: options}.request(), x.to, reply)
-		if t.state.tracking == nil {
+		if reply[0] != '-' {
+			t.state.set(true, trackingMode{options: options}.request(), x.to)
+		} else if !t.state.isOn() {
 			t.close()
 		}
 		c.proceed()
@@ -75,48 +76,19 @@ func askAboutTracking(c *client, cmd *command.Command, args [][]byte, frame []by
 	case "client|getredir":
 		return c.reply(resp.AppendInt(nil, to.id))
 	}
-	mode := parseTrackingMode(t.state.tracking)
+	mode := t.state.mode()
 	if t.state.tracksAll {
 		mode.prefixes = append(mode.prefixes, "")
 	}
 	return c.reply(to.trackingInfo(c.proto(), mode.flags(t.state.caching), mode.prefixes))
 }
 
-// setCaching executes CLIENT CACHING and returns its reply.
-func (s *subscriptions) setCaching(choice []byte) []byte {
-	needs := map[string]string{"YES": "OPTIN", "NO": "OPTOUT"}[string(bytes.ToUpper(choice))]
-	switch {
-	case needs == "":
-		return errSyntax
-	case !parseTrackingMode(s.tracking).has(needs):
-		return appendError("ERR CLIENT CACHING " + upper(string(choice)) + " is only valid when tracking is enabled in " + needs + " mode.")
-	}
-	s.caching = true
-	return ok
-}
-
-// flags returns the flags that CLIENT TRACKINGINFO shows for the mode.
-func (m trackingMode) flags(caching bool) []string {
-	flags := []string{"on"}
-	for _, option := range []string{"bcast", "optin", "optout", "noloop"} {
-		if !m.has(upper(option)) {
-			continue
-		}
-		if flags = append(flags, option); caching && option == "optin" {
-			flags = append(flags, "caching-yes")
-		} else if caching && option == "optout" {
-			flags = append(flags, "caching-no")
-		}
-	}
-	return flags
-}
-
 // trackingState returns the record that holds the client's tracking mode, with any back end. It may be nil.
-func trackingState(c *client) *subscriptions {
+func trackingState(c *client) *tracking {
 	if t := c.queues.key.tracker; t != nil {
 		return &t.state
 	}
-	return c.subscriptions()
+	return c.dedicated.tracking()
 }
 
 // invalidationQueue keeps a client's invalidations until its pending requests are answered. Replies arrive
@@ -124,7 +96,7 @@ func trackingState(c *client) *subscriptions {
 // Further requests wait until the queue is empty.
 type invalidationQueue struct {
 	client *client
-	state  *subscriptions
+	state  *tracking
 	frames [][]byte
 	bytes  int
 	timer  *netio.Timer
@@ -136,7 +108,7 @@ type invalidationQueue struct {
 const maxQueuedInvalidations = 256 << 10
 
 func (q *invalidationQueue) add(frame []byte) {
-	if q.state.tracking == nil {
+	if !q.state.isOn() {
 		return
 	}
 	if q.bytes > maxQueuedInvalidations || bytes.Equal(frame, invalidateAll) {
@@ -181,10 +153,9 @@ func (q *invalidationQueue) release() bool {
 	}
 	q.frames, q.bytes = nil, 0
 	for _, frame := range frames {
-		if bytes.Equal(frame, invalidateAll) {
-			q.state.flushOwed = q.state.redirect == nil && c.proto() == 2
+		if !bytes.Equal(frame, invalidateAll) || q.state.flush(c.proto()) {
+			sendInvalidation(c, q.state.redirect, frame)
 		}
-		sendInvalidation(c, q.state.redirect, frame)
 	}
 	return q.reserved == 0
 }

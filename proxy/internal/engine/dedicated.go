@@ -43,7 +43,7 @@ func (c *client) sendDedicated(pool *queuePool, cmd *command.Command, k route.Cl
 	}
 	e.extra = c.loop.engine.noticeFor(cmd, k, frame)
 	if k == route.Caching {
-		e.extra = nq.subscriptions.observe(cmd)
+		e.extra = nq.tracking().observe(cmd)
 	} else if k == route.Scan && nq.shard.term != 0 {
 		e.extra = tagCursorOfShard(nq.shard, frame)
 	}
@@ -85,7 +85,7 @@ func (c *client) claim() bool {
 // connection state still need it. If requests are pending, the node queue is returned after their last reply.
 func (r *remoteState) giveBackDedicated() {
 	nq := r.dedicated
-	if nq == nil || nq.owner.tx.watching || nq.subscriptions.any() {
+	if nq == nil || nq.owner.tx.watching || nq.mirror.any() {
 		return
 	}
 	r.dedicated = nil
@@ -251,16 +251,16 @@ type remoteState struct {
 	shared    *sharedSubscriptions // subscriptions on shared connections; nil if none
 }
 
-// subscriptions returns the session's subscriptions; nil without a dedicated connection.
-func (r *remoteState) subscriptions() *subscriptions {
+// mirror returns the state of the client's dedicated connection. It may be nil.
+func (r *remoteState) mirror() *mirror {
 	if r.dedicated == nil {
 		return nil
 	}
-	return r.dedicated.subscriptions
+	return r.dedicated.mirror
 }
 
 // subscriptionCount is how many channels and patterns the session is subscribed to.
-func (r *remoteState) subscriptionCount() int { return r.subscriptions().count() + r.shared.count() }
+func (r *remoteState) subscriptionCount() int { return r.mirror().count() + r.shared.count() }
 
 // onlySubscriber reports whether the session speaks RESP2 and is subscribed, so that it may send
 // only a few commands.
@@ -290,15 +290,8 @@ func (c *client) redirection() *redirection {
 	return nil
 }
 
-func (r *remoteState) trackingChanged(cmd *command.Command, args [][]byte) func([]byte) ([]byte, bool) {
+// settingChanged returns the reply hook for CLIENT NO-TOUCH or CLIENT TRACKING in a transaction.
+func (c *client) settingChanged(cmd *command.Command, args [][]byte) func([]byte) ([]byte, bool) {
 	on, request := is(args[2], "on"), resp.AppendRequest(nil, args)
-	return func(reply []byte) ([]byte, bool) {
-		if cmd == noTouchCommand {
-			r.subscriptions().noteNoTouch(on, reply)
-		} else {
-			r.dedicated.singleUse = r.dedicated.singleUse || on
-			r.subscriptions().noteTracking(on, request, nil, reply)
-		}
-		return nil, false
-	}
+	return observe(func(reply []byte) { c.dedicated.noteSetting(cmd, request, on, nil, reply) })
 }

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
 )
 
 // The proxy buffers a transaction until EXEC, but Redis rejects a forbidden command as soon as it is
@@ -58,7 +59,7 @@ func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(f
 		return false
 	}
 	if nq.dryRunBytes += len(frame); nq.dryRunBytes > maxDryRunBytes && nq.fifo.len() == 0 {
-		nq.disconnect("the dry-run connection reached its size limit", false)
+		nq.disconnect(link.Dropped, "the dry-run connection reached its size limit")
 		nq.dryRunBytes = len(frame)
 	}
 	x := &extra{

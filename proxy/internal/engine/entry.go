@@ -126,3 +126,11 @@ func (e entry) as(cmd *command.Command) entry {
 	e.cmd = cmd
 	return e
 }
+
+// observe returns a reply hook that shows each reply to see, and forwards it unchanged.
+func observe(see func(reply []byte)) func([]byte) ([]byte, bool) {
+	return func(reply []byte) ([]byte, bool) {
+		see(reply)
+		return nil, false
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/link"
 )
 
 // group is a fake master, replica and sentinel with a proxy in front.
@@ -110,7 +111,7 @@ func TestNewMasterIsDialledAtOnce(t *testing.T) {
 			defer close(done)
 			for s := range l.pools {
 				nq := s.master
-				nq.disconnect("the test says so", true)
+				nq.disconnect(link.NotExecuted, "the test says so")
 				nq.triedAddr = g.a.addr
 				nq.connectLater("connection refused")
 				nq.dialling = true

@@ -389,3 +389,15 @@ func (q *fifo) takeClient(c *client, others *fifo) (mine *fifo) {
 	})
 	return mine
 }
+
+// takeAll empties the queue and returns its former contents. The count of answered requests begins again.
+func (q *fifo) takeAll() fifo {
+	old := *q
+	*q = fifo{}
+	return old
+}
+
+// pushAll appends the entries of another queue, as unsent.
+func (q *fifo) pushAll(from *fifo) {
+	from.each(func(e *entry, frame []byte, _ bool) { q.push(*e, frame) })
+}

@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // arrival is the new process's state while it adopts a clientBatch. Clients that shared an event loop in the previous
@@ -179,7 +180,7 @@ func (a *arrival) complete(c *client, item *reload.BatchItem, links map[*nodeQue
 		if to == nil {
 			to = &client{loop: c.loop, closed: true}
 		}
-		trackingState(c).redirect = &redirection{id: m.Redirect, target: to, broken: m.RedirectBroken}
+		trackingState(c).adoptRedirect(&redirection{id: m.Redirect, target: to, broken: m.RedirectBroken})
 	}
 	for _, s := range m.Shared {
 		pool := a.poolOf(c.loop, s.Set)
@@ -188,7 +189,7 @@ func (a *arrival) complete(c *client, item *reload.BatchItem, links map[*nodeQue
 			return
 		}
 		c.shared = c.shared.orNew(c)
-		c.shared.join(pool.set.hub(), topic{subKind(s.Kind), string(s.Name)})
+		c.shared.join(pool.set.hub(), topic{subscriber.Kind(s.Kind), string(s.Name)})
 	}
 	if m.Replay != nil {
 		replayTransaction(c, m.Replay)
@@ -202,7 +203,9 @@ func (nq *nodeQueue) resumeLink(s *reload.Link) {
 		nq.broadcast.adoptTopics(s.Names)
 	}
 	if s.NodeQueue.Bookmark == nil {
-		nq.bookmark.addTopics(s.Names)
+		for kind, name := range subscriber.TopicsOf(s.Names).All {
+			nq.restorer.Confirm(subscriber.Change{Kind: kind, Add: true}, name)
+		}
 		nq.askForCursors(s.NodeQueue)
 	}
 	if s.NodeQueue.Connection == nil {

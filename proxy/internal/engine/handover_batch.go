@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
 )
@@ -278,7 +279,7 @@ func (s *batchLoop) leave() {
 		}
 	}
 	for nq := range s.links {
-		nq.disconnect("the connection has moved to the next process", false)
+		nq.disconnect(link.Dropped, "the connection has moved to the next process")
 	}
 }
 

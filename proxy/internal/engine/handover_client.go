@@ -155,9 +155,9 @@ func (c *client) ownQueue() *nodeQueue {
 func (nq *nodeQueue) freeze(blocked int) bool {
 	qc := nq.conn
 	if qc == nil { // only subscriptions make an idle node queue connect, so without them there is nothing to wait for
-		return nq.fifo.len() == 0 && (nq.isDown() || nq.subscriptions == nil && !nq.broadcast.any())
+		return nq.fifo.len() == 0 && (nq.isDown() || nq.mirror == nil && !nq.broadcast.any())
 	}
-	idle := qc.takesRequests() && nq.graceTimer == nil && nq.lost == nil && !nq.subscriptionsLost &&
+	idle := qc.takesRequests() && nq.graceTimer == nil && nq.lost == nil && !nq.restorer.Missing() &&
 		nq.fifo.len() <= blocked && !qc.large.discarding && qc.nc.Unsent() == 0
 	if !idle || !nq.loop.engine.server.Relay(qc.nc) {
 		qc.nc.Thaw()

@@ -1,6 +1,9 @@
 package engine
 
-import "holdfast/proxy/internal/reload"
+import (
+	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/subscriber"
+)
 
 // In a reload, a hub's connections move to the new process together with its clients (handover_batch.go), so no message
 // is lost. A monitor's connections are opened again.
@@ -9,13 +12,11 @@ import "holdfast/proxy/internal/reload"
 // hub, and ends the topics without a subscriber in this process. The hub's clients must have been adopted.
 func (b *broadcast) adoptTopics(names [3][][]byte) {
 	b.hub = b.nq.set.hub()
-	for kind := range names {
-		for _, name := range names[kind] {
-			if t := (topic{subKind(kind), string(name)}); b.hub.topics.has(t) {
-				b.hub.record(b, t)
-			} else {
-				b.unsubscribe(t)
-			}
+	for kind, name := range subscriber.TopicsOf(names).All {
+		if t := (topic{kind, name}); b.hub.topics.has(t) {
+			b.hub.record(b, t)
+		} else {
+			b.unsubscribe(t)
 		}
 	}
 }
@@ -23,12 +24,10 @@ func (b *broadcast) adoptTopics(names [3][][]byte) {
 // restore subscribes a client that has arrived without its subscriber connection. It returns s, or nil if the
 // client has no subscription.
 func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
-	for kind := range names {
-		for _, name := range names[kind] {
-			h, t := s.nextHub(), topic{subKind(kind), string(name)}
-			s.join(h, t)
-			h.place(t)
-		}
+	for kind, name := range subscriber.TopicsOf(names).All {
+		h, t := s.nextHub(), topic{kind, name}
+		s.join(h, t)
+		h.place(t)
 	}
 	return s.orNil()
 }
@@ -65,16 +64,16 @@ func (t *tracker) addTo(s *reload.Client) {
 		s.NodeQueue = &reload.NodeQueue{}
 	}
 	s.NodeQueue.Kept, s.NodeQueue.SingleUse = true, true
-	s.NodeQueue.Subscriptions = &reload.Subscriptions{
-		Monitoring: t.client.monitors, Tracking: t.state.tracking, TracksAll: t.state.tracksAll, Caching: t.state.caching, HasTracker: true,
-	}
+	subs := t.state.save()
+	subs.Monitoring, subs.HasTracker = t.client.monitors, true
+	s.NodeQueue.Subscriptions = subs
 }
 
 // adopt restores what addTo has recorded, and removes it from s. A connection that has arrived for
 // WATCH or a blocking command is not tracked. It is closed after use, which invalidates all keys again.
 func (t *tracker) adopt(s *reload.NodeQueue) {
 	from := s.Subscriptions
-	t.state = subscriptions{tracking: from.Tracking, tracksAll: from.TracksAll, caching: from.Caching}
+	t.state.adopt(from)
 	t.flush()
 	t.review()
 	from.Tracking, s.Kept = nil, t.client.tx.watching

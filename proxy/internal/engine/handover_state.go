@@ -10,8 +10,10 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/subscriber"
 )
 
 func (k sessionKey) state(eng *Engine) reload.Key {
@@ -54,15 +56,9 @@ func (c *client) state(own netio.Shared) *reload.Client {
 }
 
 func (nq *nodeQueue) state() *reload.NodeQueue {
-	s := &reload.NodeQueue{Kept: nq.owner != nil && nq.owner.dedicated == nq, SingleUse: nq.singleUse, Bookmark: nq.bookmarkState()}
+	s := &reload.NodeQueue{Kept: nq.owner != nil && nq.owner.dedicated == nq, SingleUse: nq.singleUse, Subscriptions: nq.mirror.save()}
 	s.AsProxy = nq.owner != nil && nq.set != nq.owner.queues
-	s.BrokeAddr, s.BrokeRunID, s.BrokeEpoch = nq.brokeDuring.addr, nq.brokeDuring.runID, nq.brokeDuring.epoch
-	if subs := nq.subscriptions; subs != nil {
-		s.Subscriptions = &reload.Subscriptions{Monitoring: subs.monitoring, NoTouch: subs.noTouch, Tracking: subs.tracking, TracksAll: subs.tracksAll, Caching: subs.caching, FlushOwed: subs.flushOwed}
-		for kind, names := range subs.sets {
-			s.Subscriptions.Names[kind] = sortedNames(names)
-		}
-	}
+	nq.restorer.Save(s, nq.shard.isGroup())
 	if nq.fifo.inFlight() > 0 {
 		e := nq.fifo.peek()
 		s.Blocked = &reload.Blocked{Request: slices.Clone(nq.fifo.firstFrame()), WaitedMS: nq.loop.engine.clock.now() - e.extra.issuedAt, NoReply: e.noReply}
@@ -176,15 +172,7 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 		c.dedicated = nq
 	}
 	if subs := s.Subscriptions; subs != nil {
-		nq.takesMessages()
-		nq.subscriptions.monitoring, nq.subscriptions.noTouch, nq.subscriptions.tracking = subs.Monitoring, subs.NoTouch, subs.Tracking
-		nq.subscriptions.tracksAll, nq.subscriptions.caching, nq.subscriptions.cachingSent = subs.TracksAll, subs.Caching, subs.Caching
-		nq.subscriptions.flushOwed = subs.FlushOwed
-		for kind, names := range subs.Names {
-			for _, name := range names {
-				nq.subscriptions.change(subKind(kind), true, string(name))
-			}
-		}
+		nq.takesMessages().adopt(subs)
 		c.noteMonitor(subs.Monitoring)
 	}
 	if s.Connection == nil || len(own) == 0 {
@@ -227,12 +215,12 @@ func (nq *nodeQueue) reconnect(s *reload.NodeQueue) {
 	if nq.owner != nil {
 		nq.owner.tx.loseWatch()
 	}
-	nq.adoptBookmark(s.Bookmark, nil)
-	nq.subscriptionsLost = nq.subscriptions != nil || nq.broadcast != nil
-	nq.brokeDuring = masterTerm{addr: s.BrokeAddr, runID: s.BrokeRunID, epoch: s.BrokeEpoch}
-	if nq.subscriptions != nil {
-		nq.flushTimer = nq.loop.io.After(nq.loop.engine.cfg.HoldTimeout, nq.flushCache)
+	group := "?" // unknown, so the subscribers are closed if the master turns out to be in a group
+	if nq.loop.engine.reload.otherData {
+		group = ""
 	}
+	nq.loseSubscriptions(subscriber.Master{}, link.Dropped)
+	nq.restorer.Adopt(s, group)
 	nq.settleSoon()
 }
 
@@ -247,7 +235,7 @@ func (nq *nodeQueue) adoptConn(nc *netio.Conn, s *reload.NodeQueue) netio.Sessio
 		qc.learnNode(from.Hello)
 	}
 	qc.startRoleCheck()
-	nq.adoptBookmark(s.Bookmark, qc)
+	nq.restorer.Adopt(s, qc.hello.Group)
 	nq.conn, nq.fifo.answered = qc, from.Answered
 	qc.startKeepAlive()
 	if s.Blocked != nil {

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -248,7 +249,7 @@ func (qc *queueConn) handshakeDone() {
 // in the node queue. Requests for a replica go to the master instead, which may accept them.
 func (qc *queueConn) loginFailed(text string) {
 	nq := qc.nodeQueue
-	nq.disconnect(text, false)
+	nq.disconnect(link.Dropped, text)
 	if nq.node != nil { // the node is a replica, and nq.disconnect has already moved the requests to the master's queue
 		nq.loginRefusedAt = max(1, nq.loop.engine.clock.coarse())
 		return

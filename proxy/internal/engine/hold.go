@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/contact"
+	"holdfast/proxy/internal/link"
 )
 
 // While no master accepts requests, the proxy keeps ("holds") them in its queues, by these rules:
@@ -83,7 +84,7 @@ func (nq *nodeQueue) hold() {
 	limitSilence(nq)
 	nq.expire()
 	nq.held.set(nq.shard, int64(nq.fifo.len()), int64(nq.fifo.bytes()))
-	if nq.fifo.len() > 0 || nq.subscriptions != nil || nq.broadcast.any() || nq.userMayBeGone && nq.set.sessions > 0 || nq.watchesUser() {
+	if nq.fifo.len() > 0 || nq.mirror != nil || nq.broadcast.any() || nq.userMayBeGone && nq.set.sessions > 0 || nq.watchesUser() {
 		nq.dial()
 	}
 	if first := nq.fifo.firstUnsent(); first != nil && nq.holdTimer == nil {
@@ -118,12 +119,12 @@ func (nq *nodeQueue) expire() {
 			return
 		}
 		if nq.fifo.inFlight() > 0 { // the master is unresponsive and has not been replaced
-			nq.disconnect(fmt.Sprintf("%s did not answer within %s", nq.conn.addr, nq.loop.engine.cfg.HoldTimeout), false)
+			nq.disconnect(link.Dropped, fmt.Sprintf("%s did not answer within %s", nq.conn.addr, nq.loop.engine.cfg.HoldTimeout))
 			nq.deliverLocalReplies()
 			continue
 		}
 		if nq.conn != nil && first.endsWatch() {
-			nq.disconnect("UNWATCH could not be sent in time", false)
+			nq.disconnect(link.Dropped, "UNWATCH could not be sent in time")
 			nq.deliverLocalReplies()
 			continue
 		}

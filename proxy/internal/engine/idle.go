@@ -137,7 +137,7 @@ func (nq *nodeQueue) needsKeepAlive() bool {
 	if !nq.ready() || nq.conn.native || nq.fifo.len() > 0 || nq.conn.nc.Unsent() > 0 {
 		return false
 	}
-	return nq.subscriptions == nil || !nq.subscriptions.caching // Redis would apply a pending CLIENT CACHING to the empty line instead of the next command
+	return nq.mirror == nil || !nq.mirror.tracking.caching // Redis would apply a pending CLIENT CACHING to the empty line instead of the next command
 }
 
 // startKeepAlive starts the event loop's keep-alive timer if qc is the loop's first connection to a plain Redis.

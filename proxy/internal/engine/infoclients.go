@@ -68,7 +68,7 @@ func (n *census) add(c *client, paused bool) {
 	if c.blocked() || paused && c.pending > 0 {
 		n.blocked++
 	}
-	if s := trackingState(c); s != nil && s.tracking != nil {
+	if trackingState(c).isOn() {
 		n.tracking++
 	}
 	if c.subscriptionCount() > 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"holdfast/backend/netio/bufpool"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // largeRequest is a request of more than readSize bytes. It is not copied into the queue's shared buffer (fifo.log): it
@@ -118,7 +119,7 @@ func (qc *queueConn) limitLargeReply(partial []byte) int {
 		return 0
 	}
 	if nq := qc.nodeQueue; nq.broadcast != nil && isMessage {
-		nq.bookmark.count(partial) // a replay must not begin with it, nor repeat a later message in its place
+		nq.countMessage(partial) // a replay must not begin with it, nor repeat a later message in its place
 	}
 	qc.large = largeReply{discarding: true, isMessage: isMessage}
 	return qc.discardReply(partial)
@@ -128,13 +129,13 @@ func (qc *queueConn) limitLargeReply(partial []byte) int {
 // partial. known is false if the proxy itself needs to read the whole frame.
 func (nq *nodeQueue) recipientsOf(partial []byte) (recipients []*client, isMessage, known bool) {
 	switch {
-	case partial[0] != '>' && nq.subscriptions == nil && nq.fifo.inFlight() > 0 && nq.fifo.peek().isMuted():
+	case partial[0] != '>' && nq.mirror == nil && nq.fifo.inFlight() > 0 && nq.fifo.peek().isMuted():
 		return nil, false, true
 	case nq.owner != nil:
-		return []*client{nq.owner}, partial[0] == '>' || nq.subscriptions != nil, true
+		return []*client{nq.owner}, partial[0] == '>' || nq.mirror != nil, true
 	case nq.broadcast != nil:
 		word, name := firstBulks(partial)
-		kind := slices.Index([]string{channels: "message", patterns: "pmessage", shardChannels: "smessage"}, string(word))
+		kind := slices.Index([]string{subscriber.Channels: "message", subscriber.Patterns: "pmessage", subscriber.ShardChannels: "smessage"}, string(word))
 		if kind < 0 || name == nil {
 			return nil, false, false
 		}

@@ -296,9 +296,9 @@ func sessionBytes(c *client) int {
 	if x := c.completion; x != nil {
 		size += cap(x.reply) + cap(x.last) + cap(x.messages)
 	}
-	if s := c.subscriptions(); s != nil {
-		size += len(s.tracking)
-		for _, set := range s.sets {
+	if s := c.mirror(); s != nil {
+		size += len(s.tracking.request)
+		for _, set := range s.topics {
 			size += namesBytes(set)
 		}
 	}

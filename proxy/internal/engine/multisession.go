@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"maps"
-	"slices"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
@@ -11,6 +10,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // A transaction may contain commands that read or change the state of the client's connection. The
@@ -44,7 +44,7 @@ func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, fr
 	switch {
 	case p.onReply != nil:
 	case k == route.Subscribe && c.shared == nil && c.router == nil:
-		t.addSubscribe(&c.remoteState, cmd, args)
+		t.addSubscribe(cmd, args)
 		return
 	case k == route.Subscribe, k == route.Monitor, k == route.Session && !executedByNode(cmd), t.runsAfterExec(cmd):
 		for _, a := range args {
@@ -56,7 +56,7 @@ func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, fr
 	case cmd == selectCommand:
 		p.onReply, t.keys = t.databaseSelected(args), freshness.AnyKey
 	case k == route.Tracking:
-		p.onReply = c.trackingChanged(cmd, args)
+		p.onReply = c.settingChanged(cmd, args)
 	case k == route.Caching && cmd != cachingCommand && c.redirection() == nil && c.queues.key.tracker != nil:
 		p.onReply = new(redirection).describe // hides the redirection to the tracker's feed
 	case k == route.Caching && cmd != cachingCommand && c.redirection() != nil:
@@ -112,21 +112,20 @@ func (t *transaction) databaseSelected(args [][]byte) func([]byte) ([]byte, bool
 // channel, so with several channels the EXEC reply would have more elements than its header announces.
 // The command is therefore split into one request per channel, which keeps the EXEC reply well-formed
 // for execAnswered to parse.
-func (t *transaction) addSubscribe(remote *remoteState, cmd *command.Command, args [][]byte) {
+func (t *transaction) addSubscribe(cmd *command.Command, args [][]byte) {
 	t.changesConnection = true
-	what, names := subscribeKinds[cmd.Name], args[1:]
+	what, names := subscriber.Changes[cmd.Name], args[1:]
 	if len(names) == 0 {
-		names = t.namesAfterMulti(remote, what.kind)
+		names = t.namesAfterMulti(what.Kind)
 	}
 	for _, name := range names {
 		name := string(name)
-		t.addRequest(execPart{place: t.frameCount, cmd: cmd, args: [][]byte{[]byte(name)}, onReply: func(reply []byte) ([]byte, bool) {
-			if reply[0] != '-' {
-				remote.subscriptions().change(what.kind, what.add, name)
-				remote.dedicated.bookmark.cursor = protocol.Cursor{} // it belongs to other subscriptions; the next one follows
+		t.addRequest(execPart{place: t.frameCount, cmd: cmd, args: [][]byte{[]byte(name)}, onReply: observe(func(reply []byte) {
+			if nq := t.client.dedicated; reply[0] != '-' {
+				nq.mirror.topics.Apply(what, name)
+				nq.restorer.Mark(protocol.Cursor{}) // the cursor belongs to other subscriptions; the next one follows
 			}
-			return nil, false
-		}}, resp.AppendCommand(nil, cmd.Name, name))
+		})}, resp.AppendCommand(nil, cmd.Name, name))
 	}
 	if len(names) == 0 {
 		t.addRequest(execPart{}, resp.AppendCommand(nil, cmd.Name))
@@ -135,20 +134,17 @@ func (t *transaction) addSubscribe(remote *remoteState, cmd *command.Command, ar
 
 // namesAfterMulti returns the channels or patterns that the client will be subscribed to after the
 // commands queued so far have been executed.
-func (t *transaction) namesAfterMulti(remote *remoteState, kind subKind) (names [][]byte) {
-	after := subscriptions{}
-	if s := remote.subscriptions(); s != nil {
-		after.sets[kind] = maps.Clone(s.sets[kind])
+func (t *transaction) namesAfterMulti(kind subscriber.Kind) [][]byte {
+	var after subscriber.Topics
+	if m := t.client.mirror(); m != nil {
+		after[kind] = maps.Clone(m.topics[kind])
 	}
 	for _, p := range t.parts {
-		if what, is := subscribeKinds[p.cmd.Name]; is && what.kind == kind {
-			after.change(kind, what.add, string(p.args[0]))
+		if what, is := subscriber.Changes[p.cmd.Name]; is && what.Kind == kind {
+			after.Apply(what, string(p.args[0]))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(after.sets[kind])) {
-		names = append(names, []byte(name))
-	}
-	return names
+	return after.Names()[kind]
 }
 
 // awaitExec suspends the client until the function that it returns has been given the reply to EXEC.

@@ -4,7 +4,9 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // nodeQueue holds the requests for the current master or for one replica. It outlives its connection: while there is
@@ -32,24 +34,19 @@ type nodeQueue struct {
 	graceTimer *netio.Timer // limits how long a replaced master may still answer the requests in flight
 	downReason string       // why there is no connection, for error messages
 
-	willSettle    bool      // a call of settle is scheduled: the node queue is listed in loop.toSettle
-	willSend      bool      // a call of send is scheduled: the node queue is listed in loop.toSend
-	held          heldUsage // requests and bytes waiting here for a connection; they count toward hold-max-commands and hold-max-bytes
-	lost          *lostConn // the previous connection, until the outcomes of its requests are known
-	closed        bool      // the node queue is permanently closed
-	dedicated     bool      // the node queue serves only one client at a time, its owner
-	singleUse     bool      // no other client may reuse the connection, because MONITOR or CLIENT TRACKING has left state on the node
-	subscriptions *subscriptions
-	broadcast     *broadcast   // non-nil if subscribers share this node queue
-	scriptWatch   *scriptWatch // non-nil while a script is queued for a plain master
+	willSettle  bool         // a call of settle is scheduled: the node queue is listed in loop.toSettle
+	willSend    bool         // a call of send is scheduled: the node queue is listed in loop.toSend
+	held        heldUsage    // requests and bytes waiting here for a connection; they count toward hold-max-commands and hold-max-bytes
+	lost        *lostConn    // the previous connection, until the outcomes of its requests are known
+	closed      bool         // the node queue is permanently closed
+	dedicated   bool         // the node queue serves only one client at a time, its owner
+	singleUse   bool         // no other client may reuse the connection, because MONITOR or CLIENT TRACKING has left state on the node
+	mirror      *mirror      // non-nil if the owner has subscriptions, tracking or similar state on the node
+	broadcast   *broadcast   // non-nil if subscribers share this node queue
+	scriptWatch *scriptWatch // non-nil while a script is queued for a plain master
 
-	bookmark          bookmark        // in a group, where the subscriptions resume
-	subscriptionsLost bool            // the connection was lost, and the subscriptions are not yet restored
-	brokeDuring       masterTerm      // identifies the master that was connected when the subscriptions were lost; may be zero
-	cutByMaster       bool            // the master closed the previous connection, and no dial has failed since
-	flushTimer        *netio.Timer    // fires after hold-timeout without a connection, and tells a CLIENT TRACKING client to flush its cache
-	awaitedBy         *resubscription // set while publishers wait for this node queue to resubscribe on a new master; otherwise nil
-	dialCounted       bool            // a successful dial was already counted as progress in resubscribing; retries do not count (see noteDialled)
+	restorer subscriber.Restorer
+	awaited  awaited
 
 	idleSince        uint32           // when a dedicated node queue became idle, in ms since the proxy started
 	dryRun           bool             // this node queue only has the node validate the commands after MULTI, and never executes them (dryrun.go)
@@ -63,6 +60,8 @@ type nodeQueue struct {
 	userMayBeGone    bool             // the connection was lost, and the ACL user that it logged in as may have been deleted since
 	deletionsAtCut   deletionCount    // from the handshake of a connection that the master has closed, until the next one opens
 }
+
+const masterChanged = "the master has changed"
 
 // Reconnect backoff and grace periods.
 const (
@@ -175,9 +174,6 @@ func (nq *nodeQueue) send() {
 func (nq *nodeQueue) connected() {
 	nq.closeAtLinkGap(nq.conn, "the proxy was not connected to a master")
 	nq.closeAfterGap(nq.downReason)
-	if !nq.subscriptionsLost {
-		nq.bookmark = newBookmark(nq.conn)
-	}
 	nq.failures, nq.downReason = 0, ""
 	if nq.leadsToMaster() {
 		nq.shard.unreachable = false
@@ -205,7 +201,7 @@ func (nq *nodeQueue) sendHeld() {
 // disconnect abandons the connection and decides the outcome of each queued request. If refused is
 // true, the node has executed none of the queued requests. Otherwise it may have executed any that
 // were sent.
-func (nq *nodeQueue) disconnect(why string, refused bool) {
+func (nq *nodeQueue) disconnect(cause link.Cause, why string) {
 	qc := nq.conn
 	if qc == nil {
 		return
@@ -218,13 +214,13 @@ func (nq *nodeQueue) disconnect(why string, refused bool) {
 	nq.graceTimer = nil
 	nq.downReason = why
 	nq.set.key.tracker.lost(nq, qc)
-	nq.requeue(qc, refused)
+	nq.requeue(qc, !cause.MayHaveExecuted())
 	nq.shard.lookups.addQueued(nq)
 	if nq.owner != nil {
 		nq.owner.tx.loseWatch()
 	}
 	nq.closeAtLinkGap(qc, why)
-	nq.loseSubscriptions(qc, refused)
+	nq.loseSubscriptions(qc.master(), cause)
 	nq.settleSoon()
 }
 
@@ -240,9 +236,7 @@ func (nq *nodeQueue) deliverLocalReplies() {
 		}
 		reply := e.localReply()
 		if e.extra.changesConnection {
-			broke := nq.brokeDuring
-			nq.disconnect("a transaction changed the connection's settings", true)
-			nq.brokeDuring = broke // undo nq.disconnect's record that the master refused a request: it was the proxy that chose to reconnect
+			nq.disconnect(link.Reconfigured, "a transaction changed the connection's settings")
 		}
 		if e.client != nil {
 			e.answer(reply)
@@ -264,9 +258,9 @@ func (nq *nodeQueue) followMaster() {
 	switch {
 	case qc == nil || nq.shard.isMaster(qc):
 		nq.sendHeld()
-	case qc.open && nq.fifo.inFlight() == 0 && qc.drainMessages():
+	case qc.open && nq.fifo.inFlight() == 0 && nq.drainMessages():
 	case !qc.open || nq.fifo.inFlight() == 0:
-		nq.disconnect(masterChanged, false)
+		nq.disconnect(link.Dropped, masterChanged)
 		return
 	case nq.graceTimer == nil:
 		nq.graceTimer = nq.loop.io.After(nq.shard.grace(), nq.endGrace)
@@ -279,7 +273,7 @@ func (nq *nodeQueue) followMaster() {
 // after CLUSTER FAILOVER it redirects the requests that it has paused, once it has learned of its new role.
 // So does a working node from which a blocked command is being recalled, or whose reply nobody else can give.
 func (nq *nodeQueue) endGrace() {
-	drop := func() { nq.disconnect(masterChanged, false) }
+	drop := func() { nq.disconnect(link.Dropped, masterChanged) }
 	if v := nq.loop.cluster; nq.conn != nil && (v != nil && v.isWorking(nq.conn.addr) || nq.conn.awaitsRecall() || nq.conn.aloneKnowsAnOutcome()) {
 		nq.graceTimer = nq.loop.io.After(plannedGrace, drop)
 	} else {
@@ -342,15 +336,14 @@ func (nq *nodeQueue) connect(addr string, ended func()) {
 		switch {
 		case err != nil:
 			nq.userMayBeGone = false // the dial failed, so do not dial again merely to check whether the ACL user still exists
-			nq.brokeDuring.noteDialError(err)
-			nq.cutByMaster = false
+			nq.restorer.DialFailed(err)
 			nq.loop.engine.logUnreachable(addr, err)
 			nq.connectLater(err.Error())
 			return nil
 		case nq.closed:
 			return nil
 		}
-		nq.awaitedBy.noteDialled(nq)
+		nq.awaited.noteDialled()
 		qc := newQueueConn(nq, conn, addr)
 		qc.dialSlot = dialSlot{ended, nq.loop.io.After(maxSlotHold, qc.dialSlot.release)}
 		return qc
@@ -400,8 +393,8 @@ func (nq *nodeQueue) close() {
 		nq.conn = nil
 		qc.abandon()
 	}
-	nq.endAwaited()
-	for _, t := range []*netio.Timer{nq.retryTimer, nq.holdTimer, nq.graceTimer, nq.flushTimer} {
+	nq.awaited.end()
+	for _, t := range []*netio.Timer{nq.retryTimer, nq.holdTimer, nq.graceTimer} {
 		t.Stop()
 	}
 	nq.held.release(nq)

@@ -6,88 +6,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/subscriber"
 )
-
-// subscriptions mirrors the pub/sub, MONITOR and tracking state of a dedicated connection, so that it can
-// be restored on another one. It changes only when the node confirms a request.
-type subscriptions struct {
-	sets        [3]map[string]struct{} // the subscribed channels and patterns, indexed by subKind
-	monitoring  bool                   // the connection is in MONITOR mode
-	tracking    []byte                 // a CLIENT TRACKING ON request with the current options and prefixes; nil if tracking is off
-	noTouch     bool                   // CLIENT NO-TOUCH is on
-	redirect    *redirection           // the REDIRECT target of invalidations; nil if the client receives them itself
-	tracksAll   bool                   // CLIENT TRACKING BCAST was enabled without a prefix, so it covers all keys even if prefixes were added
-	caching     bool                   // CLIENT CACHING applies to the next command
-	cachingSent bool                   // CLIENT CACHING was sent, possibly not yet confirmed
-	flushOwed   bool                   // the client still has to be told to flush its client-side cache; the message was postponed because the connection uses RESP2
-	changing    bool                   // a request that may change these fields is still unanswered
-}
-
-type subKind int
-
-const (
-	channels subKind = iota
-	patterns
-	shardChannels
-)
-
-var subscribeWords = [3]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}
-
-var unsubscribeWords = [3]string{"UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"}
-
-// subscribeKinds reports what each command of the SUBSCRIBE family does.
-var subscribeKinds = map[string]struct {
-	kind subKind
-	add  bool
-}{
-	"subscribe": {channels, true}, "psubscribe": {patterns, true}, "ssubscribe": {shardChannels, true},
-	"unsubscribe": {channels, false}, "punsubscribe": {patterns, false}, "sunsubscribe": {shardChannels, false},
-}
-
-// takesMessages prepares a client's dedicated node connection to receive data other than replies, such
-// as pub/sub messages.
-func (nq *nodeQueue) takesMessages() {
-	if nq.subscriptions == nil {
-		nq.subscriptions = &subscriptions{}
-		nq.loop.ownSubscribers++
-	}
-}
-
-// endMessages discards the node queue's subscription state and stops counting it as a subscriber connection.
-func (nq *nodeQueue) endMessages() {
-	if nq.subscriptions != nil {
-		nq.subscriptions = nil
-		nq.loop.ownSubscribers--
-	}
-}
-
-// any reports whether the client needs a node connection of its own: it has subscriptions, MONITOR,
-// tracking or NO-TOUCH, or a request that may change them is unanswered.
-func (s *subscriptions) any() bool {
-	return s != nil && (s.changing || s.count() > 0 || s.monitoring || s.tracking != nil || s.noTouch)
-}
-
-func (s *subscriptions) count() int {
-	if s == nil {
-		return 0
-	}
-	return len(s.sets[channels]) + len(s.sets[patterns]) + len(s.sets[shardChannels])
-}
-
-// change adds or removes a subscription, and reports whether the set has changed.
-func (s *subscriptions) change(kind subKind, add bool, name string) bool {
-	set := s.sets[kind]
-	_, has := set[name]
-	switch {
-	case !add:
-		delete(set, name)
-	case set == nil:
-		s.sets[kind] = map[string]struct{}{name: {}}
-	default:
-		set[name] = struct{}{}
-	}
-	return has != add
-}
 
 // subscribe queues a command of the SUBSCRIBE family. Each channel gets its own reply, so the number
 // of replies is known. UNSUBSCRIBE without arguments is sent with explicit channel names, because if
@@ -103,15 +23,15 @@ func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	if !c.claim() {
 		return true
 	}
-	s, what := c.dedicated.beginChange(), subscribeKinds[cmd.Name]
+	m, what := c.dedicated.beginChange(), subscriber.Changes[cmd.Name]
 	if len(args) == 1 {
-		args = append(args[:1:1], sortedNames(s.sets[what.kind])...)
+		args = append(args[:1:1], sortedNames(m.topics[what.Kind])...)
 	}
 	want, muted, awaited := int32(max(1, len(args)-1)), c.muted(), c.dedicated.awaitNewSubscriber()
 	x := &extra{replies: want, onReply: func(frame []byte) ([]byte, bool) {
 		awaited.end()
 		if _, name := firstBulks(frame); name != nil {
-			s.change(what.kind, what.add, string(name))
+			m.topics.Apply(what, string(name))
 		}
 		return nil, muted && frame[0] == '-'
 	}}
@@ -126,58 +46,20 @@ func (nq *nodeQueue) endsWithSubscribe() bool {
 	return nq.fifo.len() > 0 && specOf(nq.fifo.last().cmd).class == route.Subscribe
 }
 
-// beginChange marks the subscriptions as changing and returns them. Call it before queuing a request that may change
-// them. The client then keeps its dedicated node connection nq at least until all its requests are answered.
-func (nq *nodeQueue) beginChange() *subscriptions {
-	nq.takesMessages()
-	nq.subscriptions.changing = true
-	return nq.subscriptions
-}
-
-// changesSubscriptions reports whether unanswered requests in nq may change a client's subscriptions. nq may be nil.
-// Replies that the proxy generates itself can depend on the subscriptions, so they have to wait in that case.
-func (nq *nodeQueue) changesSubscriptions() bool {
-	return nq != nil && nq.subscriptions != nil && nq.subscriptions.changing
-}
-
-// ownerAnswered is called when the client that owns this dedicated node queue has received all its replies. It releases
-// the node queue if the client no longer needs it.
-func (nq *nodeQueue) ownerAnswered() {
-	if s := nq.subscriptions; s != nil && s.flushOwed {
-		nq.flushCache()
-	}
-	switch c := nq.owner; {
-	case c.dedicated != nq:
-		nq.release()
-	case nq.changesSubscriptions():
-		nq.subscriptions.changing = false
-		c.giveBackDedicated()
-	}
-}
-
 // monitor makes the client's connection a monitor once the master has agreed. As in Redis, a second MONITOR
 // has no reply.
 func (c *client) monitor(frame []byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	if c.monitors || !c.claim() {
-		return true
+	if !c.monitors {
+		c.sendSetting(c.lastCommand, frame, true, nil)
 	}
-	nq := c.dedicated
-	s := nq.beginChange()
-	nq.sendSetting(c.lastCommand, frame, func(reply []byte) {
-		if reply[0] != '-' {
-			nq.singleUse, s.monitoring = true, true
-			c.noteMonitor(true)
-		}
-	})
 	return true
 }
 
 // takeMessage forwards a message or a subscription confirmation. It returns false for any other frame.
-func (s *subscriptions) takeMessage(qc *queueConn, frame []byte) bool {
-	nq := qc.nodeQueue
+func (nq *nodeQueue) takeMessage(frame []byte) bool {
 	if frame[0] == '*' && nq.awaitsArray() {
 		return false
 	}
@@ -186,22 +68,22 @@ func (s *subscriptions) takeMessage(qc *queueConn, frame []byte) bool {
 		name := firstBulk(frame)
 		switch string(name) {
 		case "message", "pmessage", "smessage":
-			nq.bookmark.count(frame)
+			nq.countMessage(frame)
 			nq.deliverMessage(frame)
 			return true
 		case "invalidate":
-			nq.deliverInvalidation(frame)
+			sendInvalidation(nq.owner, nq.mirror.tracking.redirect, frame)
 			return true
 		case "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe":
 			if nq.fifo.inFlight() > 0 {
-				qc.deliverReply(frame)
+				nq.conn.deliverReply(frame)
 			} else {
 				nq.deliverMessage(frame)
 			}
 			return true
 		}
 	case '+':
-		if s.monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
+		if nq.mirror.monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
 			nq.deliverMessage(frame)
 			return true
 		}
@@ -217,7 +99,7 @@ func (nq *nodeQueue) awaitsArray() bool {
 	if nq.set.key.proto == 3 {
 		return true
 	}
-	if nq.subscriptions.count() > 0 {
+	if nq.mirror.count() > 0 {
 		return false
 	}
 	cmd := nq.fifo.peekCommand()

@@ -6,16 +6,17 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // topic is a channel, a pattern or a shard channel.
 type topic struct {
-	kind subKind
+	kind subscriber.Kind
 	name string
 }
 
 func (t topic) subscribeRequest() []byte {
-	return resp.AppendCommand(nil, subscribeWords[t.kind], t.name)
+	return resp.AppendCommand(nil, t.kind.Subscribe(), t.name)
 }
 
 // audience is the set of clients subscribed to one topic.
@@ -24,7 +25,7 @@ type audience struct {
 	clients map[*client]struct{}
 }
 
-// audiences lists topics with their subscribers. It is indexed by subKind.
+// audiences lists topics with their subscribers. It is indexed by subscriber.Kind.
 type audiences [3]map[string]*audience
 
 // of returns the audience of a topic, or nil if the topic is not listed.
@@ -32,7 +33,9 @@ func (s *audiences) of(t topic) *audience { return s[t.kind][t.name] }
 
 func (s *audiences) has(t topic) bool { return s.of(t) != nil }
 
-func (s *audiences) any() bool { return len(s[channels])+len(s[patterns])+len(s[shardChannels]) > 0 }
+func (s *audiences) any() bool {
+	return len(s[subscriber.Channels])+len(s[subscriber.Patterns])+len(s[subscriber.ShardChannels]) > 0
+}
 
 func (s *audiences) put(t topic, a *audience) {
 	if s[t.kind] == nil {
@@ -47,7 +50,7 @@ func (s *audiences) remove(t topic) { delete(s[t.kind], t.name) }
 func (s *audiences) all(yield func(topic) bool) {
 	for kind, names := range s {
 		for name := range names {
-			if !yield(topic{subKind(kind), name}) {
+			if !yield(topic{subscriber.Kind(kind), name}) {
 				return
 			}
 		}
@@ -60,14 +63,14 @@ func (s *audiences) deliver(frame []byte) bool {
 	if frame[0] != '>' && frame[0] != '*' {
 		return false
 	}
-	kind := channels
+	kind := subscriber.Channels
 	word, name := firstBulks(frame)
 	switch string(word) {
 	case "message":
 	case "pmessage":
-		kind = patterns
+		kind = subscriber.Patterns
 	case "smessage":
-		kind = shardChannels
+		kind = subscriber.ShardChannels
 	default:
 		return false
 	}
@@ -117,8 +120,8 @@ func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
 func (b *broadcast) unsubscribe(t topic) {
 	b.remove(t)
 	answered := func(reply []byte) { b.hasLeftovers = b.hasLeftovers || reply[0] == '-' }
-	e, request := ownEntry(1, answered, nil), resp.AppendCommand(nil, unsubscribeWords[t.kind], t.name)
-	if t.kind == shardChannels && b.hub.view != nil {
+	e, request := ownEntry(1, answered, nil), resp.AppendCommand(nil, t.kind.Unsubscribe(), t.name)
+	if t.kind == subscriber.ShardChannels && b.hub.view != nil {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}
 	b.nq.push(e, request)
@@ -130,10 +133,14 @@ func (b *broadcast) takeMessage(frame []byte) bool {
 		return b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
 	}
 	if b.hub.topics.deliver(frame) {
-		b.nq.bookmark.count(frame)
+		b.nq.countMessage(frame)
 		return true
 	}
-	b.nq.bookmark.noteConfirmation(frame)
+	if word, name := firstBulks(frame); name != nil && (frame[0] == '>' || frame[0] == '*') {
+		if change, is := subscriber.Changes[string(word)]; is {
+			b.nq.restorer.Confirm(change, string(name))
+		}
+	}
 	return false
 }
 
@@ -148,7 +155,7 @@ func (b *broadcast) close() {
 // sharedSubscriptions holds the subscriptions that a client has at hubs.
 type sharedSubscriptions struct {
 	client *client
-	names  [3]map[string]*hub // the hub that delivers each topic, indexed by subKind
+	names  [3]map[string]*hub // the hub that delivers each topic, indexed by subscriber.Kind
 
 	afterChange func() // lets a reload stop the client between two pipelined commands of the SUBSCRIBE family; usually nil
 }
@@ -173,16 +180,16 @@ func (s *sharedSubscriptions) count() int {
 	if s == nil {
 		return 0
 	}
-	return s.countOf(channels) + s.countOf(shardChannels)
+	return s.countOf(subscriber.Channels) + s.countOf(subscriber.ShardChannels)
 }
 
 // countOf returns the subscription count to report in the reply to a subscribe or unsubscribe command
 // of the given kind. Shard channels are counted separately from channels and patterns.
-func (s *sharedSubscriptions) countOf(kind subKind) int {
-	if kind == shardChannels {
-		return len(s.names[shardChannels])
+func (s *sharedSubscriptions) countOf(kind subscriber.Kind) int {
+	if kind == subscriber.ShardChannels {
+		return len(s.names[subscriber.ShardChannels])
 	}
-	return len(s.names[channels]) + len(s.names[patterns])
+	return len(s.names[subscriber.Channels]) + len(s.names[subscriber.Patterns])
 }
 
 // all iterates over the topics and their hubs. s may be nil.
@@ -192,7 +199,7 @@ func (s *sharedSubscriptions) all(yield func(topic, *hub) bool) {
 	}
 	for kind, names := range s.names {
 		for name, h := range names {
-			if !yield(topic{subKind(kind), name}, h) {
+			if !yield(topic{subscriber.Kind(kind), name}, h) {
 				return
 			}
 		}
@@ -241,7 +248,7 @@ func (s *sharedSubscriptions) leaveAll() {
 
 // leaveNamed ends the named subscriptions, or all of the kind if there are no names. It returns the
 // confirmations.
-func (s *sharedSubscriptions) leaveNamed(cmd *command.Command, kind subKind, names []string) (out []byte) {
+func (s *sharedSubscriptions) leaveNamed(cmd *command.Command, kind subscriber.Kind, names []string) (out []byte) {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(s.names[kind]))
 	}
@@ -265,4 +272,10 @@ func (s *session) subscriptionReply(cmd *command.Command, name *string, count in
 		b = resp.AppendBulkString(b, *name)
 	}
 	return resp.AppendInt(b, int64(count))
+}
+
+// needsItsConnection reports whether the client must be closed if a reload cannot move its hub's connection, as from
+// or to the second release. It would miss messages. s may be nil.
+func (s *sharedSubscriptions) needsItsConnection() bool {
+	return s != nil && s.client.loop.anyShard().isGroup()
 }

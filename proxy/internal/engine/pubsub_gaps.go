@@ -1,6 +1,10 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"holdfast/proxy/internal/subscriber"
+)
 
 // Only a group can send a subscriber the messages that it has missed. With the other back ends and subscriber-gaps
 // close, the proxy closes a subscriber whenever it may miss one, so that the client knows:
@@ -53,7 +57,7 @@ func (h *hub) closeIfMisplaced(t topic, shards []*shard) {
 	}
 	misplaced := slices.ContainsFunc(shards, func(sh *shard) bool { return !h.feed(sh).has(t) })
 	for b := range h.feeds {
-		misplaced = misplaced || t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard)
+		misplaced = misplaced || t.kind != subscriber.ShardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard)
 	}
 	if misplaced {
 		h.closeAtGap(t, "the subscription has to move to another master")
@@ -67,7 +71,7 @@ func (h *hub) setHome(home *shard) {
 	}
 	h.home = home
 	for t := range h.topics.all {
-		if t.kind != shardChannels {
+		if t.kind != subscriber.ShardChannels {
 			h.closeAtGap(t, "another shard now delivers the published messages")
 		}
 	}

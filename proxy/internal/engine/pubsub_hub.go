@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // maxOwnSubscribers is how many connections an event loop gives to single subscribers, so that PUBLISH and
@@ -98,7 +99,7 @@ func (h *hub) feed(sh *shard) *broadcast {
 	b := h.set.to(sh).sharedBroadcast()
 	b.hub = h
 	if !b.any() { // nobody has missed a message if the connection broke while it was unused
-		b.nq.brokeDuring, b.nq.cutByMaster = masterTerm{}, false
+		b.nq.restorer.ForgetLoss()
 	}
 	return b
 }
@@ -155,7 +156,7 @@ func (h *hub) place(t topic) {
 	shards := t.shards(h)
 	h.closeIfMisplaced(t, shards)
 	for b := range h.feeds {
-		if t.kind != shardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard) {
+		if t.kind != subscriber.ShardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard) {
 			b.unsubscribe(t)
 		}
 	}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"math"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +17,7 @@ import (
 //  2. Any write may cause a keyspace event. So all writes wait while a subscriber that may receive such
 //     events has not resubscribed.
 //  3. The wait ends when no subscriber has reconnected for a while. The missing ones are closed then,
-//     because they would miss messages, unless they can resume (pubsub_resume.go).
+//     because they would miss messages, unless they can resume (package subscriber).
 //
 // These rules protect only this proxy's subscribers, because a proxy does not know about those of
 // other proxies.
@@ -56,8 +55,8 @@ func (r *resubscription) count(l *loop) {
 			r.add(s.broadcast.nq, s.broadcast.hearsEvents())
 		}
 		for _, nq := range s.dedicated {
-			if nq.subscriptions.count() > 0 || nq.changesSubscriptions() { // the old master may still confirm a pending SUBSCRIBE
-				r.add(nq, nq.changesSubscriptions() || nq.subscriptions.hearsEvents())
+			if nq.mirror.count() > 0 || nq.changesSubscriptions() { // the old master may still confirm a pending SUBSCRIBE
+				r.add(nq, nq.changesSubscriptions() || nq.mirror.topics.HearsEvents())
 			}
 		}
 	}
@@ -83,16 +82,6 @@ func (r *resubscription) watchProgress(l *loop) {
 	})
 }
 
-// noteDialled records that nq, a subscriber's node queue, has connected to the new master. This counts as progress, so
-// the proxy waits longer for the remaining subscribers. Only nq's first connection counts, so that retries cannot
-// extend the wait forever. r may be nil.
-func (r *resubscription) noteDialled(nq *nodeQueue) {
-	if r != nil && !nq.dialCounted {
-		nq.dialCounted = true
-		r.progress.Add(1)
-	}
-}
-
 // giveUp closes the loop's subscribers that have not resubscribed in time, and releases the requests
 // that were waiting for them.
 func (r *resubscription) giveUp(l *loop) {
@@ -110,7 +99,7 @@ func (r *resubscription) giveUp(l *loop) {
 }
 
 func (r *resubscription) closeIfMissing(nq *nodeQueue) {
-	if nq.awaitedBy == r && !nq.promisesNoGap() {
+	if nq.awaited.by == r && !nq.restorer.Resumes(nq.shard.isGroup()) {
 		nq.closeSubscribers("the subscriptions were not restored at the new master in time")
 	}
 }
@@ -118,14 +107,14 @@ func (r *resubscription) closeIfMissing(nq *nodeQueue) {
 // add counts nq among the node queues that still have to resubscribe on the new master, unless its subscriptions are
 // already restored.
 func (r *resubscription) add(nq *nodeQueue, hearsEvents bool) {
-	if !nq.subscriptionsLost && nq.graceTimer == nil {
+	if !nq.restorer.Missing() && nq.graceTimer == nil {
 		return
 	}
 	if hearsEvents {
 		r.events.Store(true)
 	}
 	r.missing.Add(1)
-	nq.awaitedBy, nq.dialCounted = r, false
+	nq.awaited = awaited{by: r}
 	if nq.retryTimer != nil { // publishers would wait for the end of its backoff
 		nq.forgetAttempts()
 		nq.settleSoon()
@@ -185,48 +174,37 @@ func (nq *nodeQueue) sendable() int {
 
 var pingRequest = resp.AppendCommand(nil, "PING")
 
-// endAwaited stops publishers from waiting for this node queue after a change of master. It is called when the queue's
-// subscriptions are restored or the queue is closed.
-func (nq *nodeQueue) endAwaited() {
-	if r := nq.awaitedBy; r != nil {
-		nq.awaitedBy = nil
+// awaited is a node queue's part in a resubscription.
+type awaited struct {
+	by      *resubscription // nil unless publishers wait for the node queue
+	dialled bool
+}
+
+// noteDialled counts a connection to the new master as progress, so the proxy waits longer for the remaining
+// subscribers. Only the first connection counts, so that retries cannot extend the wait forever.
+func (a *awaited) noteDialled() {
+	if a.by != nil && !a.dialled {
+		a.dialled = true
+		a.by.progress.Add(1)
+	}
+}
+
+// end stops publishers from waiting for the node queue, because its subscriptions are restored or it is closed.
+func (a *awaited) end() {
+	if r := a.by; r != nil {
+		a.by = nil
 		r.missing.Add(-1)
 		r.endIfDone()
 	}
 }
 
-// eventPrefix begins the names of the channels of keyspace events.
-const eventPrefix = "__key"
-
-func (s *subscriptions) hearsEvents() bool {
-	for kind, set := range s.sets {
-		for name := range set {
-			if subKind(kind).mayMatchEvents(name) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 func (b *broadcast) hearsEvents() bool {
 	for t := range b.all {
-		if t.kind.mayMatchEvents(t.name) {
+		if t.kind.MayMatchEvents(t.name) {
 			return true
 		}
 	}
 	return false
-}
-
-// mayMatchEvents reports whether a channel or pattern may deliver keyspace events.
-func (k subKind) mayMatchEvents(name string) bool {
-	if k == patterns {
-		if i := strings.IndexAny(name, `*?[\`); i >= 0 {
-			name = name[:i]
-		}
-		return strings.HasPrefix(name, eventPrefix) || strings.HasPrefix(eventPrefix, name)
-	}
-	return k == channels && strings.HasPrefix(name, eventPrefix)
 }
 
 // An application may subscribe on one connection and publish on another without waiting for the

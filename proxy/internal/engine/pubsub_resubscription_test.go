@@ -186,21 +186,6 @@ func TestWhatWaitsForSubscribers(t *testing.T) {
 	}
 }
 
-func TestChannelsOfEvents(t *testing.T) {
-	for _, c := range []struct {
-		kind subKind
-		name string
-		want bool
-	}{
-		{channels, "news", false}, {channels, "__keyevent@0__:del", true}, {shardChannels, "__keyevent@0__:del", false},
-		{patterns, "news*", false}, {patterns, "*", true}, {patterns, "__key*__:*", true}, {patterns, "_[_]key*", true}, {patterns, "__keyspace@0__:a", true},
-	} {
-		if got := c.kind.mayMatchEvents(c.name); got != c.want {
-			t.Errorf("%d %s: %t", c.kind, c.name, got)
-		}
-	}
-}
-
 // A switchover does not hide that a master without cursors had dropped a subscriber, as it does at an output limit.
 func TestSubscriberDroppedBeforeASwitchoverIsClosed(t *testing.T) {
 	t.Parallel()
@@ -217,7 +202,7 @@ func TestSubscriberDroppedBeforeASwitchoverIsClosed(t *testing.T) {
 		l.io.Post(func() {
 			open := false
 			for _, c := range l.clients {
-				open = open || c.dedicated != nil && !c.dedicated.subscriptionsLost
+				open = open || c.dedicated != nil && !c.dedicated.restorer.Missing()
 			}
 			connected <- open
 		})

@@ -10,32 +10,6 @@ import (
 	"holdfast/election/topology"
 )
 
-func TestWhenSubscriptionsMayResume(t *testing.T) {
-	for _, c := range []struct {
-		cursor, now, losslessFrom uint64 // epochs
-		drained                   bool
-		group                     string
-		want                      bool
-	}{
-		{cursor: 2, now: 2, want: true},
-		{cursor: 2, now: 5, losslessFrom: 2, want: true},
-		{cursor: 2, now: 3, drained: true, want: true},
-		{cursor: 0, now: 3, losslessFrom: 1},
-		{cursor: 2, now: 3},
-		{cursor: 2, now: 4, drained: true},
-		{cursor: 2, now: 5, losslessFrom: 3},
-		{cursor: 2, now: 3, losslessFrom: 3, drained: true},
-		{cursor: 3, now: 2, losslessFrom: 1},
-		{cursor: 2, now: 2, group: "other"},
-	} {
-		b := bookmark{group: c.group, cursor: protocol.Cursor{Position: protocol.Position{Epoch: c.cursor}, Drained: c.drained}}
-		why := b.obstacle(&topology.Topology{Epoch: c.now, LosslessFrom: c.losslessFrom}, protocol.HelloReply{Capabilities: protocol.CapCursors})
-		if (why == "") != c.want {
-			t.Errorf("%+v: %q", c, why)
-		}
-	}
-}
-
 func TestSubscriberThatCannotResumeIsClosed(t *testing.T) {
 	for name, change := range map[string]func(old, next *fakeNode){
 		"old master of an earlier release": func(old, _ *fakeNode) { old.set(func() { old.noCursors = true }) },

@@ -9,20 +9,21 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // change handles a command of the SUBSCRIBE family. It returns false if the request has to wait.
 func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
-	c, what := s.client, subscribeKinds[cmd.Name]
+	c, what := s.client, subscriber.Changes[cmd.Name]
 	if c.pending > 0 {
 		return false
 	}
-	x := &subscriptionChange{client: c, cmd: cmd, kind: what.kind, hub: s.nextHub()}
+	x := &subscriptionChange{client: c, cmd: cmd, kind: what.Kind, hub: s.nextHub()}
 	for _, name := range args[1:] {
 		x.names = append(x.names, string(name))
 	}
 	begin := x.unsubscribe
-	if what.add {
+	if what.Add {
 		nq := x.nextFeed().nq
 		if fits, expired := c.fitsHold(nq); !fits {
 			return expired && c.reply(nq.unavailableReply())
@@ -40,7 +41,7 @@ type subscriptionChange struct {
 	client *client
 	hub    *hub
 	cmd    *command.Command
-	kind   subKind
+	kind   subscriber.Kind
 	names  []string // the topics that have not been confirmed to the client yet
 	muted  bool     // CLIENT REPLY suppresses an error; confirmations count as messages
 
@@ -80,7 +81,7 @@ func (s *subscriptionChange) nextFeed() *broadcast {
 
 // nextBatch returns the leading names that fit into one request. In a cluster, shard channels must share a slot.
 func (s *subscriptionChange) nextBatch() []string {
-	if s.kind == shardChannels && s.hub.view != nil {
+	if s.kind == subscriber.ShardChannels && s.hub.view != nil {
 		slot := cluster.Slot([]byte(s.names[0]))
 		if end := slices.IndexFunc(s.names, func(name string) bool { return cluster.Slot([]byte(name)) != slot }); end > 0 {
 			return s.names[:end]
@@ -206,7 +207,7 @@ func (s *subscriptionChange) unsubscribe() {
 
 // probe returns a request without effect that needs the same permission as the client's command.
 func (s *subscriptionChange) probe() []byte {
-	return resp.AppendCommand(nil, unsubscribeWords[s.kind], unusedChannel)
+	return resp.AppendCommand(nil, s.kind.Unsubscribe(), unusedChannel)
 }
 
 // leave confirms the command once the masters have ended the subscriptions, so that a later PUBLISH does

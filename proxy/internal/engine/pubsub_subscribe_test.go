@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // hold-timeout limits the wait for a master, not the time that a master takes.
@@ -135,7 +136,7 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 // A hub that moves to another shard still delivers what the previous one has sent, whatever its size.
 func TestLargeMessageHasTheRecipientsOfASmallOne(t *testing.T) {
 	h, c := &hub{}, &client{}
-	h.want(topic{channels, "a"}).clients[c] = struct{}{}
+	h.want(topic{subscriber.Channels, "a"}).clients[c] = struct{}{}
 	nq := &nodeQueue{broadcast: &broadcast{hub: h}}
 	if got, _, _ := nq.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
 		t.Errorf("got %d recipients", len(got))

@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"holdfast/backend/command"
@@ -120,23 +119,17 @@ func (x *trackingChange) findTarget(apply func()) bool {
 
 // send queues the request on the client's dedicated connection.
 func (x *trackingChange) send() {
-	if !x.client.claim() {
-		return
-	}
-	nq, request := x.client.dedicated, resp.AppendCommand(nil, x.words...)
-	nq.singleUse = nq.singleUse || x.on
-	s := nq.beginChange()
-	nq.sendSetting(trackingCommand, request, func(reply []byte) { s.noteTracking(x.on, request, x.to, reply) })
+	x.client.sendSetting(trackingCommand, resp.AppendCommand(nil, x.words...), x.on, x.to)
 }
 
-// sendSetting queues a request that changes a setting of this dedicated connection, on behalf of the
-// client that owns it. The callback note is called with the reply before the reply is forwarded.
-func (nq *nodeQueue) sendSetting(cmd *command.Command, request []byte, note func(reply []byte)) {
-	c := nq.owner
-	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
-		note(reply)
-		return nil, false
-	}}
+// sendSetting queues MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING on the client's dedicated connection.
+func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *redirection) {
+	if !c.claim() {
+		return
+	}
+	nq := c.dedicated
+	nq.beginChange()
+	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
 	c.loop.stats.countRequest(nq, route.MasterRead)
 	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
 }
@@ -147,8 +140,28 @@ var invalidation = []byte(">2\r\n$10\r\ninvalidate\r\n")
 // invalidateAll is the frame that invalidates every key.
 var invalidateAll = append(bytes.Clone(invalidation), "_\r\n"...)
 
-func (nq *nodeQueue) deliverInvalidation(frame []byte) {
-	sendInvalidation(nq.owner, nq.subscriptions.redirect, frame)
+// flushCache tells a tracking client to forget all keys, because invalidations may be missing.
+func (nq *nodeQueue) flushCache() {
+	if m := nq.mirror; m != nil && m.tracking.flush(nq.set.key.proto) {
+		sendInvalidation(nq.owner, m.tracking.redirect, invalidateAll)
+	}
+}
+
+// flushOnce calls flushCache once for a connection on which tracking has been restored.
+func (nq *nodeQueue) flushOnce() {
+	if nq.mirror != nil && nq.mirror.tracking.stopWaiting() {
+		nq.flushCache()
+	}
+}
+
+// endCaching cancels a CLIENT CACHING that is pending on the node. CLIENT CACHING applies only to the
+// next command. If the proxy answers that command (cmd) itself, the node would wrongly apply the
+// setting to a later read. So endCaching sends the node a PING in place of cmd.
+func (nq *nodeQueue) endCaching(cmd *command.Command) {
+	m, q := nq.mirror, &nq.fifo
+	if forwarded := q.len() > 0 && q.last().cmd == cmd; m != nil && m.tracking.cancelCaching(cmd) && !forwarded {
+		nq.push(ownEntry(1, nil, func() { m.tracking.noteCaching(pingCommand, nil) }).as(pingCommand), pingRequest)
+	}
 }
 
 // sendInvalidation forwards an invalidation message to the tracking client, or to that client's
@@ -238,130 +251,10 @@ func (r *redirection) trackingInfo(proto int, flags, prefixes []string) []byte {
 	return b
 }
 
-// The proxy mirrors a connection's tracking state so that it can restore it at the next master.
-
 var (
 	trackingCommand = command.Named("client|tracking")
 	cachingCommand  = command.Named("client|caching")
 )
-
-// trackingMode is a parsed CLIENT TRACKING ON that a node has accepted.
-type trackingMode struct {
-	options  []string // the arguments other than PREFIX, such as BCAST, in upper case
-	prefixes []string
-}
-
-// parseTrackingMode parses an encoded CLIENT TRACKING ON request. It returns the zero trackingMode if
-// request is nil.
-func parseTrackingMode(request []byte) (m trackingMode) {
-	v, _ := resp.Parse(request)
-	words := v.Strings()
-	for i := 3; i < len(words); i++ {
-		if strings.EqualFold(words[i], "prefix") && i+1 < len(words) {
-			i++
-			m.prefixes = append(m.prefixes, words[i])
-		} else {
-			m.options = append(m.options, upper(words[i]))
-		}
-	}
-	return m
-}
-
-func (m trackingMode) has(option string) bool { return slices.Contains(m.options, option) }
-
-func (m trackingMode) request() []byte {
-	words := append([]string{"CLIENT", "TRACKING", "ON"}, m.options...)
-	for _, p := range m.prefixes {
-		words = append(words, "PREFIX", p)
-	}
-	return resp.AppendCommand(nil, words...)
-}
-
-// noteTracking records the result of a CLIENT TRACKING. As in Redis, options replace earlier ones and
-// prefixes add up.
-func (s *subscriptions) noteTracking(on bool, request []byte, to *redirection, reply []byte) {
-	switch {
-	case reply[0] == '-':
-	case on:
-		m := parseTrackingMode(request)
-		s.tracksAll = s.tracksAll || m.has("BCAST") && len(m.prefixes) == 0
-		m.prefixes = append(m.prefixes, parseTrackingMode(s.tracking).prefixes...)
-		slices.Sort(m.prefixes)
-		m.prefixes = slices.Compact(m.prefixes)
-		s.tracking, s.redirect = m.request(), to
-	default:
-		s.tracking, s.redirect, s.tracksAll, s.caching = nil, nil, false, false
-	}
-}
-
-// trackingRequests returns the CLIENT TRACKING requests that restore the tracking mode on a new
-// connection. BCAST for all keys (the empty prefix) needs a separate request, because a node rejects a
-// request with overlapping prefixes.
-func (s *subscriptions) trackingRequests() [][]byte {
-	if s.tracking == nil {
-		return nil
-	}
-	if m := parseTrackingMode(s.tracking); s.tracksAll && len(m.prefixes) > 0 {
-		return [][]byte{s.tracking, trackingMode{options: m.options}.request()}
-	}
-	return [][]byte{s.tracking}
-}
-
-// cachingRequest returns the CLIENT CACHING that applies to the next command, or nil.
-func (s *subscriptions) cachingRequest() []byte {
-	switch m := parseTrackingMode(s.tracking); {
-	case s.caching && m.has("OPTIN"):
-		return resp.AppendCommand(nil, "CLIENT", "CACHING", "YES")
-	case s.caching && m.has("OPTOUT"):
-		return resp.AppendCommand(nil, "CLIENT", "CACHING", "NO")
-	}
-	return nil
-}
-
-// keepsCaching reports whether CLIENT CACHING still applies after a command, as it does after any
-// subcommand of CLIENT.
-func keepsCaching(cmd *command.Command) bool {
-	return cmd != nil && cmd.Parent == cachingCommand.Parent
-}
-
-// noteCaching updates s.caching after cmd has been answered: a successful CLIENT CACHING sets it, and
-// the next command other than CLIENT clears it.
-func (s *subscriptions) noteCaching(cmd *command.Command, reply []byte) {
-	s.caching = s.caching && keepsCaching(cmd) || cmd == cachingCommand && reply[0] == '+'
-}
-
-// endCaching cancels a CLIENT CACHING that is pending on the node. CLIENT CACHING applies only to the
-// next command. If the proxy answers that command (cmd) itself, the node would wrongly apply the
-// setting to a later read. So endCaching sends the node a PING in place of cmd.
-func (nq *nodeQueue) endCaching(cmd *command.Command) {
-	s, q := nq.subscriptions, &nq.fifo
-	if s == nil || !s.cachingSent || keepsCaching(cmd) {
-		return
-	}
-	s.cachingSent = false
-	if forwarded := q.len() > 0 && q.last().cmd == cmd; !forwarded {
-		nq.push(ownEntry(1, nil, func() { s.caching = false }).as(pingCommand), pingRequest)
-	}
-}
-
-// observe returns a hook that puts the REDIRECT target into the reply to CLIENT GETREDIR or CLIENT
-// TRACKINGINFO. For CLIENT CACHING it only records that the command was sent, and returns nil. It also
-// returns nil if s is nil.
-func (s *subscriptions) observe(cmd *command.Command) *extra {
-	switch {
-	case s == nil:
-		return nil
-	case cmd == cachingCommand:
-		s.cachingSent = true
-		return nil
-	}
-	return &extra{onReply: func(frame []byte) ([]byte, bool) {
-		if s.redirect == nil {
-			return nil, false
-		}
-		return s.redirect.describe(frame)
-	}}
-}
 
 // noTouch handles CLIENT NO-TOUCH. While it is on, the client uses a dedicated connection to the
 // master, on which commands do not update the LRU/LFU data of their keys.
@@ -378,24 +271,11 @@ func (c *client) noTouch(args [][]byte) bool {
 		}
 		return c.reply(ok)
 	}
-	switch {
-	case c.pendingOutside(c.dedicated):
+	if c.pendingOutside(c.dedicated) {
 		return false
-	case !c.claim():
-		return true
 	}
-	s := c.dedicated.beginChange()
-	c.dedicated.sendSetting(noTouchCommand, resp.AppendRequest(nil, args), func(reply []byte) { s.noteNoTouch(on, reply) })
+	c.sendSetting(noTouchCommand, resp.AppendRequest(nil, args), on, nil)
 	return true
 }
 
-// noteNoTouch records the result of CLIENT NO-TOUCH.
-func (s *subscriptions) noteNoTouch(on bool, reply []byte) {
-	if reply[0] != '-' {
-		s.noTouch = on
-	}
-}
-
 var noTouchCommand = command.Named("client|no-touch")
-
-var noTouchRequest = resp.AppendCommand(nil, "CLIENT", "NO-TOUCH", "ON")

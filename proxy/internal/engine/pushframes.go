@@ -3,6 +3,7 @@ package engine
 import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
 )
 
 // takePush handles a push frame of the HOLDFAST protocol. It returns false for any other push frame,
@@ -20,7 +21,7 @@ func (qc *queueConn) takePush(frame []byte) bool {
 	case protocol.ReplicaConfirmed:
 		qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:
-		qc.nodeQueue.bookmark.cursor = f.Cursor()
+		qc.nodeQueue.restorer.Mark(f.Cursor())
 	case protocol.StillBlocked:
 		qc.stillBlocked(f.Position)
 	case protocol.Refused:
@@ -46,7 +47,7 @@ func (qc *queueConn) refused(reason, text string) {
 	if reason == protocol.Paused {
 		nq.restartHoldTimes()
 	}
-	nq.disconnect(why, true)
+	nq.disconnect(link.NotExecuted, why)
 	nq.connectLater(why)
 }
 

@@ -10,6 +10,8 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/subscriber"
 )
 
 // queueConn is one connection of a node queue. Once the queue has abandoned the connection, any data that still arrives
@@ -24,7 +26,7 @@ type queueConn struct {
 	lent            *largeRequest // the last large request sent, whose buffer the connection may still be writing from; nil once answered
 	handshake       handshake
 	dialSlot        dialSlot
-	messages        messageStream
+	quiet           bool // nothing has arrived since the last call of leaveWhenQuiet
 	stall           stallState
 	gate            roleGate
 	scripts         sentScripts
@@ -116,10 +118,9 @@ func (qc *queueConn) Closed(_ *netio.Conn, err error) {
 	}
 	qc.peerMayHaveDied = mayHaveDied(err)
 	qc.node.hasClosed = qc.node.hasClosed || qc.open
-	if nq := qc.nodeQueue; qc.open && !nq.subscriptionsLost {
-		nq.cutByMaster = nq.shard.isMaster(qc)
-	}
-	qc.fail(why)
+	nq := qc.nodeQueue
+	nq.disconnect(link.CauseOf(err), why)
+	nq.connectLater(why)
 }
 
 // Drained implements netio.Draining. It is called when the connection can accept output again, and
@@ -133,14 +134,14 @@ func (qc *queueConn) Drained(*netio.Conn) {
 // fail drops the connection and schedules a reconnect.
 func (qc *queueConn) fail(why string) {
 	nq := qc.nodeQueue
-	nq.disconnect(why, false)
+	nq.disconnect(link.Dropped, why)
 	nq.connectLater(why)
 }
 
 // Data implements netio.Session. It processes the node's replies and returns the number of bytes
 // consumed.
 func (qc *queueConn) Data(_ *netio.Conn, in []byte) int {
-	qc.stall, qc.messages.quiet = stallState{}, false
+	qc.stall, qc.quiet = stallState{}, false
 	qc.large.recipients = nil
 	if qc.gate.applies(qc.node.role) {
 		return qc.gate.pass(qc, in)
@@ -205,7 +206,7 @@ func (qc *queueConn) deliver(in []byte) int {
 		qc.finishResend()
 	}
 	if nq.graceTimer != nil && qc.nodeQueue == nq.pool.master && nq.fifo.inFlight() == 0 {
-		nq.disconnect(masterChanged, false) // the replaced master has answered everything
+		nq.disconnect(link.Dropped, masterChanged) // the replaced master has answered everything
 	}
 	return off
 }
@@ -216,7 +217,7 @@ func (qc *queueConn) deliverReplies(in []byte) (off int, err error) {
 	if qc.shard.loop.cluster != nil {
 		return qc.deliverInCluster(in)
 	}
-	r := replyRun{link: qc, in: in}
+	r := replyRun{conn: qc, in: in}
 	for off < len(in) && qc.nodeQueue != nil {
 		var n int
 		nq := qc.nodeQueue // read in each iteration: if the node reports a slow script, the connection moves to another node queue
@@ -256,7 +257,7 @@ func (qc *queueConn) deliverReplies(in []byte) (off int, err error) {
 
 // replyRun is a run of consecutive replies to one client, which are copied in one piece.
 type replyRun struct {
-	link *queueConn
+	conn *queueConn
 	in   []byte
 	c    *client
 	from int // start offset in the input
@@ -276,7 +277,7 @@ func (r *replyRun) add(c *client, off int) {
 // end forwards the collected replies, which end at offset off of the input, to their client.
 func (r *replyRun) end(off int) {
 	if r.n > 0 {
-		r.c.receive(r.link, r.in[r.from:off], r.n)
+		r.c.receive(r.conn, r.in[r.from:off], r.n)
 		r.c, r.n = nil, 0
 	}
 }
@@ -292,7 +293,7 @@ func (qc *queueConn) mayBeSpecial(frame []byte) bool {
 			return true
 		}
 	}
-	return qc.toResend != nil || qc.nodeQueue.subscriptions != nil || qc.nodeQueue.broadcast != nil
+	return qc.toResend != nil || qc.nodeQueue.mirror != nil || qc.nodeQueue.broadcast != nil
 }
 
 // deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
@@ -308,7 +309,7 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 	switch {
 	case frame[0] == '>' && qc.native && qc.takePush(frame):
 		return
-	case nq.subscriptions != nil && nq.subscriptions.takeMessage(qc, frame):
+	case nq.mirror != nil && nq.takeMessage(frame):
 		return
 	case nq.broadcast != nil && nq.broadcast.takeMessage(frame):
 		return
@@ -320,14 +321,18 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 			nq.owner.writeMessage(frame)
 		}
 		return
-	case nq.fifo.inFlight() == 0 && qc.messages.draining:
-		nq.disconnect(masterChanged, false)
+	case nq.fifo.inFlight() == 0 && nq.restorer.State() == subscriber.Draining:
+		nq.disconnect(link.Dropped, masterChanged)
 		return
 	case nq.fifo.inFlight() == 0:
 		qc.fail(qc.addr + " sent a reply without a request")
 		return
 	case isDoubtfulTimeout(nq, frame):
-		nq.disconnect(contact.ErrCutOff.Error(), nq.fifo.inFlight() == 1) // a command that has timed out has had no effect
+		cause := link.Dropped
+		if nq.fifo.inFlight() == 1 { // a command that has timed out has had no effect
+			cause = link.NotExecuted
+		}
+		nq.disconnect(cause, contact.ErrCutOff.Error())
 		return
 	case nq.fifo.peek().routed:
 		qc.deliverRouted(frame)
@@ -373,8 +378,8 @@ func (qc *queueConn) deliverReply(frame []byte) {
 		if qc.shard.term != 0 {
 			qc.noteWrite(e)
 		}
-		if nq.subscriptions != nil && !nq.subscriptionsLost {
-			nq.subscriptions.noteCaching(e.cmd, frame)
+		if nq.mirror != nil && !nq.restorer.Missing() {
+			nq.mirror.tracking.noteCaching(e.cmd, frame)
 		}
 		qc.noteAnswered(e, nq.fifo.firstFrame())
 		if e.large != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -131,7 +132,7 @@ func (s *queuePool) follow(t *topology.Topology) {
 	}
 	for _, nq := range old {
 		if !slices.Contains(s.replicas, nq) {
-			nq.disconnect("the node is no longer a replica of the group", false)
+			nq.disconnect(link.Dropped, "the node is no longer a replica of the group")
 			nq.moveToMaster()
 			nq.close()
 		}

@@ -3,6 +3,7 @@ package engine
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/link"
 )
 
 // A plain Redis refuses individual requests, with errors such as READONLY or LOADING, and may still
@@ -124,7 +125,7 @@ func (qc *queueConn) holdBackReply(frame []byte) bool {
 func (qc *queueConn) finishResend() {
 	nq := qc.nodeQueue
 	if nq.fifo.inFlight() == 0 {
-		nq.disconnect(qc.refusal, false)
+		nq.disconnect(link.Dropped, qc.refusal)
 		nq.connectLater(qc.refusal)
 	}
 }

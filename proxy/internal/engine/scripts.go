@@ -143,7 +143,7 @@ func (s scriptLoader) load(name []byte) {
 	if !valid || sent == nil || sent[d] {
 		return
 	}
-	if subs := s.nq.subscriptions; subs != nil && subs.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
+	if t := s.nq.tracking(); t != nil && t.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
 		return
 	}
 	text, known := s.table.Text(d)

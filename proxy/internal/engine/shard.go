@@ -139,3 +139,6 @@ func (sh *shard) grace() time.Duration {
 func (sh *shard) hasMastersOrder(replica *node) bool {
 	return replica.scanOrder != "" && replica.scanOrder == sh.master.scanOrder
 }
+
+// isGroup reports whether Holdfast sentinels manage the shard.
+func (sh *shard) isGroup() bool { return sh.term == 0 && sh.loop.cluster == nil }

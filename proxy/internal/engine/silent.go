@@ -1,6 +1,9 @@
 package engine
 
-import "holdfast/election/topology"
+import (
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/link"
+)
 
 // limitSilence drops, after hold-timeout, the connections that await replies from a master which has been
 // marked as failed and is not replaced. A master that hangs, or whose host has lost power, keeps them open.
@@ -18,7 +21,7 @@ func limitSilence(nq *nodeQueue) {
 		nq.holdTimer = nq.loop.io.After(limit, func() {
 			nq.holdTimer = nil
 			if nq.conn == qc && !nq.shard.serves && nq.fifo.inFlight() > 0 {
-				nq.disconnect(qc.addr+" did not answer within "+limit.String(), false)
+				nq.disconnect(link.Dropped, qc.addr+" did not answer within "+limit.String())
 			}
 			nq.settleSoon()
 		})

@@ -75,7 +75,7 @@ func lookUpStreams(c *client, pool *queuePool, cmd *command.Command, args [][]by
 	if len(ends) == 0 {
 		return true
 	}
-	if own := c.current; own != nil && own.dedicated && (own.subscriptions == nil || !own.subscriptions.cachingSent) {
+	if own := c.current; own != nil && own.dedicated && (own.mirror == nil || !own.mirror.tracking.cachingSent) {
 		nq = own // use the client's own connection, to stay behind its requests; not after CLIENT CACHING, which would apply to this query
 	}
 	if c.pendingOutside(nq) {

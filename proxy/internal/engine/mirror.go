@@ -1,0 +1,130 @@
+package engine
+
+import (
+	"holdfast/backend/command"
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/subscriber"
+)
+
+// mirror is the proxy's copy of the state that a node keeps for a client's dedicated connection. It changes only when
+// the node confirms a request. After a failover, the requests that it returns recreate that state (pubsub_restore.go).
+// In a reload, it moves as a reload.Subscriptions.
+type mirror struct {
+	topics     subscriber.Topics
+	tracking   tracking
+	monitoring bool // the connection is in MONITOR mode
+	noTouch    bool // CLIENT NO-TOUCH is on
+	changing   bool // a request that may change these fields is still unanswered
+}
+
+// any reports whether the client needs a connection of its own. m may be nil.
+func (m *mirror) any() bool {
+	return m != nil && (m.changing || m.count() > 0 || m.monitoring || m.tracking.isOn() || m.noTouch)
+}
+
+// count returns the number of subscriptions. m may be nil.
+func (m *mirror) count() int {
+	if m == nil {
+		return 0
+	}
+	return m.topics.Len()
+}
+
+// settings returns the requests that recreate all state other than the subscriptions.
+func (m *mirror) settings() [][]byte {
+	requests := m.tracking.requests()
+	if m.noTouch {
+		requests = append(requests, resp.AppendCommand(nil, "CLIENT", "NO-TOUCH", "ON"))
+	}
+	if m.monitoring {
+		requests = append(requests, monitorRequest)
+	}
+	return requests
+}
+
+// save returns the state for the next process. m may be nil.
+func (m *mirror) save() *reload.Subscriptions {
+	if m == nil {
+		return nil
+	}
+	s := m.tracking.save()
+	s.Names, s.Monitoring, s.NoTouch = m.topics.Names(), m.monitoring, m.noTouch
+	return s
+}
+
+// adopt takes over what save has returned.
+func (m *mirror) adopt(s *reload.Subscriptions) {
+	m.topics, m.monitoring, m.noTouch = subscriber.TopicsOf(s.Names), s.Monitoring, s.NoTouch
+	m.tracking.adopt(s)
+}
+
+// takesMessages returns the mirror of a dedicated node queue, and creates it if necessary. From then on the connection
+// expects frames other than replies, such as pub/sub messages.
+func (nq *nodeQueue) takesMessages() *mirror {
+	if nq.mirror == nil {
+		nq.mirror = &mirror{}
+		nq.loop.ownSubscribers++
+	}
+	return nq.mirror
+}
+
+// noteSetting records the node's reply to MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING. to is the REDIRECT target.
+func (nq *nodeQueue) noteSetting(cmd *command.Command, request []byte, on bool, to *redirection, reply []byte) {
+	switch {
+	case reply[0] == '-':
+	case cmd == noTouchCommand:
+		nq.mirror.noTouch = on
+	case cmd == trackingCommand:
+		nq.singleUse = nq.singleUse || on
+		nq.mirror.tracking.set(on, request, to)
+	default:
+		nq.singleUse, nq.mirror.monitoring = true, true
+		nq.owner.noteMonitor(true)
+	}
+}
+
+// endMessages undoes takesMessages.
+func (nq *nodeQueue) endMessages() {
+	if nq.mirror != nil {
+		nq.mirror.tracking.stopWaiting()
+		nq.mirror = nil
+		nq.loop.ownSubscribers--
+	}
+}
+
+// beginChange is called before a request that may change the mirror is queued. The client then keeps its dedicated
+// node queue at least until all its requests are answered.
+func (nq *nodeQueue) beginChange() *mirror {
+	nq.takesMessages().changing = true
+	return nq.mirror
+}
+
+// changesSubscriptions reports whether unanswered requests in nq may change its mirror. nq may be nil.
+// Replies that the proxy generates itself can depend on the subscriptions, so they have to wait in that case.
+func (nq *nodeQueue) changesSubscriptions() bool {
+	return nq != nil && nq.mirror != nil && nq.mirror.changing
+}
+
+// ownerAnswered is called when the client that owns this dedicated node queue has received all its replies. It releases
+// the node queue if the client no longer needs it.
+func (nq *nodeQueue) ownerAnswered() {
+	if nq.mirror != nil && nq.mirror.tracking.flushOwed {
+		nq.flushCache()
+	}
+	switch c := nq.owner; {
+	case c.dedicated != nq:
+		nq.release()
+	case nq.changesSubscriptions():
+		nq.mirror.changing = false
+		c.giveBackDedicated()
+	}
+}
+
+// tracking returns the tracking state of the node queue's connection. It may be nil, as may nq.
+func (nq *nodeQueue) tracking() *tracking {
+	if nq == nil || nq.mirror == nil {
+		return nil
+	}
+	return &nq.mirror.tracking
+}
