@@ -13,7 +13,7 @@ import (
 )
 
 // proxyBase lists the packages under proxy/internal that know nothing of a running proxy.
-var proxyBase = []string{"address", "aggregate", "catalog", "cluster", "contact", "freshness", "link", "rehearsal", "route", "scripts", "tasks", "traffic"}
+var proxyBase = []string{"address", "aggregate", "catalog", "cluster", "contact", "freshness", "login", "multi", "rehearsal", "route", "scripts", "tasks", "traffic"}
 
 // proxyArrows lists what the other packages under proxy/internal may import from there, besides proxyBase. Only
 // package proxy imports the engine or the report, so the request path cannot see the process around it.
@@ -27,8 +27,9 @@ var proxyArrows = map[string][]string{
 	"statuspage":    {"nodeconn"},
 	"report":        {"monitor", "statuspage", "nodeconn", "discovery"},
 	"reload":        {"statuspage", "discovery"},
-	"subscriber":    {"reload"},
-	"engine":        {"subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
+	"link":          {"reload"},
+	"subscriber":    {"link", "reload"},
+	"engine":        {"link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
 }
 
 func TestProxyPackagesPointInOneDirection(t *testing.T) {

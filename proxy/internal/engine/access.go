@@ -79,7 +79,7 @@ func cannotAskAboutLogin(master *nodeQueue) bool {
 	switch {
 	case !master.shard.serves:
 		return !master.ready()
-	case !master.isDown(), master.downReason == noAuth:
+	case !master.isDown(), master.attempts.reason == noAuth:
 		return false
 	}
 	master.dial()

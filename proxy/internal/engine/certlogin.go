@@ -25,8 +25,8 @@ func certificateLogin(c *client) func() {
 		eng, master := c.loop.engine, c.loop.queueSetFor(key).anyMaster()
 		asked := eng.clock.now()
 		c.ask(master, false, func(frame []byte) {
-			if frame == nil && master.loginRefusedAt-asked <= eng.clock.now()-asked { // the handshake was refused since
-				frame, c.access.queryUnanswered = master.loginError, false
+			if refusal := master.login.RefusedSince(asked, eng.clock.now()); frame == nil && refusal != nil {
+				frame, c.access.queryUnanswered = refusal, false
 			}
 			switch {
 			case c.closed:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/subscriber"
 )
 
@@ -187,7 +188,7 @@ func (c *client) flagLetters() string {
 		letter byte
 		on     bool
 	}{{'O', m != nil && m.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', t.isOn()},
-		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watchLost}, {'e', c.noEvict}, {'T', m != nil && m.noTouch}} {
+		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watched == multi.Lost}, {'e', c.noEvict}, {'T', m != nil && m.noTouch}} {
 		if f.on {
 			b.WriteByte(f.letter)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/multi"
 )
 
 // blockInCluster sends a blocking command on a dedicated connection to the shard of its slot. It returns
@@ -83,7 +84,7 @@ const (
 
 // detourSlot returns the slot of a request that follows redirects by a detour, and noSlot for any other.
 func detourSlot(e *entry, request []byte) int {
-	if e.client == nil || e.kind != kindBlocking && (e.cmd != watchCommand || e.kind != kindRead || !e.client.tx.watchPending) {
+	if e.client == nil || e.kind != kindBlocking && (e.cmd != watchCommand || e.kind != kindRead || e.client.tx.watched != multi.Pending) {
 		return noSlot
 	}
 	return slotOf(e.cmd, argumentsOf(request))
@@ -191,11 +192,8 @@ func (d *detour) move(from *nodeQueue, sh *shard, why string) {
 		to, from.singleUse = c.queues.to(sh).newDedicated(c), true
 	}
 	if pause {
-		to.downReason = why
-		to.retryTimer = c.loop.io.After(detourPause, func() {
-			to.retryTimer = nil
-			to.settleSoon()
-		})
+		to.attempts.noteDown(why)
+		to.pauseDialling(detourPause)
 	}
 	if d.asking {
 		to.pushOwn(askingRequest, 1, func(reply []byte) { d.askingDenied = bytes.HasPrefix(reply, []byte("-NOPERM ")) }, nil)

@@ -122,7 +122,7 @@ func (r *router) queueFor(q *routedRequest, k route.Class, args [][]byte) (nq *n
 		return master, nil
 	}
 	q.keys = master.pool.keysOf(q.cmd, args)
-	if k != route.Read || r.client.tx.watching || master.set.key.tracker != nil || eng.masterOnly.active(eng) {
+	if k != route.Read || r.client.tx.watching() || master.set.key.tracker != nil || eng.masterOnly.active(eng) {
 		return master, nil
 	}
 	if nq = r.readerFor(master.pool, q, args); nq == nil {

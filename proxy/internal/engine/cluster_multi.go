@@ -83,7 +83,7 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 	case slot != noSlot:
 		t.pin.slot, t.pin.pinned = slot, true
 	}
-	t.pin.hasMessages = t.pin.hasMessages || sendsMessage(cmd)
+	t.pin.hasMessages = t.pin.hasMessages || route.SendsMessage(cmd)
 	v := t.client.loop.cluster
 	t.pin.publishes = t.pin.publishes || v.order.publishers.include(v, cmd, args)
 	return nil
@@ -111,7 +111,7 @@ func (t *transaction) pool() *queuePool {
 // execInCluster sends the transaction. It returns false if the request has to wait.
 func (t *transaction) execInCluster() bool {
 	switch r := t.client.router; {
-	case t.watching:
+	case t.watching():
 		return t.execWatched()
 	case (!t.pin.pinned || t.pin.publishes || t.pin.hasMessages) && !r.barrier(): // a message must not overtake an earlier request
 		return false

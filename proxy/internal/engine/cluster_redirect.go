@@ -229,8 +229,8 @@ func (d *redirector) nextQueue(q *refusedRequest) (nq *nodeQueue, whyNot string)
 		set = set.untracked()
 	}
 	if nq = bypassGate(d.router.client, set.to(sh).master); nq.isDown() {
-		if nq.loginError != nil && int32(nq.loginRefusedAt-q.since) > 0 {
-			q.loginError = nq.loginError
+		if refusal := nq.login.RefusedSince(q.since, nq.loop.engine.clock.now()); refusal != nil {
+			q.loginError = refusal
 		}
 		nq.dial()
 		return nil, nq.whyNotReady()

@@ -9,6 +9,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/route"
 )
 
 // refusedRequest is a routed request that has to be sent again. The rules are those of redirector.
@@ -112,13 +114,12 @@ func (q *refusedRequest) attempt() (entry, []byte) {
 // unconfirmedReply counts and returns the error for a script whose node was lost before it could confirm
 // its refusal.
 func (q *refusedRequest) unconfirmedReply() []byte {
-	q.entry.client.loop.stats.countOutcome(unknown)
-	return outcomeReply(unknown, &q.entry, q.why+", and could not be asked whether that error came from the script")
+	return q.entry.client.loop.stats.outcomeReply(link.Unknown, &q.entry, q.why+", and could not be asked whether that error came from the script")
 }
 
 // runsUserCode reports whether a command runs a script or function, which can return any error.
 func runsUserCode(cmd *command.Command) bool {
-	return isScript(cmd) || cmd != nil && (cmd.Name == "eval_ro" || cmd.Name == "evalsha_ro" || cmd.Name == "fcall_ro")
+	return route.IsScript(cmd) || cmd != nil && (cmd.Name == "eval_ro" || cmd.Name == "evalsha_ro" || cmd.Name == "fcall_ro")
 }
 
 // noScript does nothing in any script command: it is a Lua comment, and neither a SHA-1 digest nor a

@@ -67,15 +67,15 @@ func (qc *queueConn) deliverRouted(frame []byte) {
 }
 
 // takeStep consumes one reply to a routed entry that has several commands: ASKING and a request, a
-// transaction, or both. The results are those of refusedBySteps.
+// transaction, or both. The results are those of multi.Exec.Reply.
 func (e *entry) takeStep(frame []byte) (reply []byte, stuck bool) {
 	x := e.extra
 	e.repliesLeft--
 	switch {
 	case x.asking && e.repliesLeft == x.replies-1:
 		x.askingDenied = bytes.HasPrefix(frame, []byte("-NOPERM "))
-	case e.cmd == execCommand && (frame[0] == '-' || x.multiRefused):
-		return x.refusedBySteps(frame, e.repliesLeft)
+	case e.cmd == execCommand:
+		return x.exec.Reply(frame, e.repliesLeft, x.commands())
 	}
 	return frame, false
 }

@@ -7,6 +7,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/multi"
+	"holdfast/proxy/internal/route"
 )
 
 // A node must redirect a request whose keys it no longer has, or a write is lost. Some servers skip that
@@ -52,7 +54,7 @@ func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
 	switch {
 	case c.access.queryUnanswered:
 		return false
-	case sendsMessage(cmd) && !set.scripting.isFresh(eng) && !t.pool().master.isDown():
+	case route.SendsMessage(cmd) && !set.scripting.isFresh(eng) && !t.pool().master.isDown():
 		if changes := eng.userChanges.Load(); c.pending == 0 {
 			c.ask(t.pool().dryRunQueue(), true, func(reply []byte) {
 				if reply != nil {
@@ -159,7 +161,7 @@ func afterEmptyTransaction(r *router, guarded routedRequest) routedRequest {
 
 // unguardedReply returns the reply to the guarded request, given the reply to its transaction.
 func unguardedReply(reply []byte) []byte {
-	if reason, aborted := bytes.CutPrefix(reply, []byte(abortedBecause)); aborted {
+	if reason, aborted := bytes.CutPrefix(reply, []byte(multi.AbortedBecause)); aborted {
 		return append([]byte("-"), reason...)
 	}
 	if results, ran := bytes.CutPrefix(reply, []byte("*2\r\n")); ran {
@@ -174,18 +176,13 @@ func (t *transaction) addSlotGuard(guard []byte) {
 	t.addRequest(execPart{place: t.frameCount, cmd: existsCommand, onReply: hide}, guard)
 }
 
-// sendsMessage reports whether cmd is PUBLISH or SPUBLISH. cmd may be nil.
-func sendsMessage(cmd *command.Command) bool {
-	return cmd != nil && (cmd.Full == "publish" || cmd.Full == "spublish")
-}
-
 // runsAfterExec reports whether rule 2 leaves a queued command to the proxy. cmd may be nil.
 func (t *transaction) runsAfterExec(cmd *command.Command) bool {
 	if t.client.router == nil || cmd == nil || !cmd.Has(command.PubSub) {
 		return false
 	}
 	right := t.client.queues.scripting
-	return !sendsMessage(cmd) || right.denied || right.askedAt == 0 && t.checkedByMaster
+	return !route.SendsMessage(cmd) || right.denied || right.askedAt == 0 && t.checkedByMaster
 }
 
 // relayScript runs the command in its arguments.
@@ -201,7 +198,7 @@ func (t *transaction) hideMessages() {
 		if n == 0 || err != nil {
 			break
 		}
-		if cmd := command.Find(args); sendsMessage(cmd) {
+		if cmd := command.Find(args); route.SendsMessage(cmd) {
 			hidden = resp.AppendRequest(hidden, append([][]byte{[]byte("EVAL"), []byte(relayScript), []byte("0")}, args...))
 		} else {
 			hidden = append(hidden, rest[:n]...)

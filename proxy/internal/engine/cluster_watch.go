@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/multi"
 )
 
 // watchInCluster sends WATCH to the shard of its keys, and suspends the client until the reply. It returns
@@ -17,7 +18,7 @@ func (t *transaction) watchInCluster(args [][]byte) bool {
 		return false
 	case !t.pin.accepts(slot):
 		return c.reply(errCrossSlotTransaction)
-	case t.watchLost:
+	case t.watched == multi.Lost:
 		return c.reply(ok)
 	case c.dedicated == nil:
 		var refusal []byte
@@ -33,7 +34,7 @@ func (t *transaction) watchInCluster(args [][]byte) bool {
 	t.sendWatch(c.dedicated, args, x, func(reply []byte) []byte {
 		c.proceed()
 		if isRedirect(reply) { // only a second WATCH, which cannot leave the connection of the first
-			t.loseWatch()
+			t.watched.Lose()
 			return ok
 		}
 		if pin := &t.pin; reply[0] != '-' {
@@ -90,7 +91,7 @@ func (t *transaction) renewWatch() {
 	t.pin.renewed = true
 	t.client.ask(t.client.dedicated, false, func(reply []byte) {
 		if !bytes.Equal(reply, ok) {
-			t.loseWatch()
+			t.watched.Lose()
 		}
 	}, slices.AppendSeq([]string{"WATCH"}, maps.Keys(t.pin.watched))...)
 }

@@ -85,7 +85,7 @@ func (c *client) claim() bool {
 // connection state still need it. If requests are pending, the node queue is returned after their last reply.
 func (r *remoteState) giveBackDedicated() {
 	nq := r.dedicated
-	if nq == nil || nq.owner.tx.watching || nq.mirror.any() {
+	if nq == nil || nq.owner.tx.watching() || nq.mirror.any() {
 		return
 	}
 	r.dedicated = nil
@@ -182,16 +182,9 @@ func (c *client) discardDedicated() {
 	c.current = nil
 }
 
-// loseWatch records that the dedicated connection is gone, and with it the client's WATCH.
-func (t *transaction) loseWatch() {
-	if t.watching {
-		t.watchLost = true
-	}
-}
-
 // blockingRequest is a client's command that may block at the master of a pool. If the connection is lost
 // before the command has changed anything, the command is resent with the remainder of its timeout
-// (lostconn.go).
+// (requeue.go).
 type blockingRequest struct {
 	client *client
 	pool   *queuePool

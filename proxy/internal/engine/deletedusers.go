@@ -4,6 +4,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/login"
 )
 
 // A node closes the connections of a user that is deleted, but those are the proxy's. The proxy closes the user's
@@ -34,7 +35,7 @@ func (nq *nodeQueue) watchesUser() bool {
 	case set.key.stripe < 0 && eng.reload.adopting.Load(): // the connection may be on its way from the previous process
 		return false
 	}
-	return nq.loginRefusedAt == 0 || eng.clock.now()-nq.loginRefusedAt > loginRefusedPause
+	return nq.login.MayTry(eng.clock.now())
 }
 
 // watchUser applies rule 1 to a set that a session has joined.
@@ -44,7 +45,7 @@ func (s *queueSet) watchUser() {
 	}
 	if s.sessions == 1 { // no client is left from before a connection was lost
 		for _, p := range s.pools {
-			p.master.deletionsAtCut = deletionCount{}
+			p.master.login.Cut(login.Deletions{})
 		}
 	}
 	if nq := s.to(s.loop.anyShard()).master; nq.conn == nil && nq.watchesUser() {

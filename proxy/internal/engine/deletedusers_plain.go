@@ -5,6 +5,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/login"
 )
 
 // A server without generations (deletedusers.go) cannot say whether a user has been deleted and created again. The
@@ -37,12 +38,6 @@ func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
 	return x
 }
 
-// deletionCount tells how often a server process has executed the commands that delete users.
-type deletionCount struct {
-	process string // its run ID; empty if the count is unknown
-	calls   int64
-}
-
 // askDeletionCount adds the handshake step for rule 2. The connection must still be logged in as the proxy's own user.
 func (h *handshake) askDeletionCount(qc *queueConn) {
 	if nq := qc.nodeQueue; nq != nq.pool.master || !nq.set.hasDeletableUser() || !nq.shard.hasPlainMaster() {
@@ -51,18 +46,16 @@ func (h *handshake) askDeletionCount(qc *queueConn) {
 	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Err() == nil {
 			stats := resp.ParseInfo(v.Text)
-			qc.handshake.deletions = deletionCount{qc.process, stats.Sub("cmdstat_acl|deluser").Int("calls") + stats.Sub("cmdstat_acl|load").Int("calls")}
+			qc.handshake.deletions = login.Deletions{Process: qc.process, Calls: stats.Sub("cmdstat_acl|deluser").Int("calls") + stats.Sub("cmdstat_acl|load").Int("calls")}
 		}
 		return ""
 	}, "INFO", "commandstats")
 }
 
-// compareDeletionCounts applies rule 2 when a connection has opened.
-func (qc *queueConn) compareDeletionCounts() {
-	nq, now := qc.nodeQueue, qc.handshake.deletions
-	before := nq.deletionsAtCut
-	nq.deletionsAtCut = deletionCount{}
-	if before.process == "" || before.process != now.process || now.calls == 0 || now.calls == before.calls { // CONFIG RESETSTAT lowers the count
+// noteLogin applies rule 2 when a connection has opened.
+func (qc *queueConn) noteLogin() {
+	nq := qc.nodeQueue
+	if !nq.login.Open(qc.handshake.deletions) {
 		return
 	}
 	for _, c := range nq.loop.clients {

@@ -34,7 +34,7 @@ func buildSpecs() []commandSpec {
 			k := route.ClassOf(c)
 			all[c.ID] = commandSpec{
 				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
-				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c) || sendsMessage(c),
+				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c) || route.SendsMessage(c),
 				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
 				late:     c.Full == "flushall" || c.Full == "migrate", slow: mayBeSlow(c),
 			}
@@ -151,7 +151,7 @@ func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, ar
 		return false, c.askGroup(pool, cmd, args, frame)
 	case k == route.Block: // a demoted master would let XREAD block, and so keep the refused write from being resent
 		return lookUpStreams(c, pool, cmd, args) && !(cmd == xreadCommand && c.current.mayRefuseWriteOf(c)), false
-	case sendsMessage(cmd) && c.current.mayRefuseWriteOf(c):
+	case route.SendsMessage(cmd) && c.current.mayRefuseWriteOf(c):
 		return false, publication{c, pool, cmd, args}.sendGuarded(len(frame))
 	}
 	return true, false

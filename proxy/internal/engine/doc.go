@@ -16,7 +16,7 @@
 // client are copied together, and large replies are sent directly from the receive buffer.
 //
 // While a node queue has no connection, it keeps its requests in order (hold.go). After a failover it connects to the
-// new master, asks which of the unanswered requests were executed, and continues (lostconn.go). A plain Redis cannot
+// new master, asks which of the unanswered requests were executed, and continues (connection.go). A plain Redis cannot
 // tell, so its unanswered writes fail with -UNKNOWN.
 //
 // A long-running request delays all clients on its connection. If it is a script, the node reports

@@ -106,7 +106,7 @@ func (c *client) awaitsMoreThanReplies() bool {
 // isDown reports whether the node queue has lost its connection or its master, or cannot get one. A new node queue,
 // which has not tried yet, is not down.
 func (nq *nodeQueue) isDown() bool {
-	return !nq.ready() && (nq.downReason != "" || !nq.shard.serves)
+	return !nq.ready() && (nq.attempts.reason != "" || !nq.shard.serves)
 }
 
 // closeIfDone closes the connection if the client has all its replies and is either marked for closing

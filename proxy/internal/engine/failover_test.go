@@ -112,13 +112,12 @@ func TestNewMasterIsDialledAtOnce(t *testing.T) {
 			for s := range l.pools {
 				nq := s.master
 				nq.disconnect(link.NotExecuted, "the test says so")
-				nq.triedAddr = g.a.addr
 				nq.connectLater("connection refused")
-				nq.dialling = true
+				nq.attempts.begin(g.a.addr)
 				next := *l.anyShard().topology
 				next.Master.Addr = g.b.addr
-				if l.anyShard().setTopology(&next); nq.dialling || nq.retryTimer != nil || nq.failures != 0 {
-					t.Errorf("it waits after %d failures, dialling: %v", nq.failures, nq.dialling)
+				if l.anyShard().setTopology(&next); nq.attempts.state != mayDial || nq.attempts.failures != 0 {
+					t.Errorf("it waits with %+v", nq.attempts)
 				}
 				tried++
 			}

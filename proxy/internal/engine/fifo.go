@@ -376,20 +376,6 @@ func (q *fifo) trim() {
 	}
 }
 
-// takeClient splits q, whose entries must all be unsent. It returns a new queue with the entries of
-// the client c, and appends the remaining entries to the queue others.
-func (q *fifo) takeClient(c *client, others *fifo) (mine *fifo) {
-	mine = &fifo{}
-	q.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == c {
-			mine.push(*e, frame)
-		} else {
-			others.push(*e, frame)
-		}
-	})
-	return mine
-}
-
 // takeAll empties the queue and returns its former contents. The count of answered requests begins again.
 func (q *fifo) takeAll() fifo {
 	old := *q

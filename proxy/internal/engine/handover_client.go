@@ -111,7 +111,7 @@ func (h *handover) offerClient(c *client) {
 // file descriptors for the new process. The state is nil if a connection cannot be transferred yet.
 func (c *client) pack() (s *reload.Client, fds []int) {
 	if c.pending > 0 && c.dedicated != nil && c.current != c.dedicated { // it watches on one shard and is blocked on another
-		c.tx.loseWatch()
+		c.tx.watched.Lose()
 		c.dedicated.discard()
 		c.dedicated = nil
 	}

@@ -82,7 +82,7 @@ func (r *router) restore(s *reload.Slots) {
 	}
 	c := r.client
 	if s == nil {
-		c.tx.loseWatch()
+		c.tx.watched.Lose()
 	} else {
 		c.wait.writes.restore(s, c.loop.cluster)
 		c.tx.pin = slotPin{slot: s.Slot, pinned: s.Pinned, asking: s.Asking, unguarded: s.Unguarded}

@@ -37,7 +37,7 @@ func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
 // state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
 func (s *clusterListeners) adoptListener(c *client, from *reload.NodeQueue) {
 	subs := from.Subscriptions
-	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching {
+	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching() {
 		c.leaving = true
 		c.loop.wake(c)
 		return
@@ -76,5 +76,5 @@ func (t *tracker) adopt(s *reload.NodeQueue) {
 	t.state.adopt(from)
 	t.flush()
 	t.review()
-	from.Tracking, s.Kept = nil, t.client.tx.watching
+	from.Tracking, s.Kept = nil, t.client.tx.watching()
 }

@@ -11,6 +11,7 @@ import (
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/subscriber"
@@ -35,7 +36,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 		Authenticated: c.access.authenticated, Name: c.name, LibName: c.libName, LibVersion: c.libVersion,
 		RepliesOff: c.repliesOff, SkipReplies: c.skipReplies, NoEvict: c.noEvict,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
-		Watching: c.tx.watching, WatchLost: c.tx.watchLost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
+		Watching: c.tx.watching(), WatchLost: c.tx.watched == multi.Lost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
 		UserGeneration: uint64(c.generation),
 	}
 	if c.lastCommand != nil {
@@ -79,11 +80,9 @@ func sortedNames[V any](set map[string]V) (names [][]byte) {
 func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 	s := &reload.Connection{
 		Addr: qc.addr, Native: qc.native, Hello: qc.hello, ClientID: qc.clientID, Position: qc.position,
-		Answered: qc.nodeQueue.fifo.answered, Window: qc.window, UnchangedAt: qc.unchangedAt, Unread: shared.Unread,
+		Answered: qc.nodeQueue.fifo.answered, Unread: shared.Unread,
 	}
-	if qc.numbersRequests {
-		s.Link = qc.id
-	}
+	qc.link.Save(s)
 	return s
 }
 
@@ -138,7 +137,10 @@ func (t *transaction) restore(s *reload.Client, c *client) {
 			commands: m.Commands, bytes: m.Bytes, frames: m.Frames, frameCount: m.FrameCount, keys: freshness.AnyKey,
 		}
 	}
-	t.client, t.watching, t.watchLost, t.watchedKeys = c, s.Watching, s.WatchLost, s.WatchedKeys
+	t.client, t.watchedKeys = c, s.WatchedKeys
+	if t.watched.Answer(s.Watching); s.WatchLost {
+		t.watched.Lose()
+	}
 }
 
 // adoptQueue restores the client's private connection to the master, which the previous proxy process has handed over.
@@ -149,7 +151,7 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 		if subs.HasTracker {
 			newTracker(c).adopt(s)
 		}
-		if !subs.IsEmpty() || s.Blocked == nil && !c.tx.watching {
+		if !subs.IsEmpty() || s.Blocked == nil && !c.tx.watching() {
 			reload.CloseConns(own)
 			l.cluster.listeners.adoptListener(c, s)
 			return
@@ -213,7 +215,7 @@ func (eng *Engine) lacksTLS(link net.Conn) bool {
 // subscriptions.
 func (nq *nodeQueue) reconnect(s *reload.NodeQueue) {
 	if nq.owner != nil {
-		nq.owner.tx.loseWatch()
+		nq.owner.tx.watched.Lose()
 	}
 	group := "?" // unknown, so the subscribers are closed if the master turns out to be in a group
 	if nq.loop.engine.reload.otherData {
@@ -229,7 +231,7 @@ func (nq *nodeQueue) adoptConn(nc *netio.Conn, s *reload.NodeQueue) netio.Sessio
 	qc := &queueConn{
 		nodeQueue: nq, shard: nq.shard, nc: nc, addr: from.Addr, node: nq.loop.nodeAt(from.Addr), open: true, openedAt: nq.loop.engine.clock.now(),
 		native: from.Native, clientID: from.ClientID, position: from.Position,
-		numbersRequests: from.Link != "", id: from.Link, window: from.Window, unchangedAt: from.UnchangedAt,
+		link: link.Open(from.Link, from.Window, from.UnchangedAt),
 	}
 	if qc.native {
 		qc.learnNode(from.Hello)

@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/login"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -18,18 +20,20 @@ import (
 //     permissions for that.
 //  2. Log in as the session's user, and select the protocol and database.
 //  3. Ask a Holdfast node to number the requests, so that their outcomes can be recovered if the
-//     connection is lost (lostconn.go).
+//     connection is lost (package link).
 type handshake struct {
 	steps        []handshakeStep
-	next         func(qc *queueConn) // starts the next phase; nil if there is none
-	answered     bool                // the node has sent a reply, if only that it has too many clients
-	askAgain     bool                // the node denied the proxy's user a handshake command; repeat the commands as the client's user
-	dbSelected   bool                // SELECT has already succeeded on this connection
-	loginRefused bool                // the node rejected the session's credentials
-	nodeFull     bool                // the node is at its connection limit, and refused this connection for a single client
-	otherGroup   bool                // the server does not belong to this group, so its errors are not forwarded to clients
-	generation   generation          // of the session's user, as the node has reported it
-	deletions    deletionCount       // of a plain master, before the login
+	next         func(qc *queueConn)    // starts the next phase; nil if there is none
+	answered     bool                   // the node has sent a reply, if only that it has too many clients
+	askAgain     bool                   // the node denied the proxy's user a handshake command; repeat the commands as the client's user
+	dbSelected   bool                   // SELECT has already succeeded on this connection
+	loginRefused bool                   // the node rejected the session's credentials
+	nodeFull     bool                   // the node is at its connection limit, and refused this connection for a single client
+	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
+	numbering    bool                   // the last phase has begun
+	outcomes     *protocol.LinkOutcomes // what the node knows of the requests of the previous connection; may be nil
+	generation   generation             // of the session's user, as the node has reported it
+	deletions    login.Deletions        // of a plain master, before the login
 }
 
 // handshakeStep is one request of a handshake. The function reply receives the node's answer, and
@@ -202,7 +206,7 @@ func (h *handshake) reply(qc *queueConn, frame []byte) {
 		then := h.next
 		h.next = nil
 		then(qc)
-	case trouble == "" && len(h.steps) == 0 && qc.id == "" && qc.canNumberRequests():
+	case trouble == "" && len(h.steps) == 0 && !h.numbering && qc.canNumberRequests():
 		h.askGeneration(qc)
 		h.numberRequests(qc)
 		h.send(qc)
@@ -218,10 +222,47 @@ func (h *handshake) reply(qc *queueConn, frame []byte) {
 	}
 }
 
+// canNumberRequests reports whether the node should assign sequence numbers to the requests on this
+// connection. A master uses them to report outcomes after a lost connection; a replica only to
+// identify long-running requests.
+func (qc *queueConn) canNumberRequests() bool {
+	return qc.native && !qc.nodeQueue.dryRun && (qc.nodeQueue.leadsToMaster() || qc.hello.Can(protocol.CapShared))
+}
+
+// numberRequests adds the last steps. One asks for the outcomes of the requests that were in flight on the previous
+// connection, if necessary, and one makes the node number the requests on the new connection.
+func (h *handshake) numberRequests(qc *queueConn) {
+	h.numbering = true
+	if question := qc.nodeQueue.lost.Question(); question != nil {
+		question.Overtaken = qc.hello.Can(protocol.CapPipelines)
+		h.add(func(_ *queueConn, v resp.Value) string {
+			h.outcomes = protocol.ParseLinkOutcomes(v)
+			if strings.HasPrefix(v.Text, "BUSY ") { // retry later: the script that keeps the node busy may be a request of the lost connection
+				return v.Text
+			}
+			return ""
+		}, question.Args()...)
+	}
+	if qc.offersCursors() {
+		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
+	}
+	id, shared := link.NewID(), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
+	h.add(func(qc *queueConn, v resp.Value) string {
+		if v.Text == admission.Full {
+			h.nodeFull = true
+			return v.Text
+		}
+		if v.Kind == ':' && v.Int > 0 { // the number of replies that the node stores
+			qc.link = link.Open(id, int(v.Int), qc.position)
+		}
+		return ""
+	}, protocol.LinkArgs(id, shared)...)
+}
+
 // isTemporary reports whether the handshake error in frame is worth a retry: the node is not serving,
 // or is too busy to report the outcome of the requests that were in flight on the previous connection.
 func (nq *nodeQueue) isTemporary(frame []byte) bool {
-	return isRefusal(frame) || bytes.HasPrefix(frame, []byte("-MAX")) || nq.lost != nil && nq.lost.askNext && bytes.HasPrefix(frame, []byte("-BUSY "))
+	return isRefusal(frame) || bytes.HasPrefix(frame, []byte("-MAX")) || nq.lost.Question() != nil && bytes.HasPrefix(frame, []byte("-BUSY "))
 }
 
 // handshakeDone opens the connection for requests.
@@ -231,13 +272,13 @@ func (qc *queueConn) handshakeDone() {
 		qc.fail(qc.addr + " is not the current master: it has restarted or been replaced")
 		return
 	}
-	qc.open, qc.openedAt, nq.userMayBeGone = true, nq.loop.engine.clock.now(), false
+	qc.open, qc.openedAt = true, nq.loop.engine.clock.now()
 	qc.node.failures = 0
 	qc.prepareFreshness()
 	qc.dialSlot.release()
 	qc.startKeepAlive()
 	qc.compareGenerations()
-	qc.compareDeletionCounts()
+	qc.noteLogin()
 	nq.set.key.tracker.connected(qc)
 	nq.connected()
 	if qc.native && !nq.leadsToMaster() {
@@ -251,12 +292,12 @@ func (qc *queueConn) loginFailed(text string) {
 	nq := qc.nodeQueue
 	nq.disconnect(link.Dropped, text)
 	if nq.node != nil { // the node is a replica, and nq.disconnect has already moved the requests to the master's queue
-		nq.loginRefusedAt = max(1, nq.loop.engine.clock.coarse())
+		nq.login.Refuse(nil, max(1, nq.loop.engine.clock.coarse()))
 		return
 	}
 	owner, reply, barred := nq.owner, resp.AppendError(nil, text), qc.handshake.loginRefused
-	nq.loginError, nq.loginRefusedAt = reply, nq.loop.engine.clock.now()
-	deleted := barred && nq.lost != nil && nq.lost.addr == qc.addr // the same node has ended the connection and refuses the user, as after ACL DELUSER
+	nq.login.Refuse(reply, nq.loop.engine.clock.now())
+	deleted := barred && nq.lost != nil && nq.lost.Addr == qc.addr // the same node has ended the connection and refuses the user, as after ACL DELUSER
 	for nq.fifo.len() > 0 {
 		e := *nq.fifo.peek()
 		nq.fifo.pop()
@@ -271,8 +312,7 @@ func (qc *queueConn) loginFailed(text string) {
 		case e.kind == kindLocalReply:
 			e.answer(e.localReply())
 		case e.maybeExecuted():
-			nq.loop.stats.countOutcome(unknown)
-			e.answer(outcomeReply(unknown, &e, lostBeforeReply(qc.addr)))
+			e.answer(nq.loop.stats.outcomeReply(link.Unknown, &e, link.BeforeReply(qc.addr)))
 		default:
 			e.answer(reply)
 		}

@@ -84,7 +84,7 @@ func (nq *nodeQueue) hold() {
 	limitSilence(nq)
 	nq.expire()
 	nq.held.set(nq.shard, int64(nq.fifo.len()), int64(nq.fifo.bytes()))
-	if nq.fifo.len() > 0 || nq.mirror != nil || nq.broadcast.any() || nq.userMayBeGone && nq.set.sessions > 0 || nq.watchesUser() {
+	if nq.fifo.len() > 0 || nq.mirror != nil || nq.broadcast.any() || nq.login.Doubted() && nq.set.sessions > 0 || nq.watchesUser() {
 		nq.dial()
 	}
 	if first := nq.fifo.firstUnsent(); first != nil && nq.holdTimer == nil {
@@ -142,8 +142,7 @@ func (nq *nodeQueue) answerExpired(e entry) {
 	nq.fifo.pop()
 	reply := nq.unavailableReply()
 	if e.maybeExecuted() {
-		nq.loop.stats.countOutcome(unknown)
-		reply = outcomeReply(unknown, &e, fmt.Sprintf("its connection was lost before it replied, and no master could be asked within %s: %s",
+		reply = nq.loop.stats.outcomeReply(link.Unknown, &e, fmt.Sprintf("its connection was lost before it replied, and no master could be asked within %s: %s",
 			nq.loop.engine.cfg.HoldTimeout, nq.whyNotReady()))
 	} else {
 		nq.loop.stats.Unavailable++
@@ -173,8 +172,8 @@ func (nq *nodeQueue) whyNotReady() string {
 		return t.Reason
 	case !t.Serves():
 		return fmt.Sprintf("group %s is in phase %s", t.Group, t.Phase)
-	case nq.downReason != "":
-		return nq.downReason + nq.loop.engine.source.NoFailoverReason()
+	case nq.attempts.reason != "":
+		return nq.attempts.reason + nq.loop.engine.source.NoFailoverReason()
 	case nq.shard.cutOff.active:
 		return contact.ErrCutOff.Error() + nq.loop.engine.source.NoFailoverReason()
 	}

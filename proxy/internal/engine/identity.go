@@ -38,7 +38,7 @@ func takeIdentity(qc *queueConn, v resp.Value) (trouble string) {
 	}
 	slices.SortFunc(id.modules, func(a, b resp.Value) int { return cmp.Compare(a.Pairs()["name"].Text, b.Pairs()["name"].Text) })
 	nq := qc.nodeQueue
-	reconnects := nq == nq.pool.master && nq.downReason != "" // an upgraded Valkey may report the same version as before
+	reconnects := nq == nq.pool.master && nq.attempts.reason != "" // an upgraded Valkey may report the same version as before
 	if id.version != "" && nq.leadsToMaster() && (reconnects || !reflect.DeepEqual(id, l.server)) {
 		l.server = id
 		clear(l.learner.commands)

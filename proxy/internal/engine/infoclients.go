@@ -74,7 +74,7 @@ func (n *census) add(c *client, paused bool) {
 	if c.subscriptionCount() > 0 {
 		n.subscribed++
 	}
-	if c.tx.watching {
+	if c.tx.watching() {
 		n.watching++
 	}
 	input, output := int64(c.conn.Unread()+c.tx.bytes), int64(c.conn.Unsent())

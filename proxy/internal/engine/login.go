@@ -90,7 +90,7 @@ func awaitAdmission(c *client) {
 		case frame != nil && frame[0] != '-':
 			c.access.admit()
 			return
-		case frame != nil || master.downReason == noAuth:
+		case frame != nil || master.attempts.reason == noAuth:
 			c.write(errNoAuth)
 		default:
 			c.write(master.unavailableReply())

@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/route"
 )
 
@@ -33,17 +34,18 @@ type transaction struct {
 	writes            bool // true if a command queued since MULTI may modify data
 	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
 	changesConnection bool // true if a command queued since MULTI changes connection state
-	watching          bool
-	watchPending      bool // the first WATCH is unanswered and may still fail
-	watchLost         bool // the connection with the WATCH was lost, so EXEC must return null
+	watched           multi.Watch
 }
+
+// watching reports whether the client has run WATCH.
+func (t *transaction) watching() bool { return t.watched != multi.Off }
 
 // block encodes the whole transaction (MULTI, the queued commands and EXEC) into buffer, overwriting
 // its contents, and returns the result.
 func (t *transaction) block(buffer []byte) []byte {
-	const multi, exec = "*1\r\n$5\r\nmulti\r\n", "*1\r\n$4\r\nexec\r\n" // lower case, so that MONITOR shows what most clients send
-	buffer = bufpool.Grow(buffer[:0], len(multi)+len(t.frames)+len(exec))
-	return append(append(append(buffer, multi...), t.frames...), exec...)
+	const begin, end = "*1\r\n$5\r\nmulti\r\n", "*1\r\n$4\r\nexec\r\n" // lower case, so that MONITOR shows what most clients send
+	buffer = bufpool.Grow(buffer[:0], len(begin)+len(t.frames)+len(end))
+	return append(append(append(buffer, begin...), t.frames...), end...)
 }
 
 // abort records that a command of the transaction was refused.
@@ -64,7 +66,7 @@ func (t *transaction) reject(cmd *command.Command, reply []byte) bool {
 	}
 	t.end()
 	if reason, ok := bytes.CutPrefix(reply, []byte("-ERR ")); ok {
-		reply = append([]byte(abortedBecause), reason...)
+		reply = append([]byte(multi.AbortedBecause), reason...)
 	}
 	return c.reply(reply)
 }
@@ -128,7 +130,7 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 		t.keys = freshness.AnyKey
 	}
 	t.writes = t.writes || !k.Repeatable()
-	t.publishes, t.stores = t.publishes || sendsMessage(cmd), t.stores || cmd != nil && cmd.Has(command.Write)
+	t.publishes, t.stores = t.publishes || route.SendsMessage(cmd), t.stores || cmd != nil && cmd.Has(command.Write)
 	return checked || c.reply(queuedReply)
 }
 
@@ -159,10 +161,10 @@ func (t *transaction) exec([][]byte) bool {
 		return false
 	case t.aborted:
 		return t.execAborted()
-	case t.watchLost:
+	case t.watched == multi.Lost:
 		t.end()
 		return c.reply(resp.AppendNullArray(nil, c.proto()))
-	case t.commands == 0 && !t.watching:
+	case t.commands == 0 && !t.watching():
 		t.end()
 		return c.reply([]byte("*0\r\n"))
 	case c.router != nil:
@@ -200,7 +202,7 @@ func (t *transaction) exec([][]byte) bool {
 // then routed like one request.
 func (t *transaction) send(nq *nodeQueue) {
 	c := t.client
-	muted, read, replies := c.muted(), !t.writes && !t.watching, int32(t.frameCount)+2
+	muted, read, replies := c.muted(), !t.writes && !t.watching(), int32(t.frameCount)+2
 	if t.pin.hasMessages {
 		t.hideMessages()
 	}
@@ -219,12 +221,12 @@ func (t *transaction) send(nq *nodeQueue) {
 		}
 		c.router.send(q)
 	} else {
-		x := &extra{lastOnly: true, replies: replies, watched: t.watching, runsOnce: t.publishes || t.stores, changesConnection: t.changesConnection}
-		x.onlyPublishes = t.publishes && !t.stores
+		x := &extra{lastOnly: true, replies: replies}
+		x.exec = multi.Exec{Watched: t.watching(), Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores}
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
 			e.kind = kindRead
-		} else if t.watching {
+		} else if t.watching() {
 			x.reply = resp.AppendNullArray(nil, c.proto())
 		}
 		if c.router != nil {
@@ -281,33 +283,6 @@ func (t *transaction) execAborted() bool {
 	return true
 }
 
-// refusedBySteps is called with each of the node's replies to a transaction, and with the number of
-// replies still to come. It returns the reply to use instead. The proxy has already answered each
-// command with QUEUED, so if the node rejects one, the first such error is added to the EXEC reply. If
-// the ACL denied MULTI and the commands ran one by one, the EXEC reply says so. If the ACL denied only
-// EXEC, the second result is true: the transaction is still open on the node.
-func (x *extra) refusedBySteps(frame []byte, left int32) (reply []byte, stuck bool) {
-	switch {
-	case left == x.commands()-1:
-		x.multiRefused = frame[0] == '-'
-	case left > 0:
-		if x.reason == nil && frame[0] == '-' {
-			x.reason = bytes.Clone(bytes.TrimPrefix(frame, []byte("-")))
-		}
-		x.ranAlone = x.ranAlone || x.multiRefused && frame[0] != '-' && !bytes.Equal(frame, queuedReply)
-	case x.ranAlone:
-		return appendError("UNKNOWN outcome of EXEC: the user has lost the right to run MULTI, so the commands after it were executed one by one"), false
-	case x.reason != nil && bytes.Equal(frame, errAborted):
-		return append([]byte(abortedBecause), x.reason...), false
-	default:
-		return frame, bytes.HasPrefix(frame, []byte("-NOPERM ")) && !x.multiRefused
-	}
-	return frame, false
-}
-
-// abortedBecause begins a reply to EXEC that names the error which aborted the transaction.
-const abortedBecause = "-EXECABORT Transaction discarded because of: "
-
 var execCommand = command.Lookup([]byte("exec"))
 
 func (t *transaction) discard([][]byte) bool {
@@ -352,14 +327,13 @@ func (t *transaction) watch(args [][]byte) bool {
 // sendWatch queues WATCH with x in nq, the client's dedicated node queue. The client gets what onReply makes of the
 // reply.
 func (t *transaction) sendWatch(nq *nodeQueue, args [][]byte, x *extra, onReply func(reply []byte) []byte) {
-	c, first := t.client, !t.watching
+	c, first := t.client, t.watched.Send()
 	t.watchedKeys += int32(len(args) - 1)
-	t.watching, t.watchPending = true, t.watchPending || first
 	x.rewriteWith(func(reply []byte) []byte {
-		if reply = onReply(reply); first { // a connection that was lost before this reply does not affect the WATCH
-			t.watching, t.watchPending, t.watchLost = reply[0] != '-', false, false
+		if reply = onReply(reply); first {
+			t.watched.Answer(reply[0] != '-')
 		}
-		if first && !t.watching {
+		if first && !t.watching() {
 			t.watchedKeys = 0
 			c.giveBackDedicated()
 		}
@@ -377,7 +351,9 @@ var (
 
 // endsWatch reports whether the request clears a WATCH on the node: it is UNWATCH, or an EXEC after
 // WATCH.
-func (e *entry) endsWatch() bool { return e.cmd == unwatchCommand || e.extra != nil && e.extra.watched }
+func (e *entry) endsWatch() bool {
+	return e.cmd == unwatchCommand || e.extra != nil && e.extra.exec.Watched
+}
 
 func (t *transaction) unwatch([][]byte) bool {
 	t.endWatch()
@@ -388,9 +364,9 @@ func (t *transaction) unwatch([][]byte) bool {
 // nothing else needs it.
 func (t *transaction) endWatch() {
 	c := t.client
-	if t.watching && c.dedicated != nil {
+	if t.watching() && c.dedicated != nil {
 		c.dedicated.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
 	}
-	t.watching, t.watchLost, t.watchedKeys, t.pin = false, false, 0, slotPin{}
+	t.watched, t.watchedKeys, t.pin = multi.Off, 0, slotPin{}
 	c.giveBackDedicated()
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"time"
 
-	"holdfast/backend/netio"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
@@ -99,63 +98,6 @@ func (n *node) noteStanding(l *loop, r freshness.Replication) {
 
 // isWithinMaxLag reports whether the node's data is no older than max-replica-lag.
 func (n *node) isWithinMaxLag(eng *Engine) bool { return n.lagKnown && n.lag <= eng.cfg.MaxReplicaLag }
-
-// maxDials is how many single-client connections one event loop may be opening to one node at the same
-// time. Further attempts wait in a dialQueue.
-const maxDials = 32
-
-// dialQueue limits how many single-client connections an event loop opens to one node at the same
-// time. After a failover, thousands of them must be reopened. If all their TLS handshakes ran at once,
-// none would finish within connect-timeout, and they would also delay the connections that clients
-// share.
-type dialQueue struct {
-	running int
-	waiting []func() (started bool)
-}
-
-// add calls dial as soon as fewer than maxDials connection attempts are running. If dial returns true,
-// the caller must call q.done when that attempt ends.
-func (q *dialQueue) add(dial func() (started bool)) {
-	q.waiting = append(q.waiting, dial)
-	q.advance()
-}
-
-// done records that a connection attempt has ended, and starts the next waiting attempt.
-func (q *dialQueue) done() {
-	q.running--
-	q.advance()
-}
-
-func (q *dialQueue) advance() {
-	for q.running < maxDials && len(q.waiting) > 0 {
-		dial := q.waiting[0]
-		q.waiting[0], q.waiting = nil, q.waiting[1:]
-		if dial() {
-			q.running++
-		}
-	}
-}
-
-// dialSlot represents one of the concurrent connection attempts that a dialQueue allows. A connection
-// keeps its slot until its handshake is done, so that connections become usable batch by batch,
-// instead of all advancing slowly together.
-type dialSlot struct {
-	done  func() // returns the slot to the dialQueue; nil once released
-	timer *netio.Timer
-}
-
-// maxSlotHold is how long a handshake counts toward maxDials, the limit on concurrent connection
-// attempts, so that hanging handshakes do not block other attempts.
-const maxSlotHold = 3 * time.Second
-
-// release frees the slot for the next connection attempt. Further calls do nothing.
-func (s *dialSlot) release() {
-	if done := s.done; done != nil {
-		s.timer.Stop()
-		*s = dialSlot{}
-		done()
-	}
-}
 
 // NotePoll implements monitor.Loops.
 func (eng *Engine) NotePoll(p monitor.Poll) {

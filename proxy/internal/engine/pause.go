@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/route"
 )
 
 // The values of sessionKey.stripe during a writePause or a groupPause. Nothing else uses them.
@@ -47,7 +48,7 @@ func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool
 		}
 	case cmd == nil:
 		key.stripe = stripeByName(args[0])
-	case isScript(cmd) && len(args) > 1 && (cmd.Name != "eval" || bytes.HasPrefix(args[1], []byte("#!"))):
+	case route.IsScript(cmd) && len(args) > 1 && (cmd.Name != "eval" || bytes.HasPrefix(args[1], []byte("#!"))):
 		key.stripe = stripeByName(args[1]) // it runs if it has the flag no-writes
 	case isPaused(cmd) || cmd == execCommand && anyPaused(c.tx.frames):
 		key.stripe = pausedWrites

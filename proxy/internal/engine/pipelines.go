@@ -33,7 +33,7 @@ type noticeBuffers struct {
 func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
 	nq := qc.nodeQueue
 	if !p.checked {
-		p.checked, p.wanted = true, qc.numbersRequests && nq.leadsToMaster() && qc.hello.Can(protocol.CapPipelines)
+		p.checked, p.wanted = true, qc.link.Numbered() && nq.leadsToMaster() && qc.hello.Can(protocol.CapPipelines)
 	}
 	if !p.wanted || n == 0 {
 		return nil

@@ -38,7 +38,7 @@ func (nq *nodeQueue) mayRefuseWriteOf(c *client) bool {
 
 // needsBarrier reports whether rule 4 applies to e, which is about to be held in nq.
 func (nq *nodeQueue) needsBarrier(e *entry) bool {
-	overtakes := sendsMessage(e.cmd) || e.extra != nil && e.extra.onlyPublishes || e.cmd == xreadCommand && e.kind == kindBlocking
+	overtakes := route.SendsMessage(e.cmd) || e.extra != nil && e.extra.exec.Publishes && !e.extra.exec.Stores || e.cmd == xreadCommand && e.kind == kindBlocking
 	return overtakes && e.client != nil && nq.hasRefusableWrite(e.client, e.client.pending-1)
 }
 
@@ -49,7 +49,7 @@ func (nq *nodeQueue) hasRefusableWrite(c *client, requests int) bool {
 	if requests <= 0 || nq.loop.cluster != nil || !mayBePlain {
 		return false
 	}
-	if qc := nq.conn; qc != nil && qc.toResend != nil && qc.toResend.hasClient(c) { // the next master may refuse it too
+	if qc := nq.conn; qc != nil && qc.resend.has(c) { // the next master may refuse it too
 		return true
 	}
 	for e := range nq.fifo.newestFirst {
@@ -57,7 +57,7 @@ func (nq *nodeQueue) hasRefusableWrite(c *client, requests int) bool {
 			continue
 		}
 		if e.mayHaveChanged() {
-			return !sendsMessage(e.cmd) || e.extra != nil // a message without a guard has waited for such writes, up to maxBarriers
+			return !route.SendsMessage(e.cmd) || e.extra != nil // a message without a guard has waited for such writes, up to maxBarriers
 		}
 		if requests--; requests == 0 {
 			break

@@ -115,8 +115,8 @@ func (r *resubscription) add(nq *nodeQueue, hearsEvents bool) {
 	}
 	r.missing.Add(1)
 	nq.awaited = awaited{by: r}
-	if nq.retryTimer != nil { // publishers would wait for the end of its backoff
-		nq.forgetAttempts()
+	if nq.attempts.state == pausing { // publishers would wait for the end of its backoff
+		nq.attempts.forget()
 		nq.settleSoon()
 	}
 }

@@ -119,8 +119,8 @@ func TestSubscribersOutlastTheLoadingOfAMaster(t *testing.T) {
 // prolongBackoff keeps the loop's subscribers that wait for their next connection attempt waiting, and counts them.
 func prolongBackoff(l *loop) (n int) {
 	prolong := func(nq *nodeQueue) {
-		if nq.retryTimer != nil && nq.hasSubscribers() {
-			nq.retryTimer.Stop()
+		if nq.attempts.state == pausing && nq.hasSubscribers() {
+			nq.attempts.pause()
 			n++
 		}
 	}

@@ -104,7 +104,7 @@ func (s *subscriptionChange) send() {
 		}
 	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
-	lastRefusal := b.nq.loginRefusedAt
+	queuedAt := b.nq.loop.engine.clock.now()
 	b.nq.pushOwn(request, len(batch), func(reply []byte) {
 		if reply[0] == '-' {
 			s.refused(reply)
@@ -115,7 +115,7 @@ func (s *subscriptionChange) send() {
 			s.send()
 		}
 	}, func() {
-		s.client.loop.io.Post(func() { s.retry(b.nq, lastRefusal) })
+		s.client.loop.io.Post(func() { s.retry(b.nq.login.RefusedSince(queuedAt, b.nq.loop.engine.clock.now())) })
 	})
 }
 
@@ -129,15 +129,15 @@ func (s *subscriptionChange) refused(reply []byte) {
 	s.client.loop.io.After(subscribeRetry, s.send)
 }
 
-// retry continues after nq has dropped the request. It queues the request again at once, so that the next master gets
-// it before publishers continue. lastRefusal is the value that nq.loginRefusedAt had when the request was queued.
-func (s *subscriptionChange) retry(nq *nodeQueue, lastRefusal uint32) {
-	if nq.loginRefusedAt == lastRefusal || s.deadline == nil {
+// retry continues after a node queue has dropped the request. It queues the request again at once, so that the next master gets
+// it before publishers continue. refusal is the error with which the master has meanwhile rejected the login, or nil.
+func (s *subscriptionChange) retry(refusal []byte) {
+	if refusal == nil || s.deadline == nil {
 		s.send()
 		return
 	}
-	s.endSubscribe(nq.loginError)
-	if bytes.HasPrefix(nq.loginError, []byte("-WRONGPASS ")) || bytes.HasPrefix(nq.loginError, []byte("-NOAUTH ")) {
+	s.endSubscribe(refusal)
+	if bytes.HasPrefix(refusal, []byte("-WRONGPASS ")) || bytes.HasPrefix(refusal, []byte("-NOAUTH ")) {
 		s.client.logOut()
 	}
 }

@@ -23,7 +23,9 @@ func (qc *queueConn) takePush(frame []byte) bool {
 	case protocol.MessageCursor:
 		qc.nodeQueue.restorer.Mark(f.Cursor())
 	case protocol.StillBlocked:
-		qc.stillBlocked(f.Position)
+		if q := &qc.nodeQueue.fifo; q.inFlight() > 0 && q.peek().kind == kindBlocking {
+			qc.link.Unchanged(f.Position)
+		}
 	case protocol.Refused:
 		qc.refused(string(f.Code), string(f.Text))
 	case protocol.SlowScript:
@@ -96,11 +98,7 @@ func (qc *queueConn) leaveToSlowScript() {
 	mine := nq.pool.newNodeQueue()
 	mine.owner, mine.dedicated, mine.conn = c, true, qc
 	mine.fifo.answered = nq.fifo.answered
-	others := fifo{}
-	if qc.toResend != nil {
-		qc.toResend, qc.laterWrites = qc.toResend.takeClient(c, &others), nil
-	}
-	first := true
+	others, first := qc.resend.keepOnly(c), true
 	nq.fifo.each(func(e *entry, frame []byte, sent bool) {
 		switch {
 		case first:
@@ -116,9 +114,8 @@ func (qc *queueConn) leaveToSlowScript() {
 			others.push(*e, frame)
 		}
 	})
-	nq.fifo, nq.conn = others, nil
-	nq.graceTimer.Stop()
-	nq.graceTimer = nil
+	nq.fifo = others
+	nq.detach()
 	nq.settleSoon()
 	if c == nil { // the script's client has disconnected; the script keeps running on the node
 		qc.abandon()

@@ -1,10 +1,6 @@
 package engine
 
 import (
-	"bytes"
-	"errors"
-	"math"
-
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -33,7 +29,6 @@ type queueConn struct {
 	checksMsetex    finding
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
-	peerMayHaveDied bool   // the connection error is consistent with a crash of the node
 	native          bool   // true for a Holdfast node, false for a plain Redis
 	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
 	knowsRounds     bool   // the node has the commands for fresh reads
@@ -43,29 +38,11 @@ type queueConn struct {
 	position        protocol.Position   // the node's replication position as of its latest replies
 	reached         protocol.Position   // the position of the last HOLDFAST REACH that was queued
 	positionIsNew   bool                // no reply has arrived since the node last reported its replication position
-	// toResend collects the requests to send again on the next connection (refusal.go). It is normally
-	// nil. It is created when a plain Redis refuses a request, or when a Holdfast node withholds a
-	// read's reply because replica acknowledgements are missing. From then on nothing more is sent on
-	// this connection. Each reply that still arrives determines whether its request is resent.
-	toResend *fifo
-	// laterWrites holds the writes that were in flight when the proxy began to collect requests in
-	// toResend for a Holdfast node. laterWritesFrom is the index of the oldest queued request at that
-	// time. The proxy uses both to avoid resending a read whose client has since written to the same
-	// keys.
-	laterWrites     laterWrites
-	laterWritesFrom uint
-	refusal         string // why the requests in toResend were not served, for error messages
-	positionAsked   bool   // a HOLDFAST EPOCH query for the node's position is unanswered
+	positionAsked   bool                // a HOLDFAST EPOCH query for the node's position is unanswered
 
-	// The following fields are used if the node assigns sequence numbers to the requests, so that
-	// their outcomes can be recovered after a lost connection (lostconn.go).
-	numbersRequests bool                   // the node assigns sequence numbers to the requests on this connection
-	id              string                 // random ID by which the node knows this connection; sent with HOLDFAST LINK
-	window          int                    // maximum number of unanswered requests; the node keeps this many replies in case the connection is lost
-	unchangedAt     protocol.Position      // a replication position at which none of the unanswered requests had taken effect
-	outcomes        *protocol.LinkOutcomes // the node's report of what happened to the requests sent on the previous connection; may be nil
-	longRequest     uint64                 // sequence number of the request that the node has been executing for a long time; 0 if there is none
-	notices         pipelineNotices
+	link    link.Link
+	notices pipelineNotices
+	resend  *resend // nil until the node refuses a request; from then on nothing more is sent
 
 	process  string // run ID of the master at the other end, if the shard has terms; empty if unknown
 	term     uint32 // shard.term when requests were last sent
@@ -84,16 +61,7 @@ func newQueueConn(nq *nodeQueue, conn *netio.Conn, addr string) *queueConn {
 }
 
 // takesRequests reports whether requests may be sent on the connection.
-func (qc *queueConn) takesRequests() bool { return qc.open && qc.toResend == nil }
-
-// room returns how many more requests may be sent before further replies arrive. A node that numbers the requests
-// stores only qc.window replies for recovery after a lost connection.
-func (qc *queueConn) room() int {
-	if !qc.numbersRequests {
-		return math.MaxInt
-	}
-	return max(qc.window-qc.nodeQueue.fifo.inFlight(), 0)
-}
+func (qc *queueConn) takesRequests() bool { return qc.open && qc.resend == nil }
 
 // abandon closes the connection and detaches it from its node queue. The queue remains usable.
 func (qc *queueConn) abandon() {
@@ -102,40 +70,12 @@ func (qc *queueConn) abandon() {
 	qc.dialSlot.release()
 }
 
-// Closed implements netio.Session: the node, or an error, has ended the connection.
-func (qc *queueConn) Closed(_ *netio.Conn, err error) {
-	if qc.nodeQueue == nil {
-		return
-	}
-	why := qc.addr + " closed the connection"
-	if err != nil {
-		why = "the connection to " + qc.addr + " was lost: " + err.Error()
-	}
-	if qc.open {
-		qc.nodeQueue.deletionsAtCut = qc.handshake.deletions
-	} else if !qc.handshake.answered { // a relay accepts connections while the node behind it is down
-		qc.nodeQueue.loop.engine.logUnreachable(qc.addr, errors.New(why))
-	}
-	qc.peerMayHaveDied = mayHaveDied(err)
-	qc.node.hasClosed = qc.node.hasClosed || qc.open
-	nq := qc.nodeQueue
-	nq.disconnect(link.CauseOf(err), why)
-	nq.connectLater(why)
-}
-
 // Drained implements netio.Draining. It is called when the connection can accept output again, and
 // resumes sending.
 func (qc *queueConn) Drained(*netio.Conn) {
 	if qc.nodeQueue != nil {
 		qc.nodeQueue.settleSoon()
 	}
-}
-
-// fail drops the connection and schedules a reconnect.
-func (qc *queueConn) fail(why string) {
-	nq := qc.nodeQueue
-	nq.disconnect(link.Dropped, why)
-	nq.connectLater(why)
 }
 
 // Data implements netio.Session. It processes the node's replies and returns the number of bytes
@@ -202,8 +142,8 @@ func (qc *queueConn) deliver(in []byte) int {
 	if nq.fifo.hasUnsent() { // requests that were kept back for a larger batch may be sent now
 		nq.settleSoon()
 	}
-	if qc.toResend != nil && qc.nodeQueue != nil {
-		qc.finishResend()
+	if qc.resend != nil && qc.nodeQueue != nil && nq.fifo.inFlight() == 0 {
+		qc.fail(qc.resend.why) // the refused requests are resent on the next connection
 	}
 	if nq.graceTimer != nil && qc.nodeQueue == nq.pool.master && nq.fifo.inFlight() == 0 {
 		nq.disconnect(link.Dropped, masterChanged) // the replaced master has answered everything
@@ -293,7 +233,7 @@ func (qc *queueConn) mayBeSpecial(frame []byte) bool {
 			return true
 		}
 	}
-	return qc.toResend != nil || qc.nodeQueue.mirror != nil || qc.nodeQueue.broadcast != nil
+	return qc.resend != nil || qc.nodeQueue.mirror != nil || qc.nodeQueue.broadcast != nil
 }
 
 // deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
@@ -339,14 +279,14 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 		return
 	case frame[0] == '-' && nq.dedicated && nq.loop.cluster != nil && qc.takeDetour(frame):
 		return
-	case qc.toResend != nil && nq.fifo.peek().refused():
-		qc.takeRefusedBlock()
+	case qc.resend != nil && nq.fifo.peek().extra != nil && nq.fifo.peek().extra.refused:
+		qc.refuseHead()
 		return
 	case frame[0] == '-' && !qc.native && (isRefusal(frame) || qc.isRecall(frame)) && qc.takeRefusal(frame):
 		return
 	case frame[0] == '*' && !qc.native && qc.refusesScriptInExec(frame) && qc.takeRefusal(frame):
 		return
-	case qc.toResend != nil && qc.holdBackReply(frame):
+	case qc.holdBackReply(frame):
 		return
 	}
 	qc.deliverReply(frame)
@@ -371,8 +311,8 @@ func (qc *queueConn) deliverReply(frame []byte) {
 	}
 	woken := e.kind == kindBlocking && e.keys != freshness.NoKeys && !qc.positionIsNew
 	stuck := false
-	if e.cmd == execCommand && x != nil && x.lastOnly && (frame[0] == '-' || x.multiRefused) {
-		frame, stuck = x.refusedBySteps(frame, e.repliesLeft)
+	if e.cmd == execCommand && x != nil && x.lastOnly {
+		frame, stuck = x.exec.Reply(frame, e.repliesLeft, x.commands())
 	}
 	if done {
 		if qc.shard.term != 0 {
@@ -408,12 +348,4 @@ func (qc *queueConn) deliverReply(frame []byte) {
 	if stuck && qc.nodeQueue != nil {
 		qc.fail("a transaction is open on the connection to " + qc.addr)
 	}
-}
-
-// isRefusal reports whether an error reply of a plain Redis says that this node does not serve
-// the request now. The proxy then finds a node that does; the client must not see the error.
-func isRefusal(frame []byte) bool {
-	return bytes.HasPrefix(frame, []byte("-READONLY ")) || bytes.HasPrefix(frame, []byte(abortedBecause+"READONLY ")) ||
-		bytes.HasPrefix(frame, []byte("-LOADING ")) || bytes.HasPrefix(frame, []byte("-MASTERDOWN ")) || bytes.HasPrefix(frame, []byte("-UNBLOCKED force unblock ")) ||
-		bytes.HasPrefix(frame, []byte("-ERR WAIT cannot be used with replica ")) || bytes.HasPrefix(frame, []byte("-ERR WAITAOF cannot be used with replica "))
 }

@@ -185,7 +185,7 @@ func (w *waitingReads) add(pool *queuePool, c *client) bool {
 		r.waitingSince = 0
 		c.loop.stats.Unavailable++
 		why := "was fresh enough for this read"
-		if slices.ContainsFunc(pool.replicas, func(nq *nodeQueue) bool { return nq.comparedRights == otherRights }) {
+		if slices.ContainsFunc(pool.replicas, func(nq *nodeQueue) bool { return nq.rights.Differs() }) {
 			why = "gives this user the rights that it has at the master (compare ACL GETUSER on the nodes), so none served this read"
 		}
 		return c.reply(appendError("UNAVAILABLE no replica " + why + " within " + eng.cfg.HoldTimeout.String()))
@@ -198,10 +198,6 @@ func (w *waitingReads) add(pool *queuePool, c *client) bool {
 	}
 	return false
 }
-
-// loginRefusedPause is how long a replica that refused to log in a user is not tried again for
-// that user, in ms.
-const loginRefusedPause = 1000
 
 const replicaCheck = 5 * time.Millisecond
 

@@ -3,6 +3,8 @@ package engine
 import (
 	"bytes"
 	"context"
+
+	"holdfast/proxy/internal/link"
 )
 
 // recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
@@ -47,4 +49,13 @@ func (qc *queueConn) awaitsRecall() bool {
 // isRecall reports whether a reply is the error that recallBlocked has caused.
 func (qc *queueConn) isRecall(reply []byte) bool {
 	return qc.recalled && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked "))
+}
+
+// aloneKnowsAnOutcome reports whether qc leads to a working replica, and has a request in flight about which the next
+// master knows nothing, such as ACL SETUSER. It applies only if the proxy has seen no switchover begin: it cannot tell
+// one that it has missed from a failover, and would give up on the old master too soon.
+func (qc *queueConn) aloneKnowsAnOutcome() bool {
+	q := &qc.nodeQueue.fifo
+	at := q.find(func(e *entry) bool { return e.mayHaveChanged() && !link.LeavesTrace(e.cmd, qc.hello) })
+	return !qc.shard.planned && qc.link.Numbered() && at >= 0 && at < q.inFlight() && hasWorkingReplica(qc.shard.topology, qc.addr)
 }

@@ -50,7 +50,7 @@ func hasReplicaError(reply []byte) bool {
 // another of its commands has had an effect.
 func (qc *queueConn) refusesScriptInExec(reply []byte) bool {
 	e := qc.nodeQueue.fifo.peek()
-	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.watched && !e.extra.runsOnce && qc.shard.loop.cluster == nil && qc.noteRefusedScript(e, reply)
+	return e.cmd == execCommand && e.kind == kindWrite && e.extra != nil && !e.extra.exec.Watched && !e.extra.exec.Publishes && !e.extra.exec.Stores && qc.shard.loop.cluster == nil && qc.noteRefusedScript(e, reply)
 }
 
 // resolveRefusedScripts runs when a new connection has opened. If the master is still the same, the

@@ -23,7 +23,7 @@ func newRehearser(c *client) *rehearser {
 // when it no longer does.
 func (r *rehearser) dispatch(cmd *command.Command, args [][]byte, frame []byte) bool {
 	c, eng := r.client, r.client.loop.engine
-	reason := r.judge.Examine(rehearsal.Session{DB: c.queues.key.db, InMulti: c.tx.inMulti, Watching: c.tx.watching}, cmd, args)
+	reason := r.judge.Examine(rehearsal.Session{DB: c.queues.key.db, InMulti: c.tx.inMulti, Watching: c.tx.watching()}, cmd, args)
 	if reason == "" {
 		return c.dispatchTo(c.loop.shards[0], cmd, args, frame)
 	}

@@ -111,7 +111,7 @@ func (w *replicaWatch) checkConn(nq *nodeQueue, p *stallState) {
 func (w *replicaWatch) returnTo(n *node) {
 	for s := range w.loop.pools {
 		for _, nq := range s.replicas {
-			if nq.node == n && nq.triedAddr != "" && s.set.sessions > 0 {
+			if nq.node == n && nq.attempts.addr != "" && s.set.sessions > 0 {
 				nq.dial()
 			}
 		}
@@ -136,7 +136,7 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 			return
 		}
 		number += e.requests()
-		if e.client != nil && (number == qc.longRequest || !qc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
+		if e.client != nil && (qc.link.RunsLong(number, 1) || !qc.native && e.cmd != nil && e.cmd.Cats&command.CatSlow != 0) {
 			long, request = e, frame
 		}
 	})
@@ -148,9 +148,9 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 // a client's reads, that client's reads are not moved either, because they would overtake the refused
 // read.
 func (nq *nodeQueue) moveOthersToMaster(stay []*client) {
-	to, refused := nq.pool.master, nq.conn.toResend
+	to, refused := nq.pool.master, nq.conn.resend
 	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == nil || slices.Contains(stay, e.client) || refused != nil && refused.hasClient(e.client) {
+		if e.client == nil || slices.Contains(stay, e.client) || refused.has(e.client) {
 			return
 		}
 		e.noteMove(to)

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/route"
 )
 
@@ -115,7 +116,8 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 	l := g.p.allLoops()[0]
 	l.io.Post(func() { // in one step, so that no check comes before the replica's report
 		nq := l.clients[1].pinnedPool().replicas[0]
-		nq.node.executesLong, nq.conn.longRequest = true, nq.fifo.answered+uint64(nq.fifo.len())+1
+		nq.node.executesLong = true
+		reportNextAsLong(nq)
 		for id := range int64(2) {
 			l.clients[id+1].send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
 		}
@@ -197,4 +199,11 @@ func TestMasterAmongTheReplicasIsPolledOnceARound(t *testing.T) {
 	if took := time.Since(began); asked > 10+int(took/fastPoll) {
 		t.Errorf("%d polls in %v", asked, took)
 	}
+}
+
+// reportNextAsLong does what the node's report does that the next request queued in nq runs for a long time.
+func reportNextAsLong(nq *nodeQueue) {
+	var s reload.Connection
+	nq.conn.link.Save(&s)
+	nq.conn.link.NoteLong(protocol.LongRequest{Link: s.Link, Number: nq.fifo.answered + uint64(nq.fifo.len()) + 1})
 }

@@ -8,18 +8,19 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/multi"
 )
 
 // Replies that the proxy generates itself.
 var (
 	ok          = []byte("+OK\r\n")
 	pong        = []byte("+PONG\r\n")
-	queuedReply = []byte("+QUEUED\r\n")
+	queuedReply = []byte(multi.Queued)
 
 	errNoAuth    = appendError(noAuth)
 	errSyntax    = appendError("ERR syntax error")
 	errBadName   = appendError("ERR Client names cannot contain spaces, newlines or special characters.")
-	errAborted   = appendError("EXECABORT Transaction discarded because of previous errors.")
+	errAborted   = []byte(multi.Aborted)
 	errProtected = appendError("DENIED The proxy runs in protected mode because protected-mode is enabled and no password is set: it takes connections from the loopback interface only. Set requirepass, or protected-mode no.")
 	errMaxOpen   = appendError("ERR max number of clients reached")
 )

@@ -76,7 +76,7 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	defer resume()
 	awaitLoop(t, g, "the long read is sent", func(l *loop) bool {
 		nq := l.clients[1].pinnedPool().replicas[0]
-		nq.conn.longRequest = nq.fifo.answered + uint64(nq.fifo.len()) + 1
+		reportNextAsLong(nq)
 		l.clients[1].send(nq, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
 		nq.node.executesLong = true
 		return true

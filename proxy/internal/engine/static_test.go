@@ -192,7 +192,7 @@ func TestSubscriber(t *testing.T) {
 			testkit.Eventually(t, "the proxy finds the port closed", func() (found bool) {
 				runOnLoops(p, func(l *loop) {
 					for _, c := range l.clients {
-						found = found || c.dedicated != nil && strings.Contains(c.dedicated.downReason, "refused")
+						found = found || c.dedicated != nil && strings.Contains(c.dedicated.attempts.reason, "refused")
 					}
 				})
 				return found

@@ -105,50 +105,17 @@ func (s *queueSet) noteRefusedAsker(a userRights) {
 	}
 }
 
-// Redis does not replicate users: ACL SETUSER on the master changes nothing on its replicas. So a
-// replica serves a user's reads only while it gives that user the same permissions as the master. The
-// proxy compares the permissions every second while it has reads for the replica, and immediately
-// after an ACL change through this proxy. If no user may run ACL GETUSER, the operator has to keep the
-// nodes' users identical.
-
-// rightsComparison is the result of comparing a user's permissions at a replica with those at the
-// master.
-type rightsComparison uint8
-
-const (
-	unknownRights rightsComparison = iota
-	sameRights
-	otherRights
-)
-
-const (
-	compareEvery = 1000 // ms between comparisons of a user's permissions on master and replica
-	compareRetry = 100  // ms until an unanswered comparison of a user's permissions on master and replica is retried
-	// compareTimeout is how long, in milliseconds, reads avoid a replica whose ACLs could not be
-	// compared with the master's. After that the replica is used anyway, so that a hung master does
-	// not keep replicas from serving.
-	compareTimeout = 500
-)
-
 // hasMastersRights reports whether the replica gives the node queue's user the same ACL permissions as the master does.
 // It starts a new comparison if the last one is outdated.
 func (nq *nodeQueue) hasMastersRights() bool {
-	eng := nq.loop.engine
-	now := eng.clock.coarse()
-	if changes := eng.userChanges.Load(); nq.userChanges != changes || nq.rightsWantedAt == 0 {
-		nq.comparedRights, nq.userChanges, nq.rightsWantedAt, nq.rightsComparedAt = unknownRights, changes, max(1, now), 0
+	now := max(1, nq.loop.engine.clock.coarse())
+	if nq.rights.Due(nq.loop.engine.userChanges.Load(), now) {
+		nq.compareRights(now)
 	}
-	switch age := now - nq.rightsComparedAt; {
-	case nq.rightsComparedAt == 0, age >= compareEvery, age >= compareRetry && nq.comparedRights == unknownRights:
-		nq.compareRights(max(1, now))
-	}
-	if nq.comparedRights == unknownRights {
-		return now-nq.rightsWantedAt >= compareTimeout || nq.pool.master.isDown()
-	}
-	return nq.comparedRights == sameRights
+	return nq.rights.Allows(now, nq.pool.master.isDown())
 }
 
-// compareRights sends ACL GETUSER to the master and to the replica, and records in nq.comparedRights whether the user's
+// compareRights sends ACL GETUSER to the master and to the replica, and records in nq.rights whether the user's
 // rules match.
 func (nq *nodeQueue) compareRights(now uint32) {
 	by := nq.set.rightsAsker()
@@ -161,10 +128,10 @@ func (nq *nodeQueue) compareRights(now uint32) {
 	case !here.ready() && (here.isDown() || here.fifo.len() > 0):
 		return
 	case by == nq.set && by.mayNotAsk():
-		nq.rightsComparedAt, nq.comparedRights = now, sameRights
+		nq.rights.Ask(now)(true)
 		return
 	}
-	nq.rightsComparedAt = now
+	answer := nq.rights.Ask(now)
 	var told []userRights
 	ask := func(at *nodeQueue) {
 		at.pushOwn(resp.AppendCommand(nil, "ACL", "GETUSER", nq.set.key.cred.UserName()), 1, func(frame []byte) {
@@ -173,11 +140,8 @@ func (nq *nodeQueue) compareRights(now uint32) {
 				told = append(told, a)
 				by.noteRefusedAsker(a)
 			}
-			if len(told) == 2 && nq.rightsComparedAt == now {
-				nq.comparedRights = otherRights
-				if told[0].rules == told[1].rules || !told[0].known || !told[1].known {
-					nq.comparedRights = sameRights
-				}
+			if len(told) == 2 {
+				answer(told[0].rules == told[1].rules || !told[0].known || !told[1].known)
 			}
 		}, nil)
 	}
@@ -188,7 +152,7 @@ func (nq *nodeQueue) compareRights(now uint32) {
 // dialReplica connects to the replica, unless a recent attempt to connect or log in has failed.
 func (nq *nodeQueue) dialReplica() {
 	now := nq.loop.engine.clock.coarse()
-	if (nq.node.retryAt == 0 || int32(now-nq.node.retryAt) > 0) && (nq.loginRefusedAt == 0 || now-nq.loginRefusedAt > loginRefusedPause) {
+	if (nq.node.retryAt == 0 || int32(now-nq.node.retryAt) > 0) && nq.login.MayTry(now) {
 		nq.dial()
 	}
 }

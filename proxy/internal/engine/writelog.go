@@ -5,6 +5,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/route"
 )
 
 // writeLog records in which terms the masters have answered a client's writes. The client's connection
@@ -20,7 +21,7 @@ type writeLog struct {
 
 // noteWrite records the request e for its client, if it may have changed data. The node of qc has answered it.
 func (qc *queueConn) noteWrite(e *entry) {
-	if e.client == nil || !e.mayHaveChanged() || e.cmd != nil && !e.cmd.Has(command.Write) && !changesDataAlone(e.cmd) {
+	if e.client == nil || !e.mayHaveChanged() || e.cmd != nil && !e.cmd.Has(command.Write) && !route.ChangesDataAlone(e.cmd) {
 		return
 	}
 	w := &e.client.wait.writes

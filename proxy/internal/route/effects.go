@@ -1,0 +1,29 @@
+package route
+
+import "holdfast/backend/command"
+
+// IsScript reports whether a command runs a script or function that may write. cmd may be nil.
+func IsScript(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Name == "eval" || cmd.Name == "evalsha" || cmd.Name == "fcall")
+}
+
+// ChangesDataAlone reports whether a command's only possible effect is to modify data. Other commands
+// publish messages or change server state. cmd may be nil.
+func ChangesDataAlone(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Has(command.Write) && cmd.Name != "migrate" || cmd.Full == "exec" || IsScript(cmd))
+}
+
+// SendsMessage reports whether cmd is PUBLISH or SPUBLISH. cmd may be nil.
+func SendsMessage(cmd *command.Command) bool {
+	return cmd != nil && (cmd.Full == "publish" || cmd.Full == "spublish")
+}
+
+// ReadsNoKeys reports whether a command concerns only its connection. CLIENT CACHING does not count: sent
+// again without the write behind it, it would apply to another request. cmd may be nil.
+func ReadsNoKeys(cmd *command.Command) bool {
+	if cmd == nil {
+		return false
+	}
+	k := ClassOf(cmd)
+	return k == Subscribe || k == Tracking || k == Caching && cmd.Full != "client|caching" || cmd.Full == "ping"
+}
