@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
 	"time"
 )
 
@@ -37,50 +39,8 @@ var kinds = map[string]func() Command{
 	"remove":  func() Command { return new(Remove) },
 }
 
-// KindOf returns a command's name in the log.
-func KindOf(c Command) string {
-	switch c.(type) {
-	case *Join:
-		return "join"
-	case *Create:
-		return "create"
-	case *Set:
-		return "set"
-	case *See:
-		return "see"
-	case *Forget:
-		return "forget"
-	case *Judge:
-		return "judge"
-	case *Explain:
-		return "explain"
-	case *Belong:
-		return "belong"
-	case *Seal:
-		return "seal"
-	case *Choose:
-		return "choose"
-	case *Open:
-		return "open"
-	case *Switch:
-		return "switch"
-	case *Change:
-		return "change"
-	case *Adopt:
-		return "adopt"
-	case *Raise:
-		return "raise"
-	case *Move:
-		return "move"
-	case *Leave:
-		return "leave"
-	case *Free:
-		return "free"
-	case *Remove:
-		return "remove"
-	}
-	panic(fmt.Sprintf("group: %T is not a command", c))
-}
+// KindOf returns a command's name in the log, which is the name of its type in lower case.
+func KindOf(c Command) string { return strings.ToLower(reflect.TypeOf(c).Elem().Name()) }
 
 type entry struct {
 	Kind  string          `json:"kind"`
