@@ -2,6 +2,7 @@ package election
 
 import (
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -84,6 +85,9 @@ func (l *loop) propose(g *group.Group, a *failover.Answers, c group.Command, now
 	l.commit(g.Name, c, now, func(error) { a.Committing = false })
 }
 
+// errGated refuses a gated entry that the leader proposes by itself: only an operator's command raises the level.
+var errGated = errors.New("ERR the group's feature level is too low for this entry")
+
 // commit submits command c for the named group to the raft log in the background. It then calls done
 // with the result on the main loop's goroutine.
 func (l *loop) commit(name string, c group.Command, now time.Time, done func(error)) {
@@ -91,7 +95,10 @@ func (l *loop) commit(name string, c group.Command, now time.Time, done func(err
 	l.start(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, proposeWait)
 		defer cancel()
-		err := l.raft.Propose(ctx, entry)
+		err := errGated
+		if l.machine.State().MissingLevel(name, c) == protocol.BaseLevel {
+			err = l.raft.Propose(ctx, entry)
+		}
 		if err != nil && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():

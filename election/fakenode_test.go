@@ -39,6 +39,7 @@ type fakeNode struct {
 	promised uint64
 	priority int
 	info     string // additional lines of INFO
+	capa     string // capabilities in the reply to HELLO
 
 	// what does not
 	up          bool
@@ -261,7 +262,7 @@ func (n *fakeNode) answer(words []string) []byte {
 func (n *fakeNode) holdfast(sub string, args []string) []byte {
 	if sub == "HELLO" {
 		_, port, _ := net.SplitHostPort(n.control)
-		return flat("version", "1", "run-id", n.runID, "control-port", port, "role", n.role, "managed", "1", "group", n.group)
+		return flat("version", "1", "run-id", n.runID, "control-port", port, "role", n.role, "managed", "1", "group", n.group, "capa", n.capa)
 	}
 	epochAt := 1
 	if sub == "PROBE" {

@@ -56,8 +56,13 @@ func (ld leader) await(start func(l *loop, done func(error))) error {
 	}
 }
 
-// Commit implements api.Leader.
+// Commit implements api.Leader. If the command is gated, it first raises the group's feature level.
 func (ld leader) Commit(name string, c group.Command) error {
+	if level := ld.loop.machine.State().MissingLevel(name, c); level > protocol.BaseLevel {
+		if err := ld.SetFeatureLevel(name, level); err != nil {
+			return err
+		}
+	}
 	return ld.await(func(l *loop, done func(error)) { l.commit(name, c, time.Now(), done) })
 }
 

@@ -1,17 +1,22 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/events"
+	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/localconf"
@@ -159,12 +164,28 @@ func (l *loop) report(state *group.State, now time.Time) {
 
 func (l *loop) ownReport(state *group.State, now time.Time) report {
 	me := l.self()
-	r := api.Report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel}
+	r := api.Report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel,
+		Version: conf.Version, Proxies: map[string]map[string]string{}}
 	for name, g := range state.Groups {
 		r.Verdicts[name] = l.verdict(g, now)
 		r.Reached[name] = l.groups[name].reached()
+		r.Proxies[name] = l.s.server.OtherProxies(name)
 	}
 	return report{Report: r}
+}
+
+// versions returns the value of failover.Answers.Versions for the named group.
+func (l *loop) versions(name string) map[string]string {
+	versions := l.s.server.OtherProxies(name)
+	for _, m := range slices.Concat(l.members.voters, l.members.joining) {
+		if r, reported := l.reports[m.ID]; reported {
+			versions["sentinel "+m.ID] = cmp.Or(r.Version, failover.UnnamedVersion)
+			maps.Copy(versions, r.Proxies[name])
+		} else if m.ID != l.id {
+			versions["sentinel "+m.ID] = ""
+		}
+	}
+	return versions
 }
 
 func (l *loop) sendReport(p *peer, r report, now time.Time) {

@@ -1,27 +1,44 @@
 package protocol
 
-// FeatureLevel says which kinds of data a group may store. A node that does not know a group's level
-// could apply neither its replication stream nor its snapshots.
+// FeatureLevel says which kinds of data, records and messages a group may use. A node that does not know
+// a group's level could apply neither its replication stream nor its snapshots.
 type FeatureLevel int
 
 // The feature levels. Each includes the lower ones.
 const (
 	BaseLevel        FeatureLevel = iota // what all releases know
 	FieldExpiryLevel                     // hash fields with a time to live
+	Release030Level                      // all records and messages that are new in 0.3.0
+
+	// NewestLevel is the highest feature level that this release knows.
+	NewestLevel = Release030Level
 )
 
 // CapFieldExpiry is the capability of a node or sentinel that knows FieldExpiryLevel and the request FEATURES.
 const CapFieldExpiry = "fieldexpiry"
+
+// CapRelease030 is the capability of a node or sentinel that knows Release030Level. It is the release's only one.
+const CapRelease030 = "0.3.0"
+
+// Capability returns the capability of a node or sentinel that knows the level. Above FieldExpiryLevel it is
+// the number of the release that added the level.
+func (l FeatureLevel) Capability() string {
+	if l > FieldExpiryLevel {
+		return CapRelease030
+	}
+	return CapFieldExpiry
+}
 
 // CapTransfer is the capability of a sentinel to pass the lead on when it gets LEAD TRANSFER.
 const CapTransfer = "transfer"
 
 // KnownLevel returns the highest feature level that the node knows.
 func (h HelloReply) KnownLevel() FeatureLevel {
-	if h.Can(CapFieldExpiry) {
-		return FieldExpiryLevel
+	level := NewestLevel
+	for level > BaseLevel && !h.Can(level.Capability()) {
+		level--
 	}
-	return BaseLevel
+	return level
 }
 
 // GroupFeatures is what the sentinels tell a node in the request FEATURES.

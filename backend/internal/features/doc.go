@@ -7,7 +7,8 @@
 //     older replica. This rule alone protects acknowledged writes, so a node need not store the level, and
 //     a late message from a deposed sentinel does no harm.
 //
-// A function library whose top-level code uses the global "server" counts like such a field.
+// A function library whose top-level code uses the global "server" counts like such a field. Rule 2
+// also holds for the higher levels, which only the sentinels raise.
 //
 // Redis and Valkey replicas are always served: they never become the master of a group, and Redis does
 // not report its version.

@@ -20,7 +20,7 @@ var errWaiting = errors.New("TRYAGAIN a command is waiting for the feature level
 // Replicas is the part of repl.Feeds that a Gate uses.
 type Replicas interface {
 	Older() (addr string)
-	RefuseOlder(refuse bool)
+	RequireLevel(level protocol.FeatureLevel)
 }
 
 // Gate decides whether hash fields may get a time to live. It is safe for concurrent use. Allow, NoteUse
@@ -134,7 +134,7 @@ func (g *Gate) learn(group protocol.GroupFeatures) {
 	if group.Level >= g.state.Wanted || group.Obstacle != "" {
 		g.state.Wanted = protocol.BaseLevel
 	}
-	g.replicas.RefuseOlder(g.level() > protocol.BaseLevel)
+	g.replicas.RequireLevel(g.level())
 	g.changed.Broadcast()
 }
 
@@ -180,7 +180,7 @@ func (g *Gate) Levels() (required, usable protocol.FeatureLevel) {
 	if g.obstacle() != "" {
 		return g.level(), g.level()
 	}
-	return g.level(), protocol.FieldExpiryLevel
+	return g.level(), max(g.level(), protocol.FieldExpiryLevel)
 }
 
 // RedisVersion returns the version to report to clients, some of which choose their commands by it.
@@ -193,7 +193,7 @@ func (g *Gate) RedisVersion() string {
 
 func (g *Gate) use(level protocol.FeatureLevel) {
 	g.state.Used = level
-	g.replicas.RefuseOlder(g.level() > protocol.BaseLevel)
+	g.replicas.RequireLevel(g.level())
 }
 
 func (g *Gate) level() protocol.FeatureLevel { return max(g.state.Group.Level, g.state.Used) }

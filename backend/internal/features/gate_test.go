@@ -18,8 +18,8 @@ type replicas struct {
 	refused bool
 }
 
-func (r *replicas) Older() string           { return r.older }
-func (r *replicas) RefuseOlder(refuse bool) { r.refused = refuse }
+func (r *replicas) Older() string                            { return r.older }
+func (r *replicas) RequireLevel(level protocol.FeatureLevel) { r.refused = level > protocol.BaseLevel }
 
 func master(managed bool) (*Gate, *replicas) {
 	st, r := new(role.Snapshot), new(replicas)

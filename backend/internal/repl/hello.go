@@ -42,12 +42,12 @@ type Hello struct {
 	KnowsSaves    bool // the replica supports group-wide ACL SAVE and CONFIG REWRITE (protocol.CapSaves)
 	KnowsAcked    bool // the replica understands the record that announces the offset all nodes have acknowledged (protocol.CapAcked)
 
-	KnowsFieldExpiry bool // the replica can store expiring hash fields (protocol.CapFieldExpiry)
-	KnowsMachines    bool // the replica advertised the capability protocol.CapMachines
-	KnowsClock       bool // the replica follows its master's clock (capClock)
-	KnowsFiller      bool // the replica accepts fillers for omitted messages (capFiller)
-	KnowsPipelines   bool // the replica stores the replies to overtaken requests (protocol.CapPipelines)
-	Direct           bool // the replica must not be served by another replica (capDirect)
+	KnownLevel     protocol.FeatureLevel // the highest feature level that the replica knows
+	KnowsMachines  bool                  // the replica advertised the capability protocol.CapMachines
+	KnowsClock     bool                  // the replica follows its master's clock (capClock)
+	KnowsFiller    bool                  // the replica accepts fillers for omitted messages (capFiller)
+	KnowsPipelines bool                  // the replica stores the replies to overtaken requests (protocol.CapPipelines)
+	Direct         bool                  // the replica must not be served by another replica (capDirect)
 }
 
 // Setup says whether a Holdfast replica has the scripts, users and settings that the nodes of its
@@ -142,7 +142,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsProgress = next.KnowsProgress || value == protocol.CapProgress
 			next.KnowsSaves = next.KnowsSaves || value == protocol.CapSaves
 			next.KnowsAcked = next.KnowsAcked || value == protocol.CapAcked
-			next.KnowsFieldExpiry = next.KnowsFieldExpiry || value == protocol.CapFieldExpiry
+			next.KnownLevel = max(next.KnownLevel, protocol.HelloReply{Capabilities: value}.KnownLevel())
 			next.KnowsMachines = next.KnowsMachines || value == protocol.CapMachines
 			next.KnowsClock = next.KnowsClock || value == capClock
 			next.KnowsFiller = next.KnowsFiller || value == capFiller

@@ -1,40 +1,52 @@
 package repl
 
-import "errors"
+import (
+	"fmt"
 
-var errOlder = errors.New("the master is at feature level 1 (expiring hash fields), which the replica's release does not know: upgrade the replica, or lower the level")
+	"holdfast/backend/protocol"
+)
 
-// olderReplicas says what Holdfast replicas that do not know expiring hash fields may receive.
+// olderReplicas says what Holdfast replicas that do not know a feature level may receive.
 type olderReplicas struct {
-	refused  bool
-	safeFrom uint64 // the stream before this offset may have commands that they would skip
+	required protocol.FeatureLevel // replicas that do not know it are refused
+	highest  protocol.FeatureLevel // the highest level that was ever required
+	safeFrom uint64                // the stream before this offset may have commands of that level
 }
 
-// older reports whether the replica is a Holdfast node that does not know expiring hash fields.
-func (h *Hello) older() bool { return h.Native && !h.KnowsFieldExpiry }
+// refusal returns the error for a replica that does not know the required level.
+func (o olderReplicas) refusal() error {
+	remedy := "upgrade the replica, or lower the level"
+	if o.required > protocol.FieldExpiryLevel {
+		remedy = "upgrade the replica to " + o.required.Capability() + " or later"
+	}
+	return fmt.Errorf("the master is at feature level %d, which the replica's release does not know: %s", o.required, remedy)
+}
+
+// lacks reports whether the replica is a Holdfast node that does not know the level.
+func (h *Hello) lacks(level protocol.FeatureLevel) bool { return h.Native && h.KnownLevel < level }
 
 // Older returns the address of a connected Holdfast replica that does not know expiring hash fields, or "".
 func (m *Feeds) Older() (addr string) {
 	for _, f := range m.all() {
-		if f.hello.older() && f.ctx.Err() == nil {
+		if f.hello.lacks(protocol.FieldExpiryLevel) && f.ctx.Err() == nil {
 			return f.name()
 		}
 	}
 	return ""
 }
 
-// RefuseOlder sets whether Holdfast replicas that do not know expiring hash fields are refused. Those
-// that are connected get nothing that is published after it returns.
-func (m *Feeds) RefuseOlder(refuse bool) {
+// RequireLevel refuses the Holdfast replicas that do not know the level. Those that are connected get
+// nothing that is published after it returns.
+func (m *Feeds) RequireLevel(level protocol.FeatureLevel) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if refuse == m.older.refused {
+	if level == m.older.required {
 		return
 	}
-	m.older = olderReplicas{refused: refuse, safeFrom: m.cfg.Stream.Published()}
+	m.older = olderReplicas{required: level, highest: max(level, m.older.highest), safeFrom: m.cfg.Stream.Published()}
 	for _, f := range m.feeds {
-		if refuse && f.hello.older() {
-			f.end(errOlder)
+		if f.hello.lacks(level) {
+			f.end(m.older.refusal())
 		}
 	}
 }
@@ -42,17 +54,14 @@ func (m *Feeds) RefuseOlder(refuse bool) {
 // admitOlder refuses an older replica, or changes its request to a full resync if it could not apply the
 // part of the stream that it has missed.
 func (f *feed) admitOlder(q *Request) error {
-	if !f.hello.older() {
-		return nil
-	}
 	f.m.mu.Lock()
 	older := f.m.older
 	f.m.mu.Unlock()
-	if older.refused {
-		_ = f.write([]byte("-ERR " + errOlder.Error() + "\r\n"))
-		return errOlder
+	if f.hello.lacks(older.required) {
+		_ = f.write([]byte("-ERR " + older.refusal().Error() + "\r\n"))
+		return older.refusal()
 	}
-	if q.Pos < older.safeFrom {
+	if f.hello.lacks(older.highest) && q.Pos < older.safeFrom {
 		q.ID = "?"
 	}
 	return nil

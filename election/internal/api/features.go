@@ -18,12 +18,12 @@ func (c *conn) featureLevelIn(options []group.Option) (level protocol.FeatureLev
 		c.fail("ERR SENTINEL SET 'feature-level' cannot be combined with other options")
 		return 0, false
 	}
-	for level := range protocol.FieldExpiryLevel + 1 {
+	for level := range protocol.NewestLevel + 1 {
 		if options[0].Value == strconv.Itoa(int(level)) {
 			return level, true
 		}
 	}
-	c.fail(fmt.Sprintf("ERR Invalid argument '%s' for SENTINEL SET 'feature-level': it must be 0 or 1", options[0].Value))
+	c.fail(fmt.Sprintf("ERR Invalid argument '%s' for SENTINEL SET 'feature-level': it must be between 0 and %d", options[0].Value, protocol.NewestLevel))
 	return 0, false
 }
 
@@ -34,7 +34,7 @@ func (c *conn) setFeatureLevel(name string, options []group.Option) {
 		return
 	}
 	at := len(c.out)
-	c.forwardIfKnown(protocol.CapFieldExpiry, "SET", name, group.FeatureLevelOption, options[0].Value)
+	c.forwardIfKnown(level.Capability(), "SET", name, group.FeatureLevelOption, options[0].Value)
 	if string(c.out[at:]) == "+OK\r\n" {
 		c.await(func(s *group.State) bool { return s.Groups[name] == nil || s.Groups[name].FeatureLevel == level })
 	}

@@ -55,7 +55,7 @@ func (c *conn) nativeHello(args []string) {
 	c.knowsVersions = protocol.Declares(args, protocol.CapVersions)
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
-		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry+" "+protocol.CapVersions)
+		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry+" "+protocol.CapVersions+" "+protocol.CapRelease030)
 		if claims := c.server.Raft.Claims(); len(claims) > 0 && protocol.Declares(args, protocol.CapMachines) {
 			fields = append(fields, protocol.ClaimsField, protocol.FormatClaims(claims))
 		}
@@ -155,6 +155,9 @@ type Report struct {
 	Verdicts map[string]health.Verdict `json:"verdicts"` // whether the sender considers the master down, by group name
 	Reached  map[string][]string       `json:"reached"`  // sorted addresses of the nodes that the sender can reach, by group
 	Level    int                       `json:"level"`    // newest raft log format that the sender supports; 0 for earlier releases
+
+	Version string                       `json:"version,omitempty"` // the sender's version of Holdfast; empty up to 0.2.0
+	Proxies map[string]map[string]string `json:"proxies,omitempty"` // Server.OtherProxies, by group
 }
 
 // report handles HOLDFAST REPORT, with which a follower sends its view of the nodes to the raft

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 )
 
 // watchers holds, for each group, the connections that subscribe to its topology with HOLDFAST WATCH. Every proxy
@@ -91,6 +92,20 @@ func (w *watchers) count(group string) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.byGroup[group])
+}
+
+// OtherProxies returns the versions of the group's proxies that run another one than this sentinel, by
+// "proxy host:port".
+func (s *Server) OtherProxies(group string) map[string]string {
+	versions := map[string]string{}
+	s.watchers.mu.Lock()
+	defer s.watchers.mu.Unlock()
+	for _, p := range s.watchers.byGroup[group] {
+		if p.version != "" && p.version != conf.Version {
+			versions["proxy "+p.addr] = p.version
+		}
+	}
+	return versions
 }
 
 // maxNamedProxies limits the addresses in a line of INFO. Every proxy may poll that line, so without a limit the

@@ -3,13 +3,17 @@ package failover
 import (
 	"errors"
 	"fmt"
+	"go/version"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
-// A group's feature level says which kinds of data its nodes may store. The rules:
+// A group's feature level says which kinds of data, records and messages it may use. The rules:
 //
 //  1. The level rises only on demand, so a group that never uses a feature can be downgraded.
 //  2. For a client's command or an operator, it rises only if all sentinels and nodes know it. A node that
@@ -19,6 +23,8 @@ import (
 //  4. A node that does not know the level is a witness (witness.go): it is never chosen, and does not
 //     become a holder.
 //  5. Only an operator lowers the level, and only while no node reports data that needs it.
+//  6. Each level above 1 stands for a release. Only an operator's command raises it, the proxies
+//     must know it too, and it is never lowered.
 
 // introductionsFor is how long the members of a new group get to report their releases before clients
 // are told that one is missing.
@@ -30,6 +36,9 @@ var ErrFeatureUsed = errors.New("ERR the feature level cannot be lowered while h
 // SetFeatureLevel returns the command with which an operator changes the feature level. To lower it, the
 // nodes must have reported their data after the time at which the operator asked.
 func SetFeatureLevel(g *group.Group, a *Answers, level protocol.FeatureLevel, asked time.Time) (group.Command, error) {
+	if err := a.checkGate(g, level); err != nil {
+		return nil, err
+	}
 	if why, _ := featureObstacle(g, a); why != "" && level > g.FeatureLevel || a.Level < group.LevelFeatures {
 		return nil, errors.New("ERR the feature level cannot be changed: " + why)
 	}
@@ -43,6 +52,46 @@ func SetFeatureLevel(g *group.Group, a *Answers, level protocol.FeatureLevel, as
 		}
 	}
 	return &group.Set{FeatureLevel: &level}, nil
+}
+
+// checkGate returns the error for a change of the feature level that breaks rule 6.
+func (a *Answers) checkGate(g *group.Group, level protocol.FeatureLevel) error {
+	const needs = "ERR this needs Holdfast %s or later on every component: "
+	switch older, silent := a.behind(g, level); {
+	case g.Outgrew(level):
+		return fmt.Errorf("ERR feature level %d cannot be lowered: the group may have records that need Holdfast %s", g.FeatureLevel, g.FeatureLevel.Capability())
+	case level <= max(g.FeatureLevel, protocol.FieldExpiryLevel):
+	case older != nil:
+		return fmt.Errorf(needs+"upgrade %s", level.Capability(), strings.Join(older, ", "))
+	case silent != nil:
+		return fmt.Errorf(needs+"no answer from %s; start each, or forget it with SENTINEL RESET or SENTINEL RAFT REMOVE", level.Capability(), strings.Join(silent, ", "))
+	}
+	return nil
+}
+
+// UnnamedVersion stands for the version of a node or a sentinel that does not name its release.
+const UnnamedVersion = "0.2.0 or older"
+
+// behind answers whether every component runs the release of a level above 1. It returns those that run an
+// older one, and those that do not answer and may do so. Redis and Valkey servers do not count.
+func (a *Answers) behind(g *group.Group, level protocol.FeatureLevel) (older, silent []string) {
+	for _, addr := range g.Addrs() {
+		switch n := a.node(addr); {
+		case n.plain && n.authRejected == "" || a.knownLevel(g, addr) >= level:
+		case n.hello != nil:
+			older = append(older, "node "+addr+" ("+UnnamedVersion+")")
+		default:
+			silent = append(silent, "node "+addr)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.Versions)) {
+		if v := a.Versions[name]; v == "" {
+			silent = append(silent, name)
+		} else if version.Compare("go"+v, "go"+level.Capability()) < 0 { // text that is no version counts as older
+			older = append(older, name+" ("+v+")")
+		}
+	}
+	return older, silent
 }
 
 // raiseFeatures commits the feature level that the master needs.
@@ -105,8 +154,15 @@ func (a *Answers) knownLevel(g *group.Group, addr string) protocol.FeatureLevel 
 // olderRelease is the reason for which a node that does not know the feature level counts as unfit.
 const olderRelease = "its release does not know the group's feature level"
 
-// reportOlderNodes adds a problem for each running node that the feature level keeps out of the group.
-func (a *Answers) reportOlderNodes(cs *protocol.Conditions, g *group.Group) {
+// reportOlder adds a problem for running components that do not know the feature level.
+func (a *Answers) reportOlder(cs *protocol.Conditions, g *group.Group) {
+	if g.FeatureLevel > protocol.FieldExpiryLevel {
+		if older, _ := a.behind(g, g.FeatureLevel); older != nil {
+			cs.Problemf("older-component", "feature level %d needs Holdfast %s or later on every component: upgrade %s. Until then a failover may not finish",
+				g.FeatureLevel, g.FeatureLevel.Capability(), strings.Join(older, ", "))
+		}
+		return
+	}
 	for _, addr := range g.Addrs() {
 		if h := a.node(addr).hello; h != nil && h.KnownLevel() < g.FeatureLevel {
 			cs.Problemf("older-node", "the node %s can neither replicate nor become the master: %s. Upgrade it, or lower the level with SENTINEL SET %s feature-level %d",

@@ -147,6 +147,6 @@ func (a *Answers) Conditions(g *group.Group) protocol.Conditions {
 		return nil
 	}
 	cs := slices.Clone(a.progress.conditions)
-	a.reportOlderNodes(&cs, g)
+	a.reportOlder(&cs, g)
 	return cs
 }

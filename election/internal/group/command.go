@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
 // ErrStale is wrapped by the error for a command whose preconditions no longer hold.
@@ -14,6 +16,16 @@ var ErrStale = errors.New("the group's state has changed since this operation wa
 
 // Command is a state change that can be written to the log. Implementations are pointer types.
 type Command interface{ apply(t *turn) error }
+
+// MissingLevel returns the feature level that the named group must reach before c may enter the log, or 0 if
+// there is no obstacle. A command is gated if it has the method Needs.
+func (s *State) MissingLevel(name string, c Command) protocol.FeatureLevel {
+	gated, ok := c.(interface{ Needs() protocol.FeatureLevel })
+	if g := s.Groups[name]; !ok || g != nil && g.FeatureLevel >= gated.Needs() {
+		return protocol.BaseLevel
+	}
+	return gated.Needs()
+}
 
 // kinds maps each command's name in the raft log to its constructor. Names are never reused, because
 // newer releases replay old logs.

@@ -23,7 +23,8 @@ const (
 	// LevelZones adds the fields Node.Zone and Node.PredatesZones. It allows the same downgrades as LevelProgress.
 	LevelZones = 7
 
-	// KnownLevel is the newest log format version that this program can read.
+	// KnownLevel is the newest log format version that this program can read. It rises no further: new
+	// entries and fields are gated by the feature level (see State.MissingLevel).
 	KnownLevel = LevelZones
 )
 

@@ -137,7 +137,7 @@ type Group struct {
 	AskedAt  string   `json:"asked_at,omitempty"` // the address given to SENTINEL MONITOR; "" if the group comes from a file
 	Settings Settings `json:"settings"`
 
-	FeatureLevel protocol.FeatureLevel `json:"feature_level,omitempty"` // which kinds of data the nodes may store
+	FeatureLevel protocol.FeatureLevel `json:"feature_level,omitempty"` // which kinds of data, records and messages the group may use
 
 	Phase   Phase     `json:"phase"`
 	Since   time.Time `json:"since"` // time of the raft entry that set the current Phase

@@ -32,6 +32,11 @@ type Set struct {
 // FeatureLevelOption is the name of Group.FeatureLevel in commands and events.
 const FeatureLevelOption = "feature-level"
 
+// Outgrew reports whether the group can never return to the level: its log may have entries that need a higher one.
+func (g *Group) Outgrew(level protocol.FeatureLevel) bool {
+	return g.FeatureLevel > max(level, protocol.FieldExpiryLevel)
+}
+
 func (c *Set) apply(t *turn) error {
 	g := t.g
 	next, err := g.Settings.With(c.Options)
@@ -44,6 +49,9 @@ func (c *Set) apply(t *turn) error {
 		t.say(g, "+set", fmt.Sprintf("%s %s %s", g.master(), o.Name, o.shown()))
 	}
 	if c.FeatureLevel != nil {
+		if g.Outgrew(*c.FeatureLevel) { // such as a raise to level 1 that the operator's raise has overtaken
+			return stale("set", "a feature level up to", *c.FeatureLevel, g.FeatureLevel)
+		}
 		g.FeatureLevel = *c.FeatureLevel
 		t.say(g, "+set", fmt.Sprintf("%s %s %d", g.master(), FeatureLevelOption, g.FeatureLevel))
 	}

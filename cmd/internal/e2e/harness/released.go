@@ -24,6 +24,7 @@ const (
 	NoMessageLog  Feature = 3 // the append-only file omits messages
 	Versions      Feature = 3 // a proxy names its version to the sentinels
 	Zones         Feature = 3
+	ReleaseGate   Feature = 4 // feature level 2
 )
 
 // ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/up"
 	"holdfast/conf"
 )
 
@@ -58,7 +60,7 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 	if err := psyncAsOlder(t, c.Master().Addr); err == nil || !strings.Contains(err.Error(), "feature level 1") {
 		t.Errorf("an older replica got %v", err)
 	}
-	testkit.AwaitReply(t, sentinel, "must be 0 or 1", "SENTINEL SET mymaster feature-level 2")
+	testkit.AwaitReply(t, sentinel, "must be between 0 and 2", "SENTINEL SET mymaster feature-level 3")
 	testkit.AwaitReply(t, sentinel, "cannot be combined", "SENTINEL SET mymaster feature-level 0 quorum 2")
 	harness.MustDo(t, c.Proxy(), "DEL", "h")
 	testkit.AwaitReply(t, sentinel, "OK", "SENTINEL SET mymaster feature-level 0")
@@ -114,4 +116,63 @@ func TestFeatureLevelWithReleases(t *testing.T) {
 			u.OnlyErrors(u.Verify(), nil)
 		})
 	}
+}
+
+// The level of 0.3.0 is refused while a sentinel, a node or a proxy of 0.2.0 remains, and the upgrade alone does
+// not raise it. Those that return after the raise are named.
+func TestReleaseGate(t *testing.T) {
+	t.Parallel()
+	const raise = "SENTINEL SET mymaster feature-level 2"
+	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
+	copyProgram(t, harness.Program(), u.installed)
+	u.Scenario = &harness.Scenario{Cluster: harness.StartReleased(t, u.installed, harness.Fast+"--restart-after 200ms")}
+	u.settle()
+	node, leader := u.Replicas()[0].Addr, u.Leader().Addr
+	at := slices.IndexFunc(u.State().Sentinels, func(p up.Process) bool { return p.Addr != leader })
+	old := []string{node, u.State().Sentinels[at].Addr, u.State().Proxies[0].Addr}
+	restart := func(upgraded bool) {
+		for _, p := range u.Components() {
+			if slices.Contains(old, p.Addr) {
+				u.upgraded[p.Addr] = upgraded
+				u.signal(p, syscall.SIGTERM)
+				u.AwaitRestart(p)
+			}
+		}
+	}
+	names := fmt.Sprintf("0.3.0 or later on every component: upgrade node %s (0.2.0 or older), proxy %s (0.2.0), sentinel s%d (0.2.0 or older)", node, u.Proxy(), at+1)
+	awaitNames := func(ask func() string) {
+		t.Helper()
+		harness.Await(t, time.Minute, "the old components are named", func() error {
+			if p := u.Leader(); p.Addr == old[1] { // a busy machine has caused an election
+				u.signal(p, syscall.SIGKILL)
+				u.AwaitRestart(p)
+			}
+			if got := ask(); !strings.Contains(got, names) {
+				return errors.New(got)
+			}
+			return nil
+		})
+	}
+
+	restart(false)
+	u.settle() // the leader has seen the old node
+	awaitNames(func() string {
+		v, _ := harness.Do(t, time.Minute, leader, strings.Fields(raise)...)
+		return v.Text
+	})
+
+	restart(true)
+	u.awaitUpgrade("complete")
+	testkit.AwaitReply(t, leader, "feature-level 0", "SENTINEL MASTER mymaster")
+	testkit.AwaitReply(t, old[1], "OK", raise)
+	testkit.AwaitReply(t, leader, "cannot be lowered", "SENTINEL SET mymaster feature-level 1")
+	testkit.AwaitReply(t, u.Master().Addr, "holdfast_feature_level:2", "INFO replication")
+
+	restart(false)
+	awaitNames(func() string {
+		out, _, _ := harness.Execute(t, time.Minute, "status", "--sentinel", strings.Join(up.Addrs(u.State().Sentinels), ","))
+		return out
+	})
+	harness.AwaitLogged(t, filepath.Join(u.Opts.Dir, fmt.Sprint("n", slices.Index(up.Addrs(u.State().Nodes), node)+1), "log"), "upgrade the replica to 0.3.0 or later", 1)
+	harness.MustDo(t, u.Proxy(), "SET", "k", "v")
 }
