@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 
 	"holdfast/backend/command"
-	"holdfast/backend/resp"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -14,10 +13,7 @@ import (
 // method of access returns known == false, and is called again for the same request when the master's
 // answer has arrived.
 type access struct {
-	session *session
-	order   *replyOrder
-	parser  *resp.Requests // the client's request parser, which applies stricter limits before login
-	asker   asker
+	client *client
 
 	certificateLogin func() // starts the login that the client's certificate stands for; nil once it has begun, or without one
 
@@ -28,25 +24,20 @@ type access struct {
 	queryUnanswered bool   // the master did not answer the ACL query for the current request, so it is not asked again
 }
 
-// asker sends a query to a node and suspends the client's current request until the answer arrives.
-type asker interface {
-	ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args ...string)
-}
-
 func (a *access) admit() {
 	a.authenticated = true
-	a.parser.Unauthenticated = false
+	a.client.requests.Unauthenticated = false
 }
 
 // mayEnter reports whether a client may proceed without AUTH, which requires a certificate that names
 // a user, or a default user without a password. known is false while the master is being queried.
 func (a *access) mayEnter(urgent bool) (in, known bool) {
-	set := a.session.queues
+	set := a.client.queues
 	switch rights := &set.rights; {
 	case a.authenticated:
 		return true, true
 	case a.certificateLogin != nil:
-		if logIn := a.certificateLogin; a.order.pending == 0 {
+		if logIn := a.certificateLogin; a.client.pending == 0 {
 			a.certificateLogin = nil
 			logIn()
 		}
@@ -57,11 +48,11 @@ func (a *access) mayEnter(urgent bool) (in, known bool) {
 		return false, true
 	case a.queryUnanswered, cannotAskAboutLogin(set.anyMaster()): // whichever master executes the request will check the login
 		return true, true
-	case a.order.pending > 0:
+	case a.client.pending > 0:
 	case set.mayNotAsk() && set.rightsAsker() == set && !rights.notLoggedIn:
 		// The proxy has no login that may run ACL GETUSER. To find out whether the default user needs
 		// a password, try to log in as that user.
-		a.asker.ask(set.anyMaster(), urgent, func(frame []byte) {
+		a.client.ask(set.anyMaster(), urgent, func(frame []byte) {
 			if frame != nil {
 				a.applyLoginRule(frame[0] != '-')
 			}
@@ -93,7 +84,7 @@ func (a *access) applyLoginRule(open bool) {
 	case open:
 		a.admit()
 	default:
-		a.mustLogIn, a.parser.Unauthenticated = true, true
+		a.mustLogIn, a.client.requests.Unauthenticated = true, true
 	}
 }
 
@@ -101,12 +92,12 @@ func (a *access) applyLoginRule(open bool) {
 // master is being queried. If earlier requests of the client are still pending, the cached permissions
 // are used, however old they are, so that the pipeline does not have to wait.
 func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
-	set := a.session.queues
+	set := a.client.queues
 	rights := &set.rights
 	switch {
 	case rights.fresh(set.loop.engine):
 		return rights.all, true
-	case a.order.pending > 0, a.queryUnanswered, set.anyMaster().isDown():
+	case a.client.pending > 0, a.queryUnanswered, set.anyMaster().isDown():
 		return rights.all || rights.askedAt == 0, true
 	}
 	a.askRights(urgent)
@@ -115,11 +106,11 @@ func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
 
 // askRights sends ACL GETUSER to the master and caches the permissions of the session's user.
 func (a *access) askRights(urgent bool) {
-	set := a.session.queues
+	set := a.client.queues
 	eng := set.loop.engine
 	changes := eng.userChanges.Load()
 	by := set.rightsAsker()
-	a.asker.ask(by.anyMaster(), urgent, func(frame []byte) {
+	a.client.ask(by.anyMaster(), urgent, func(frame []byte) {
 		rights, answered := parseRights(frame)
 		switch rights.askedAt, rights.userChanges = eng.clock.now(), changes; {
 		case !answered:
@@ -146,7 +137,7 @@ func (a *access) mayWait(cmd *command.Command) (refusal []byte, known bool) {
 	if free, known := a.mayDoEverything(false); free || !known {
 		return nil, known
 	}
-	if a.order.pending > 0 {
+	if a.client.pending > 0 {
 		return nil, false
 	}
 	request := []string{"WAIT", "0", "0"} // returns immediately
@@ -194,14 +185,14 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 		return nil, true
 	case a.permissionKnown:
 		return a.takePermission(), true
-	case !others && (a.queryUnanswered || a.session.queues.anyMaster().isDown()):
+	case !others && (a.queryUnanswered || a.client.queues.anyMaster().isDown()):
 		return nil, true
 	case !others:
 		if free, known := a.mayDoEverything(true); free || !known {
 			return nil, known
 		}
 	}
-	if a.order.pending > 0 {
+	if a.client.pending > 0 {
 		return nil, false
 	}
 	form := permissionProbes[cmd.Full]
@@ -221,13 +212,13 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 // command to the master. The form argument holds that command's words. If the master does not answer,
 // the request is permitted only if urgent is true.
 func (a *access) askPermission(urgent bool, form ...string) {
-	a.asker.ask(a.session.queues.anyMaster(), urgent, func(frame []byte) {
+	a.client.ask(a.client.queues.anyMaster(), urgent, func(frame []byte) {
 		a.permissionKnown = true
 		switch {
 		case refusesUser(frame), bytes.HasPrefix(frame, []byte("-ERR No such user ")):
 			a.refusal = bytes.Clone(frame)
 		case frame == nil && !urgent:
-			a.refusal = a.session.queues.anyMaster().unavailableReply()
+			a.refusal = a.client.queues.anyMaster().unavailableReply()
 		}
 	}, form...)
 }

@@ -153,30 +153,20 @@ func killsScript(cmd *command.Command) bool {
 	return cmd != nil && (cmd.Full == "script|kill" || cmd.Full == "function|kill")
 }
 
-// scriptKill is a SCRIPT KILL or FUNCTION KILL for one shard. A plain master gets it on a new connection,
-// because on the shared one it would wait behind the script that it is meant to end. So does the master of a
-// shard that is cut off, because the script may be what keeps it from giving a proof.
-type scriptKill struct {
-	client *client
-	shard  *shard
-	cmd    *command.Command
-	args   [][]byte
+// killsDirectly reports whether the request is a SCRIPT KILL or FUNCTION KILL that needs a new connection. At a plain
+// master it would otherwise wait behind the script that it is meant to end. At the master of a shard that is cut off,
+// the script may be what keeps it from giving a proof.
+func (c *client) killsDirectly(sh *shard, cmd *command.Command, args [][]byte) bool {
+	return killsScript(cmd) && (sh.hasPlainMaster() && sh.serves || sh.cutOff.active) && cmd.ArityOK(len(args)) &&
+		!c.tx.inMulti && !c.onlySubscriber() && (c.access.authenticated || nodesCheckLogin(c, cmd, args))
 }
 
-// needsConnection reports whether the request is to be passed to send, instead of being routed as usual.
-func (k scriptKill) needsConnection() bool {
-	c := k.client
-	return killsScript(k.cmd) && (k.shard.hasPlainMaster() && k.shard.serves || k.shard.cutOff.active) && k.cmd.ArityOK(len(k.args)) &&
-		!c.tx.inMulti && !c.onlySubscriber(c.proto()) && (c.access.authenticated || nodesCheckLogin(c, k.cmd, k.args))
-}
-
-// send returns false if the request has to wait.
-func (k scriptKill) send() bool {
-	c := k.client
+// sendKill sends such a request. It returns false if the request has to wait.
+func (c *client) sendKill(sh *shard, cmd *command.Command, args [][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	f := &fanout{client: c, plan: cluster.PlanOf(k.cmd, k.args), muted: c.muted(), request: cluster.Request{Cmd: k.cmd, Args: copyArgs(k.args), Proto: c.proto()}}
-	f.askDirectly([]string{k.shard.topology.Master.Addr}, nil)
+	f := &fanout{client: c, plan: cluster.PlanOf(cmd, args), muted: c.muted(), request: cluster.Request{Cmd: cmd, Args: copyArgs(args), Proto: c.proto()}}
+	f.askDirectly([]string{sh.topology.Master.Addr}, nil)
 	return true
 }

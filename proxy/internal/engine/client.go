@@ -4,6 +4,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/rehearsal"
 )
 
 // client is one application connection.
@@ -17,13 +18,14 @@ type client struct {
 	requests resp.Requests
 	input    inputOffsets
 
-	router    *router    // sends requests to the shards of a cluster; nil without a cluster
-	rehearser *rehearser // nil unless cluster-rehearsal is on
+	router    *router          // sends requests to the shards of a cluster; nil without a cluster
+	rehearsal *rehearsal.Judge // nil unless cluster-rehearsal is on
 	replyOrder
-	remoteState
-	reads  readState
-	wait   replicaWait
-	access access
+	dedicated *nodeQueue           // reserved for this client between requests, for WATCH or a mirror; nil if none
+	shared    *sharedSubscriptions // its subscriptions on shared connections; nil if none
+	reads     readState
+	wait      replicaWait
+	access    access
 	session
 	rate rateLimit
 
@@ -45,6 +47,7 @@ type client struct {
 	awaitsAnswer     bool // between suspend and proceed
 	willResume       bool // the client is in loop.toResume
 	halfClosed       bool // the peer has shut down its sending side
+	leaving          bool // after QUIT or a fatal error: no more requests are read
 	closed           bool
 	moving           moveState // how far this client's transfer to the new proxy process has progressed during a reload
 	isRedirectTarget bool      // named by another client's CLIENT TRACKING REDIRECT
@@ -53,9 +56,10 @@ type client struct {
 
 func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
 	c := &client{loop: l, conn: conn, connectedAt: connectedAt, lastActive: connectedAt}
-	c.access = access{session: &c.session, order: &c.replyOrder, parser: &c.requests, asker: c}
-	c.wait.client = c
-	c.rehearser = newRehearser(c)
+	c.access.client, c.wait.client = c, c
+	if cfg := l.engine.cfg; rehearsal.IsOn(cfg) {
+		c.rehearsal = &rehearsal.Judge{Split: cfg.ClusterSplit}
+	}
 	if l.cluster != nil {
 		c.router = newRouter(c)
 	}
@@ -277,47 +281,4 @@ func (c *client) Closed(*netio.Conn, error) {
 	c.shared.leaveAll()
 	c.shared = nil
 	c.discardDedicated()
-}
-
-// replyOrder keeps a client's replies in the order of its requests. All of the client's pending requests are in a
-// single node queue, which replies in order. A request for another node queue waits until the pending requests have
-// been answered. In a cluster, the router lifts that restriction for most requests.
-type replyOrder struct {
-	current *nodeQueue // the node queue that holds all of the client's unanswered requests; nil if there are none
-	pending int        // number of unanswered requests
-}
-
-// pendingOutside reports whether the client has unanswered requests in a node queue other than nq. A request for nq
-// must then wait, so that replies stay in order.
-func (o *replyOrder) pendingOutside(nq *nodeQueue) bool { return o.current != nil && o.current != nq }
-
-// enqueue queues a request of this client in nq and counts it as pending.
-func (o *replyOrder) enqueue(nq *nodeQueue, e entry, frame []byte) {
-	o.addPending(nq)
-	nq.push(e, frame)
-}
-
-// addPending counts a request that is being queued in nq.
-func (o *replyOrder) addPending(nq *nodeQueue) { o.current, o.pending = nq, o.pending+1 }
-
-// blocked reports whether the client's oldest unanswered request is a blocking command.
-func (o *replyOrder) blocked() bool {
-	return o.current != nil && o.current.dedicated && o.current.fifo.len() > 0 && o.current.fifo.peek().kind == kindBlocking
-}
-
-// hasOnlyBlocked reports whether nothing is pending, except possibly one blocking command on a dedicated
-// connection.
-func (o *replyOrder) hasOnlyBlocked() bool {
-	if o.pending == 0 {
-		return true
-	}
-	nq := o.current
-	return o.pending == 1 && nq.dedicated && nq.fifo.len() == 1 && nq.fifo.inFlight() == 1 && nq.fifo.peek().canMove()
-}
-
-// isBlocked reports whether the last request queued in nq is a blocking command. nq may be nil. As in Redis, a blocked
-// client's further requests stay in its input buffer, so they can be passed to the new process with the client during a
-// reload.
-func (nq *nodeQueue) isBlocked() bool {
-	return nq != nil && nq.dedicated && nq.fifo.len() > 0 && nq.fifo.last().kind == kindBlocking
 }

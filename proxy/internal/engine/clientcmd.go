@@ -17,17 +17,17 @@ func (s *session) clientUnknown(args [][]byte) []byte {
 func (s *session) clientID([][]byte) []byte { return resp.AppendInt(nil, s.id) }
 
 func (s *session) clientGetName([][]byte) []byte {
-	if s.name == "" {
+	if s.Name == "" {
 		return resp.AppendNull(nil, s.proto())
 	}
-	return resp.AppendBulkString(nil, s.name)
+	return resp.AppendBulkString(nil, s.Name)
 }
 
 func (s *session) clientSetName(args [][]byte) []byte {
 	if !validName(args[2]) {
 		return errBadName
 	}
-	s.name = string(args[2])
+	s.Name = string(args[2])
 	return ok
 }
 
@@ -39,9 +39,9 @@ func (s *session) clientSetInfo(args [][]byte) []byte {
 	case !validName(args[3]):
 		return appendError(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", args[2]))
 	case isName:
-		s.libName = string(args[3])
+		s.LibName = string(args[3])
 	default:
-		s.libVersion = string(args[3])
+		s.LibVersion = string(args[3])
 	}
 	return ok
 }
@@ -54,7 +54,7 @@ func (s *session) clientNoEvict(args [][]byte) []byte {
 	if !is(args[2], "on") && !is(args[2], "off") {
 		return errSyntax
 	}
-	s.noEvict = is(args[2], "on")
+	s.NoEvict = is(args[2], "on")
 	return ok
 }
 
@@ -62,13 +62,13 @@ func (s *session) clientNoEvict(args [][]byte) []byte {
 func (s *session) clientReply(args [][]byte) []byte {
 	switch {
 	case is(args[2], "on"):
-		s.repliesOff, s.skipReplies = false, 0
+		s.RepliesOff, s.SkipReplies = false, 0
 		return ok
 	case is(args[2], "off"):
-		s.repliesOff = true
+		s.RepliesOff = true
 	case is(args[2], "skip"):
-		if !s.repliesOff {
-			s.skipReplies = 1
+		if !s.RepliesOff {
+			s.SkipReplies = 1
 		}
 	default:
 		return errSyntax
@@ -79,11 +79,11 @@ func (s *session) clientReply(args [][]byte) []byte {
 // muted reports whether CLIENT REPLY suppresses the current request's reply. A call uses up a pending
 // CLIENT REPLY SKIP.
 func (s *session) muted() bool {
-	if s.skipReplies > 0 {
-		s.skipReplies--
+	if s.SkipReplies > 0 {
+		s.SkipReplies--
 		return true
 	}
-	return s.repliesOff
+	return s.RepliesOff
 }
 
 // clientCapa accepts and ignores CLIENT CAPA. The capability "redirect" must not reach a shared connection,
@@ -175,9 +175,9 @@ func (c *client) describe(asking int) string {
 	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
+		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.Name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
 		c.queues.key.db, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
-		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.libName, c.libVersion)
+		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion)
 }
 
 // flagLetters returns the flags field of CLIENT LIST.
@@ -188,7 +188,7 @@ func (c *client) flagLetters() string {
 		letter byte
 		on     bool
 	}{{'O', m != nil && m.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', t.isOn()},
-		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watched == multi.Lost}, {'e', c.noEvict}, {'T', m != nil && m.noTouch}} {
+		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watched == multi.Lost}, {'e', c.NoEvict}, {'T', m != nil && m.noTouch}} {
 		if f.on {
 			b.WriteByte(f.letter)
 		}

@@ -26,7 +26,7 @@ func blockInCluster(c *client, slot int, cmd *command.Command, args [][]byte, fr
 	} else if c.lookup.askAsOwnUser(sh) {
 		return false
 	}
-	return blockingRequest{c, c.queues.to(sh), cmd, args, frame}.send()
+	return c.sendBlocking(c.queues.to(sh), cmd, args, frame)
 }
 
 var xrevrangeCommand = command.Named("xrevrange")

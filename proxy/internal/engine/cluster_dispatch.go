@@ -67,7 +67,7 @@ func (r *router) serve(cmd *command.Command, args [][]byte, frame []byte) bool {
 	switch {
 	case c.current.changesSubscriptions() && k != route.Subscribe:
 		return false
-	case cmd == nil, !cmd.ArityOK(len(args)), c.tx.inMulti && k != route.SessionControl, c.onlySubscriber(c.proto()) && k != route.Subscribe:
+	case cmd == nil, !cmd.ArityOK(len(args)), c.tx.inMulti && k != route.SessionControl, c.onlySubscriber() && k != route.Subscribe:
 		return r.direct(c.loop.anyShard(), cmd, args, frame)
 	case clusterHandlers[cmd.ID] != nil:
 		return clusterHandlers[cmd.ID](c, cmd, args, frame)

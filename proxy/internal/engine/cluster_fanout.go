@@ -69,12 +69,12 @@ func copyArgs(args [][]byte) []string {
 // whenLayoutIsKnown calls start as soon as the proxy knows a master of the cluster. Until then a PING is
 // held in place of the request, and the client gets its error after hold-timeout.
 func whenLayoutIsKnown(r *router, muted bool, start func()) {
-	if len(r.view.masters()) > 0 {
+	if len(r.view.active) > 0 {
 		start()
 		return
 	}
 	r.send(routedRequest{cmd: pingCommand, frame: resp.AppendCommand(nil, "PING"), read: true, muted: muted, onReply: func(reply []byte) []byte {
-		if len(r.view.masters()) == 0 {
+		if len(r.view.active) == 0 {
 			return reply
 		}
 		start()

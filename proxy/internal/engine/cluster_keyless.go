@@ -4,59 +4,56 @@ import (
 	"bytes"
 	"slices"
 	"time"
-)
 
-// keylessWatch keeps a master that hangs from stopping the requests that any master can serve: those without
-// keys, and the checks of logins and permissions. The cluster notices such a master only after
-// cluster-node-timeout, and until then one shard would stop the new clients of all shards.
-//
-// If a connection with such a request stays silent, later ones go to the next master, and so do the pending
-// reads and checks. A write that has been sent stays, because it may still run.
-type keylessWatch struct {
-	nq       *nodeQueue
-	patience time.Duration // doubles with each move, so that a read also ends when all masters are slow
-}
+	"holdfast/backend/resp"
+)
 
 // checkPatience is how long the first master may stay silent.
 const checkPatience = 400 * time.Millisecond
 
-// start begins to watch, unless the node queue is already being watched.
-func (w keylessWatch) start() {
-	nq, v := w.nq, w.nq.loop.cluster
+// watchKeyless keeps a master that hangs from stopping the requests that any master can serve: those without
+// keys, and the checks of logins and permissions. The cluster notices such a master only after
+// cluster-node-timeout, and until then one shard would stop the new clients of all shards.
+//
+// If a connection with such a request stays silent, later ones go to the next master, and so do the pending
+// reads and checks. A write that has been sent stays, because it may still run. The patience doubles with each move, so that
+// a read also ends when all masters are slow.
+func (nq *nodeQueue) watchKeyless(patience time.Duration) {
+	v := nq.loop.cluster
 	if v.watched[nq] {
 		return
 	}
 	v.watched[nq] = true
 	answered, wasIdle := nq.fifo.answered, nq.fifo.len() == 0
-	nq.loop.io.After(w.patience, func() {
+	nq.loop.io.After(patience, func() {
 		delete(v.watched, nq)
 		switch next := v.reachableAfter(nq.shard); {
 		case nq.closed || nq.fifo.len() == 0:
 		case next == nil, wasIdle, nq.fifo.answered != answered:
-			w.start()
+			nq.watchKeyless(patience)
 		case nq.scriptWatch != nil && nq.scriptWatch.busyAddr != "": // the other requests get the node's -BUSY
-			w.moveReads(nq.set.to(next).master, true)
-			w.start()
+			nq.moveReads(nq.set.to(next).master, patience, true)
+			nq.watchKeyless(patience)
 		default:
 			if v.reachableShard() == nq.shard {
 				v.standIn = next
 			}
-			w.moveReads(nq.set.to(v.reachableShard()).master, false)
+			nq.moveReads(nq.set.to(v.reachableShard()).master, patience, false)
 		}
 	})
 }
 
-// moveReads passes on the requests of the clients that wait for nothing but a sessionCheck or, unless
+// moveReads passes on the requests of the clients that wait for nothing but a check or, unless
 // checksOnly is set, reads without keys.
-func (w keylessWatch) moveReads(to *nodeQueue, checksOnly bool) {
+func (nq *nodeQueue) moveReads(to *nodeQueue, patience time.Duration, checksOnly bool) {
 	type request struct {
 		entry entry
 		frame []byte
 	}
 	movable := map[*client][]request{}
-	w.nq.fifo.each(func(e *entry, frame []byte, _ bool) {
+	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
 		switch c := e.client; {
-		case c == nil || c.current != w.nq:
+		case c == nil || c.current != nq:
 		case e.extra != nil && e.extra.isCheck && c.pending == 1:
 			check := entry{client: c, repliesLeft: 1, kind: kindRead, noReply: e.noReply, extra: e.extra}
 			check.extra.lostNumber, e.extra = 0, nil // a late reply must not run the callbacks
@@ -69,29 +66,23 @@ func (w keylessWatch) moveReads(to *nodeQueue, checksOnly bool) {
 		if len(requests) != c.pending {
 			continue
 		}
-		w.nq.fifo.forgetClient(c)
+		nq.fifo.forgetClient(c)
 		c.current = to
 		for _, q := range requests {
 			to.push(q.entry, q.frame)
 		}
-		keylessWatch{to, 2 * w.patience}.start()
+		to.watchKeyless(2 * patience)
 	}
-	w.nq.settleSoon()
+	nq.settleSoon()
 }
 
-// sessionCheck is a request about a client's session, such as AUTH, that any master can answer. It is the
-// client's only pending request.
-type sessionCheck struct {
-	entry entry
-	frame []byte
-}
-
-// send queues the check in nq. In a cluster, a keylessWatch moves it if nq is shared and stays silent.
-func (s sessionCheck) send(nq *nodeQueue) {
-	s.entry.client.enqueue(nq, s.entry, s.frame)
+// sendCheck queues a request about the client's session, such as AUTH, that any master can answer. It is the client's
+// only pending request. In a cluster, watchKeyless moves it if nq is shared and stays silent.
+func (c *client) sendCheck(nq *nodeQueue, e entry, args []string) {
+	c.enqueue(nq, e, resp.AppendCommand(nil, args...))
 	if nq.loop.cluster != nil && nq == nq.pool.master {
-		s.entry.extra.isCheck = true
-		keylessWatch{nq, checkPatience}.start()
+		e.extra.isCheck = true
+		nq.watchKeyless(checkPatience)
 	}
 }
 
@@ -109,7 +100,7 @@ func (v *clusterView) reachableAfter(sh *shard) *shard {
 // keylessShard returns the shard for a request without keys, and watches that its master answers.
 func (r *router) keylessShard() *shard {
 	sh := r.view.reachableShard()
-	keylessWatch{r.client.queues.to(sh).master, checkPatience}.start()
+	r.client.queues.to(sh).master.watchKeyless(checkPatience)
 	return sh
 }
 

@@ -80,22 +80,12 @@ func (v *clusterView) eventSources() (all []*shard) {
 	return all
 }
 
-// clusterListeners holds an event loop's monitors and tracking clients.
-type clusterListeners struct {
-	monitors map[*client]*monitorTaps
-	trackers map[*tracker]struct{}
-}
-
-func newClusterListeners() clusterListeners {
-	return clusterListeners{monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}}
-}
-
-// followLayout moves the monitors to the masters of the current layout.
-func (s *clusterListeners) followLayout() {
-	for t := range s.trackers {
+// moveListeners moves the monitors and tracking clients to the masters of the current layout.
+func (v *clusterView) moveListeners() {
+	for t := range v.trackers {
 		t.followLayout()
 	}
-	for _, m := range s.monitors {
+	for _, m := range v.monitors {
 		m.followLayout()
 	}
 }

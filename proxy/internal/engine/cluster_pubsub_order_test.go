@@ -72,7 +72,7 @@ func TestClusterPatternMessageWaitsForThePreviousHome(t *testing.T) {
 	c.want("[psubscribe * 2]", "PSUBSCRIBE", "*")
 	runOnLoops(p, func(l *loop) {
 		for _, h := range l.hubs {
-			previous, next := h.feed(h.home), h.feed(l.cluster.masters()[0])
+			previous, next := h.feed(h.home), h.feed(l.cluster.active[0])
 			l.cluster.home = next.nq.shard
 			h.moveHome(l.delayPublishers(patience))
 			next.takeMessage(resp.AppendCommand(nil, "pmessage", "*", "c", "during"))

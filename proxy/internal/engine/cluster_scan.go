@@ -2,7 +2,6 @@ package engine
 
 import (
 	"strconv"
-	"sync/atomic"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -49,7 +48,7 @@ func scanCluster(c *client, _ *command.Command, args [][]byte, _ []byte) bool {
 func (s *clusterScan) step(cursor uint64) {
 	whenLayoutIsKnown(s.router, s.muted, func() {
 		view := s.router.view
-		s.cursor, s.order = cursor, view.loop.engine.scanOrder.of(view.layout)
+		s.cursor, s.order = cursor, view.loop.engine.scanOrderOf(view.layout)
 		at, sh := s.position()
 		s.args[1] = strconv.FormatUint(at.Cursor, 10)
 		s.router.send(routedRequest{cmd: scanCommand, frame: resp.AppendCommand(nil, s.args...), shard: sh, read: true, muted: s.muted, onReply: s.receive})
@@ -94,16 +93,12 @@ func (s *clusterScan) receive(reply []byte) []byte {
 	}
 }
 
-// scanOrderCache keeps the order that the latest SCAN has used. All event loops share it.
-type scanOrderCache struct {
-	last atomic.Pointer[cluster.ScanOrder]
-}
-
-func (c *scanOrderCache) of(layout *cluster.Layout) *cluster.ScanOrder {
-	order := c.last.Load()
+// scanOrderOf returns the order for a layout. All event loops share the one that the latest SCAN has used.
+func (eng *Engine) scanOrderOf(layout *cluster.Layout) *cluster.ScanOrder {
+	order := eng.scanOrder.Load()
 	if order == nil || order.Layout != layout {
 		order = cluster.NewScanOrder(layout)
-		c.last.Store(order)
+		eng.scanOrder.Store(order)
 	}
 	return order
 }

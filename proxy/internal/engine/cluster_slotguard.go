@@ -32,22 +32,6 @@ var (
 
 func init() { handleInCluster(forwardGuarded, msetexCommand.Full) }
 
-// finding is what a server has answered to a question about its behavior.
-type finding struct {
-	known, yes bool
-}
-
-// probedRight records whether the nodes accept a command from a user.
-type probedRight struct {
-	denied      bool
-	askedAt     uint32 // 0 if never
-	userChanges uint64
-}
-
-func (s probedRight) isFresh(eng *Engine) bool {
-	return s.askedAt != 0 && eng.clock.now()-s.askedAt < askAgainAfter && s.userChanges == eng.userChanges.Load()
-}
-
 // awaitsProbe reports whether a request has to wait until a node has shown which rewrite it needs.
 func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
 	c, set, eng := t.client, t.client.queues, t.client.loop.engine
@@ -73,7 +57,7 @@ func (t *transaction) awaitsProbe(cmd *command.Command, args [][]byte) bool {
 // slots objects to them first. probeMsetex reports whether the client has to wait.
 func (t *transaction) probeMsetex(nq *nodeQueue, key string) bool {
 	c := t.client
-	if nq.isDown() || nq.ready() && nq.conn.checksMsetex.known {
+	if nq.isDown() || nq.ready() && nq.conn.msetexProbed {
 		return false
 	}
 	if c.pending == 0 {
@@ -84,7 +68,7 @@ func (t *transaction) probeMsetex(nq *nodeQueue, key string) bool {
 				return
 			}
 			lacksIt := bytes.HasPrefix(reply, []byte("-ERR unknown command ")) // a guard would only hide this error
-			nq.conn.checksMsetex = finding{known: true, yes: lacksIt || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))}
+			nq.conn.msetexProbed, nq.conn.checksMsetex = true, lacksIt || bytes.HasPrefix(reply, []byte("-CROSSSLOT "))
 		}, "MSETEX", "2", key, "", otherKey, "", "?")
 	}
 	return true
@@ -100,7 +84,7 @@ func (t *transaction) slotGuardFor(cmd *command.Command, args [][]byte) []byte {
 	if cmd != msetexCommand || t.client.router == nil || slotOf(cmd, args) < 0 {
 		return nil
 	}
-	if nq := t.masterOf(slotOf(cmd, args)); !nq.set.rights.all && nq.ready() && nq.conn.checksMsetex.yes {
+	if nq := t.masterOf(slotOf(cmd, args)); !nq.set.rights.all && nq.ready() && nq.conn.checksMsetex {
 		return nil
 	}
 	var keys [][]byte

@@ -56,7 +56,7 @@ func newTracker(c *client) *tracker {
 		t.conns[nq.conn] = nil
 	}
 	l.countDedicated(t.counted)
-	l.cluster.listeners.trackers[t] = struct{}{}
+	l.cluster.trackers[t] = struct{}{}
 	return t
 }
 
@@ -362,7 +362,7 @@ func (t *tracker) close() {
 	t.home.sessions--
 	t.feeds.sessions--
 	l.countDedicated(-t.counted)
-	delete(l.cluster.listeners.trackers, t)
+	delete(l.cluster.trackers, t)
 	l.io.Post(func() {
 		for key, set := range l.queueSets {
 			if key.tracker == t {

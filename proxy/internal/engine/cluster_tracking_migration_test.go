@@ -84,8 +84,8 @@ func TestClusterInvalidationOlderThanTheLayout(t *testing.T) {
 	app, reader := connect(t, addr), connect(t, addr)
 	target := trackInto(t, addr, reader, "BCAST")
 	runOnLoops(p, func(l *loop) {
-		l.cluster.listeners.followLayout()
-		for tracker := range l.cluster.listeners.trackers {
+		l.cluster.moveListeners()
+		for tracker := range l.cluster.trackers {
 			tracker.takePush(tracker.feeds.to(l.anyShard()).master, resp.AppendCommand(bytes.Clone(invalidation), "a"))
 		}
 	})

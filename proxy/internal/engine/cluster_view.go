@@ -8,14 +8,15 @@ import (
 
 // clusterView is one event loop's view of a Redis Cluster.
 type clusterView struct {
-	loop      *loop
-	layout    *cluster.Layout     // nil until the first layout is known
-	active    []*shard            // the shards that own slots, in the order of their lowest slots
-	home      *shard              // the shard for work without keys; nil while no shard owns a slot
-	standIn   *shard              // takes the work without keys since another master left it unanswered; usually nil
-	watched   map[*nodeQueue]bool // the node queues that have a keylessWatch
-	listeners clusterListeners
-	order     messageOrder
+	loop     *loop
+	layout   *cluster.Layout     // nil until the first layout is known
+	active   []*shard            // the shards that own slots, in the order of their lowest slots
+	home     *shard              // the shard for work without keys; nil while no shard owns a slot
+	standIn  *shard              // takes the work without keys since another master left it unanswered; usually nil
+	watched  map[*nodeQueue]bool // the node queues that have a keylessWatch
+	monitors map[*client]*monitorTaps
+	trackers map[*tracker]struct{}
+	order    messageOrder
 
 	// placeholder is the value of client.current while the client's router has requests pending. It never holds a
 	// request. Code that needs a real node queue sees that the client is busy elsewhere, and waits.
@@ -30,7 +31,7 @@ type clusterView struct {
 const unsettledFor = 500 * time.Millisecond
 
 func newClusterView(l *loop) *clusterView {
-	v := &clusterView{loop: l, watched: map[*nodeQueue]bool{}, listeners: newClusterListeners(), placeholder: &nodeQueue{loop: l, shard: &shard{loop: l, serves: true}}}
+	v := &clusterView{loop: l, watched: map[*nodeQueue]bool{}, monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}, placeholder: &nodeQueue{loop: l, shard: &shard{loop: l, serves: true}}}
 	v.order.view = v
 	return v
 }
@@ -56,7 +57,7 @@ func (v *clusterView) install(layout *cluster.Layout) {
 		}
 	}
 	l.hubs.followLayout()
-	v.listeners.followLayout()
+	v.moveListeners()
 	v.reviewDedicated()
 }
 
@@ -88,9 +89,6 @@ func (v *clusterView) owner(slot int) *shard {
 	}
 	return v.shard(v.layout.Owner(slot))
 }
-
-// masters returns the shards that own slots. The caller must not change the slice.
-func (v *clusterView) masters() []*shard { return v.active }
 
 // shardNamedBy returns the shard whose master a redirect names, or nil if the layout has no such master:
 // the proxy never connects to an address that it knows only from a reply. from is the address of the

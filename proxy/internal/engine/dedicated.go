@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"holdfast/backend/command"
@@ -28,15 +29,12 @@ func (c *client) sendDedicated(pool *queuePool, cmd *command.Command, k route.Cl
 		}
 		return (&trackingChange{client: c}).serveDedicated(args)
 	case route.Block:
-		if c.wait.handles(pool.shard, cmd) && !c.onlySubscriber(c.proto()) { // the master refuses a subscriber's WAIT
+		if c.wait.handles(pool.shard, cmd) && !c.onlySubscriber() { // the master refuses a subscriber's WAIT
 			return c.wait.serve(cmd, args)
 		}
-		return blockingRequest{c, pool, cmd, args, frame}.send()
+		return c.sendBlocking(pool, cmd, args, frame)
 	}
-	nq := c.dedicated
-	if nq == nil { // use the connection of the client's pending blocking command
-		nq = c.current
-	}
+	nq := c.ownQueue()
 	e := entry{repliesLeft: 1, cmd: cmd, kind: kindWrite, keys: pool.keysOf(cmd, args)}
 	if k.Repeatable() {
 		e.kind = kindRead
@@ -83,13 +81,13 @@ func (c *client) claim() bool {
 
 // giveBackDedicated returns the client's dedicated node queue to the pool, unless WATCH, subscriptions or similar
 // connection state still need it. If requests are pending, the node queue is returned after their last reply.
-func (r *remoteState) giveBackDedicated() {
-	nq := r.dedicated
-	if nq == nil || nq.owner.tx.watching() || nq.mirror.any() {
+func (c *client) giveBackDedicated() {
+	nq := c.dedicated
+	if nq == nil || c.tx.watching() || nq.mirror.any() {
 		return
 	}
-	r.dedicated = nil
-	if nq.owner.current != nq {
+	c.dedicated = nil
+	if c.current != nq {
 		nq.release()
 	}
 }
@@ -182,21 +180,9 @@ func (c *client) discardDedicated() {
 	c.current = nil
 }
 
-// blockingRequest is a client's command that may block at the master of a pool. If the connection is lost
-// before the command has changed anything, the command is resent with the remainder of its timeout
-// (requeue.go).
-type blockingRequest struct {
-	client *client
-	pool   *queuePool
-	cmd    *command.Command
-	args   [][]byte
-	frame  []byte
-}
-
-// send queues the request. It returns false if the request has to wait, as it does until the client's
-// previous blocking command has returned.
-func (b blockingRequest) send() bool {
-	c := b.client
+// sendBlocking queues a command that may block at the master of a pool. It returns false if the request has to wait, as
+// it does until the client's previous blocking command has returned.
+func (c *client) sendBlocking(pool *queuePool, cmd *command.Command, args [][]byte, frame []byte) bool {
 	switch {
 	case c.halfClosed:
 		c.closeWhenAnswered()
@@ -204,71 +190,64 @@ func (b blockingRequest) send() bool {
 	case c.current != nil && c.current.fifo.hasBlocking():
 		return false
 	}
-	nq, refusal := b.nodeQueue()
+	nq, refusal := c.blockingQueue(pool)
 	if nq == nil {
 		return c.reply(refusal)
 	}
-	e := entry{repliesLeft: 1, cmd: b.cmd, kind: kindBlocking, keys: b.pool.keysOf(b.cmd, b.args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
+	e := entry{repliesLeft: 1, cmd: cmd, kind: kindBlocking, keys: pool.keysOf(cmd, args), extra: &extra{issuedAt: c.loop.engine.clock.now()}}
 	if q := c.lookup; q != nil {
-		b.frame, e.extra.issuedAt = q.request(b.args), q.began
+		frame, e.extra.issuedAt = q.request(args), q.began
 	}
-	done := nq.pushForOwner(e, b.frame)
+	done := nq.pushForOwner(e, frame)
 	if c.current == nq {
-		c.reads.noteWaitingMove(nq.shard, mayMoveElements(b.cmd))
+		c.reads.noteWaitingMove(nq.shard, mayMoveElements(cmd))
 	} else if c.dedicated != nq { // the request was not queued, because too many requests are already waiting for a master
 		nq.discard()
 	}
 	return done
 }
 
-// nodeQueue returns the dedicated node queue for the request, or the error that the client gets instead.
-func (b blockingRequest) nodeQueue() (_ *nodeQueue, refusal []byte) {
-	switch c := b.client; {
+// blockingQueue returns the dedicated node queue for a blocking command, or the error that the client gets instead.
+func (c *client) blockingQueue(pool *queuePool) (_ *nodeQueue, refusal []byte) {
+	switch {
 	case c.lookup.expired():
 		c.loop.stats.Unavailable++
-		return nil, b.pool.master.unavailableReply()
+		return nil, pool.master.unavailableReply()
 	case c.lookup != nil && c.lookup.overtaken.Load():
 		return nil, errLookupOvertaken
-	case c.dedicated != nil && c.dedicated.shard == b.pool.shard:
+	case c.dedicated != nil && c.dedicated.shard == pool.shard:
 		return c.dedicated, nil
 	case c.current != nil:
 		return c.current, nil
 	}
-	return b.pool.takeDedicated(b.client)
-}
-
-// remoteState refers to the client's state that lives on connections to nodes: subscriptions, tracking,
-// MONITOR and WATCH.
-type remoteState struct {
-	dedicated *nodeQueue           // the node connection reserved for this client between requests; nil if none
-	shared    *sharedSubscriptions // subscriptions on shared connections; nil if none
+	return pool.takeDedicated(c)
 }
 
 // mirror returns the state of the client's dedicated connection. It may be nil.
-func (r *remoteState) mirror() *mirror {
-	if r.dedicated == nil {
+func (c *client) mirror() *mirror {
+	if c.dedicated == nil {
 		return nil
 	}
-	return r.dedicated.mirror
+	return c.dedicated.mirror
 }
 
 // subscriptionCount is how many channels and patterns the session is subscribed to.
-func (r *remoteState) subscriptionCount() int { return r.mirror().count() + r.shared.count() }
+func (c *client) subscriptionCount() int { return c.mirror().count() + c.shared.count() }
 
 // onlySubscriber reports whether the session speaks RESP2 and is subscribed, so that it may send
 // only a few commands.
-func (r *remoteState) onlySubscriber(proto int) bool {
-	return (r.dedicated != nil || r.shared != nil) && proto == 2 && r.subscriptionCount() > 0
+func (c *client) onlySubscriber() bool {
+	return (c.dedicated != nil || c.shared != nil) && c.proto() == 2 && c.subscriptionCount() > 0
 }
 
 // sharesSubscriptions reports whether the client subscribes through a connection that is shared with
 // other subscribers (a broadcast), rather than through a dedicated connection.
-func (r *remoteState) sharesSubscriptions(ownSubscribers int) bool {
-	return r.shared != nil || r.dedicated == nil && ownSubscribers >= maxOwnSubscribers
+func (c *client) sharesSubscriptions() bool {
+	return c.shared != nil || c.dedicated == nil && c.loop.ownSubscribers >= maxOwnSubscribers
 }
 
-func (r *remoteState) kindName() string {
-	if r.subscriptionCount() > 0 {
+func (c *client) kindName() string {
+	if c.subscriptionCount() > 0 {
 		return "pubsub"
 	}
 	return "normal"
@@ -287,4 +266,10 @@ func (c *client) redirection() *redirection {
 func (c *client) settingChanged(cmd *command.Command, args [][]byte) func([]byte) ([]byte, bool) {
 	on, request := is(args[2], "on"), resp.AppendRequest(nil, args)
 	return observe(func(reply []byte) { c.dedicated.noteSetting(cmd, request, on, nil, reply) })
+}
+
+// ownQueue returns the node queue that only this client uses: either the one that it keeps between requests, or the one
+// that runs its blocking command. It returns nil if there is neither.
+func (c *client) ownQueue() *nodeQueue {
+	return cmp.Or(c.dedicated, c.current)
 }

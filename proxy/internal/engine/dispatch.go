@@ -89,8 +89,8 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 	if c.router != nil {
 		return c.router.dispatch(cmd, args, frame)
 	}
-	if c.rehearser != nil {
-		return c.rehearser.dispatch(cmd, args, frame)
+	if c.rehearsal != nil {
+		return c.rehearse(cmd, args, frame)
 	}
 	return c.dispatchTo(c.loop.shards[0], cmd, args, frame)
 }
@@ -136,15 +136,15 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 // (false).
 func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, args [][]byte, frame []byte) (pass, done bool) {
 	local := k == route.Session || k == route.SessionControl
-	if kill := (scriptKill{c, pool.shard, cmd, args}); kill.needsConnection() {
-		return false, kill.send()
+	if c.killsDirectly(pool.shard, cmd, args) {
+		return false, c.sendKill(pool.shard, cmd, args)
 	}
 	if pass, done := screenLogin(c, cmd, args, local); !pass {
 		return false, done
 	}
 	switch {
 	case local:
-	case c.shared != nil && k != route.Subscribe && c.onlySubscriber(c.proto()):
+	case c.shared != nil && k != route.Subscribe && c.onlySubscriber():
 		return false, !c.current.changesSubscriptions() && c.reply(onlySubscribersCommands(args))
 	case c.tx.inMulti:
 	case pool.shard.aggregates(cmd) && cmd.ArityOK(len(args)):
@@ -152,7 +152,7 @@ func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, ar
 	case k == route.Block: // a demoted master would let XREAD block, and so keep the refused write from being resent
 		return lookUpStreams(c, pool, cmd, args) && !(cmd == xreadCommand && c.current.mayRefuseWriteOf(c)), false
 	case route.SendsMessage(cmd) && c.current.mayRefuseWriteOf(c):
-		return false, publication{c, pool, cmd, args}.sendGuarded(len(frame))
+		return false, c.sendGuarded(pool, cmd, args, len(frame))
 	}
 	return true, false
 }

@@ -109,15 +109,6 @@ func (nq *nodeQueue) isDown() bool {
 	return !nq.ready() && (nq.attempts.reason != "" || !nq.shard.serves)
 }
 
-// closeIfDone closes the connection if the client has all its replies and is either marked for closing
-// or has shut down its sending side.
-func (c *client) closeIfDone() {
-	if c.leaving && c.pending == 0 && !c.awaitsAnswer && c.completion == nil || c.halfClosed && c.hasAllReplies() {
-		c.loop.fence.release(c)
-		c.conn.CloseAfterWrite()
-	}
-}
-
 // closeHalfClosed closes the clients that have shut down their sending side and have requests in nq, if nq is down and
 // the requests would have to wait for a new connection.
 func (nq *nodeQueue) closeHalfClosed() {

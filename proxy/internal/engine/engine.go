@@ -76,7 +76,7 @@ type Engine struct {
 	doubted        atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
 
 	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
-	scanOrder       scanOrderCache
+	scanOrder       atomic.Pointer[cluster.ScanOrder]
 	publishedEvents cluster.RecentMessages // what clients have published on the keyspace channels of a cluster
 
 	mu       sync.Mutex

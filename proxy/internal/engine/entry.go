@@ -102,7 +102,7 @@ type extra struct {
 	onFail        func()                                            // runs when the request is abandoned
 	exec          multi.Exec                                        // zero unless the request is a transaction
 	showsNoData   bool                                              // the reply contains no stored data, so it does not affect which replicas are recent enough for the client's later reads
-	isCheck       bool                                              // the request is a sessionCheck, which any master of a cluster can answer
+	isCheck       bool                                              // the request comes from sendCheck: any master of a cluster can answer it
 	lastOnly      bool                                              // only the last reply is forwarded, as for a transaction
 	replies       int32                                             // total number of replies, for an entry that expects several
 	asking        bool                                              // the first of the replies answers ASKING

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -60,10 +61,7 @@ func (c *client) askGroup(pool *queuePool, cmd *command.Command, args [][]byte, 
 	if c.pending > 0 {
 		return false
 	}
-	nq := c.dedicated
-	if nq == nil {
-		nq = pool.master
-	}
+	nq := cmp.Or(c.dedicated, pool.master)
 	if ok, expired := c.fitsHold(nq); expired {
 		c.loop.stats.Unavailable++
 		return c.reply(nq.unavailableReply())

@@ -142,7 +142,7 @@ func (a *arrival) resume(l *loop) int {
 	}
 	l.hubs.followLayout()
 	if l.cluster != nil {
-		l.cluster.listeners.followLayout()
+		l.cluster.moveListeners()
 	}
 	for _, c := range clients {
 		c.conn.Thaw()

@@ -140,15 +140,6 @@ func (c *client) pack() (s *reload.Client, fds []int) {
 	return s, append([]int{own.Fd}, fds...)
 }
 
-// ownQueue returns the node queue that only this client uses: either the one that it keeps between requests, or the one
-// that runs its blocking command. It returns nil if there is neither.
-func (c *client) ownQueue() *nodeQueue {
-	if c.dedicated != nil {
-		return c.dedicated
-	}
-	return c.current // the node queue that runs the client's blocking command, or nil if there is none
-}
-
 // freeze suspends I/O on the node queue's connection so that it can move to the new process. The parameter blocked is
 // the number of blocking commands that may remain unanswered. freeze returns false if the node queue cannot move yet,
 // because its connection is being replaced or other replies are outstanding.

@@ -35,11 +35,10 @@ func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
 // adoptListener takes over a monitor, or a client that had a dedicated connection for its subscriptions
 // because the previous process did not serve a cluster. It closes the client if that connection had other
 // state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
-func (s *clusterListeners) adoptListener(c *client, from *reload.NodeQueue) {
+func (c *client) adoptListener(from *reload.NodeQueue) {
 	subs := from.Subscriptions
 	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching() {
-		c.leaving = true
-		c.loop.wake(c)
+		c.closeSoon()
 		return
 	}
 	c.shared = c.shared.orNew(c).restore(subs.Names)

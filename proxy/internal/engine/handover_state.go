@@ -33,8 +33,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	now, key := c.loop.engine.clock.now(), c.queues.key
 	s := &reload.Client{
 		ID: c.id, Key: key.state(c.loop.engine),
-		Authenticated: c.access.authenticated, Name: c.name, LibName: c.libName, LibVersion: c.libVersion,
-		RepliesOff: c.repliesOff, SkipReplies: c.skipReplies, NoEvict: c.noEvict,
+		Authenticated: c.access.authenticated, Options: c.Options,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
 		Watching: c.tx.watching(), WatchLost: c.tx.watched == multi.Lost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
 		UserGeneration: uint64(c.generation),
@@ -93,8 +92,7 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
 	if c.shared.needsItsConnection() {
-		c.leaving = true
-		l.wake(c)
+		c.closeSoon()
 	}
 	if s.NodeQueue != nil {
 		c.adoptQueue(s.NodeQueue, own)
@@ -112,10 +110,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 		c.reads.observe(l.anyShard(), s.Seen)
 	}
 	c.wait.restore(s.WriteTerms)
-	c.session = session{
-		id: s.ID, name: s.Name, libName: s.LibName, libVersion: s.LibVersion,
-		repliesOff: s.RepliesOff, skipReplies: s.SkipReplies, noEvict: s.NoEvict,
-	}
+	c.session = session{id: s.ID, Options: s.Options}
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
 	c.moveTo(c.loop.queueSetFor(eng.keyOf(s.Key, stripe)))
@@ -153,7 +148,7 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 		}
 		if !subs.IsEmpty() || s.Blocked == nil && !c.tx.watching() {
 			reload.CloseConns(own)
-			l.cluster.listeners.adoptListener(c, s)
+			c.adoptListener(s)
 			return
 		}
 		s.Subscriptions = nil // the connection is kept for its WATCH or blocking command

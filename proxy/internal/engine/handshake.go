@@ -349,22 +349,6 @@ func (qc *queueConn) rejectOwner(text string) {
 	owner.closeWhenAnswered()
 }
 
-// logOut closes a client whose credentials the master no longer accepts, so that it can reconnect and log
-// in again. Redis never logs out a connection while keeping it open.
-func (c *client) logOut() {
-	if c.access.authenticated {
-		c.closeWhenAnswered()
-	}
-}
-
-// closeUnanswered closes a client after the replies that it has been given so far. Its other requests
-// get no reply.
-func (c *client) closeUnanswered() {
-	c.loop.fence.release(c)
-	c.closed, c.leaving = true, true
-	c.conn.CloseAfterWrite()
-}
-
 func errorText(v resp.Value) string {
 	if err := v.Err(); err != nil {
 		return err.Error()

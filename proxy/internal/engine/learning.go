@@ -33,16 +33,6 @@ type undescribed struct {
 // undescribedFor is how long a client may repeat an unknown command without causing another query, in ms.
 const undescribedFor = 100
 
-// commandDenial records that a user could not run COMMAND INFO.
-type commandDenial struct {
-	at          uint32 // 0 if that has never happened
-	userChanges uint64
-}
-
-func (d commandDenial) holds(eng *Engine) bool {
-	return d.at != 0 && eng.clock.now()-d.at < askAgainAfter && d.userChanges == eng.userChanges.Load()
-}
-
 // describe returns the description of a command that is not built in, or nil if there is none. If pass is
 // false, the request must not be routed: it has been answered (done) or has to wait.
 func (n *learner) describe(c *client, args [][]byte) (cmd *command.Command, pass, done bool) {
@@ -87,7 +77,7 @@ func (n *learner) askerFor(session *queueSet) *queueSet {
 		slices.Reverse(askers)
 	}
 	for _, s := range askers {
-		if !s.commandDenial.holds(eng) {
+		if !s.describing.isFresh(eng) {
 			return s
 		}
 	}
@@ -102,7 +92,7 @@ func (n *learner) ask(c *client, by *queueSet, name string) {
 		switch {
 		case n.commands.Learn(name, reply):
 		case isAuthError(reply) || strings.HasPrefix(reply.Text, "ERR unknown"):
-			by.commandDenial = commandDenial{max(1, eng.clock.now()), eng.userChanges.Load()}
+			by.describing = eng.denial()
 		case frame == nil && time.Since(began) > eng.cfg.HoldTimeout/2: // the request must not wait for a master a second time
 			c.undescribed = &undescribed{name, eng.clock.coarse(), master.unavailableReply()}
 		default:

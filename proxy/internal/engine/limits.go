@@ -25,12 +25,6 @@ func (c *client) protocolError(err error) {
 	c.closeWhenAnswered()
 }
 
-// closeWhenAnswered closes the connection after the last reply.
-func (c *client) closeWhenAnswered() {
-	c.leaving = true
-	c.closeIfDone()
-}
-
 // checkRequestSize closes a client whose request is larger than client-query-buffer-limit.
 func (c *client) checkRequestSize(have int) {
 	if limit := c.loop.engine.settings.Current().ClientQueryBufferMax; limit > 0 && int64(have) > limit {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/discovery"
@@ -45,12 +46,13 @@ type loop struct {
 	learner learner
 	server  serverIdentity // empty until a master has answered HELLO
 
-	memory  memoryAudit
-	stats   stats
-	scratch []byte // reusable buffer for requests that the proxy encodes
-	notices noticeBuffers
-	parser  resp.Requests      // parses a queued request again when its reply arrives
-	buckets []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
+	memory    memoryAudit
+	stats     stats
+	scratch   []byte              // reusable buffer for requests that the proxy encodes
+	pipelines []protocol.Pipeline // reused for each HOLDFAST PIPELINES, as is notice
+	notice    []byte
+	parser    resp.Requests      // parses a queued request again when its reply arrives
+	buckets   []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
 
 	scriptParser resp.Requests // parses a request that may name scripts when it is queued
 }

@@ -221,7 +221,7 @@ func (m *memoryAudit) measure() []clientUsage {
 		if c.stalled && !c.blocked() {
 			own -= c.conn.Unread()
 		}
-		if !c.noEvict {
+		if !c.NoEvict {
 			u.bytes[configuredBudget] = int64(own)
 		}
 		usages = append(usages, u)
@@ -287,7 +287,7 @@ func (m *memoryAudit) arrivingBytes() map[*client]int {
 // sessionBytes estimates the memory of a client's name, library information, open transaction and
 // subscriptions.
 func sessionBytes(c *client) int {
-	size := clientOverhead + len(c.name) + len(c.libName) + len(c.libVersion)
+	size := clientOverhead + len(c.Name) + len(c.LibName) + len(c.LibVersion)
 	frames := min(cap(c.tx.frames), len(c.tx.frames)*5/4) // do not charge the client for an oversized pooled buffer
 	size += max(c.tx.bytes, frames+cap(c.tx.replay)) + cap(c.tx.parts)*partOverhead
 	if c.delayed != nil {

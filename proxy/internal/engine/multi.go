@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"holdfast/backend/command"
@@ -181,10 +182,7 @@ func (t *transaction) exec([][]byte) bool {
 		}
 		c.dedicated.takesMessages()
 	}
-	nq := c.pinnedPool().master
-	if c.dedicated != nil {
-		nq = c.dedicated
-	}
+	nq := cmp.Or(c.dedicated, c.pinnedPool().master)
 	if c.pendingOutside(nq) {
 		return false
 	}

@@ -23,12 +23,6 @@ type pipelineNotices struct {
 	sent     bool   // the node has had a notice, and so keeps replies
 }
 
-// noticeBuffers are an event loop's reused buffers for notices.
-type noticeBuffers struct {
-	list []protocol.Pipeline
-	text []byte
-}
-
 // next returns the notice for the next n unsent entries of qc's queue, or nil if none is needed.
 func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
 	nq := qc.nodeQueue
@@ -38,13 +32,13 @@ func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
 	if !p.wanted || n == 0 {
 		return nil
 	}
-	b := &nq.loop.notices
-	b.list = appendPipelines(b.list[:0], &nq.fifo, n)
-	if len(b.list) == 0 && p.sent && nq.fifo.answered-p.answered < noticeInterval {
+	l := nq.loop
+	l.pipelines = appendPipelines(l.pipelines[:0], &nq.fifo, n)
+	if len(l.pipelines) == 0 && p.sent && nq.fifo.answered-p.answered < noticeInterval {
 		return nil
 	}
-	b.text = protocol.Pipelines{Answered: nq.fifo.answered, List: b.list}.AppendTo(b.text[:0])
-	return b.text
+	l.notice = protocol.Pipelines{Answered: nq.fifo.answered, List: l.pipelines}.AppendTo(l.notice[:0])
+	return l.notice
 }
 
 // write sends a batch behind a notice, which may be nil. Its result is that of queueConn.write.
@@ -56,7 +50,7 @@ func (p *pipelineNotices) write(qc *queueConn, notice []byte, b batch) bool {
 	answered := nq.fifo.answered
 	if joined {
 		notice = append(notice, b.frames...)
-		nq.loop.notices.text = notice
+		nq.loop.notice = notice
 	}
 	if !qc.nc.Send(notice) {
 		return false

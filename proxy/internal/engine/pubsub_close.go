@@ -26,9 +26,7 @@ func (nq *nodeQueue) closeSubscribers(reason string) { nq.closeClients(nq.subscr
 
 func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 	for c := range clients {
-		nq.loop.fence.release(c)
-		c.leaving = true
-		c.conn.CloseAfterWrite()
+		c.closeAfterWrite()
 	}
 	if len(clients) > 0 {
 		nq.loop.engine.log.Warn("closing subscribers that may have missed messages while the proxy was disconnected from the master; they must reconnect and subscribe again", "clients", len(clients), "reason", reason)

@@ -66,19 +66,11 @@ func (nq *nodeQueue) hasRefusableWrite(c *client, requests int) bool {
 	return false
 }
 
-// publication is a PUBLISH or SPUBLISH that follows an unanswered write of its client.
-type publication struct {
-	client *client
-	pool   *queuePool
-	cmd    *command.Command
-	args   [][]byte
-}
-
-// sendGuarded queues the request, which has the given size, by rule 2. It returns false if the request has to wait.
-func (p publication) sendGuarded(size int) bool {
-	c, nq, right := p.client, p.client.current, &p.pool.set.scripting
+// sendGuarded queues a PUBLISH or SPUBLISH of the given size by rule 2. It returns false if the request has to wait.
+func (c *client) sendGuarded(pool *queuePool, cmd *command.Command, args [][]byte, size int) bool {
+	nq, right := c.current, &pool.set.scripting
 	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || nq.hasSubscribers() || nq.changesSubscriptions()
-	if noticed || !nq.ready() || c.conn.UnreadBytes() < longPipeline*size || !p.cmd.ArityOK(len(p.args)) || !p.mayRunGuard() {
+	if noticed || !nq.ready() || c.conn.UnreadBytes() < longPipeline*size || !cmd.ArityOK(len(args)) || !pool.mayRunGuard() {
 		return false
 	}
 	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
@@ -88,18 +80,18 @@ func (p publication) sendGuarded(size int) bool {
 		return nil, false
 	}}
 	c.loop.stats.countRequest(nq, route.Write)
-	e := entry{client: c, cmd: p.cmd, repliesLeft: 1, kind: kindWrite, keys: p.pool.keysOf(p.cmd, p.args), extra: x, noReply: c.muted()}
-	c.enqueue(nq, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, p.args...)))
+	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindWrite, keys: pool.keysOf(cmd, args), extra: x, noReply: c.muted()}
+	c.enqueue(nq, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, args...)))
 	return true
 }
 
-// mayRunGuard reports whether the master is known to run the guard for the client's user. If the answer is
+// mayRunGuard reports whether the master is known to run the guard for the pool's user. If the answer is
 // outdated, it asks again.
-func (p publication) mayRunGuard() bool {
-	eng, right := p.client.loop.engine, &p.pool.set.scripting
+func (pool *queuePool) mayRunGuard() bool {
+	eng, right := pool.loop.engine, &pool.set.scripting
 	if !right.isFresh(eng) {
-		*right = probedRight{denied: true, askedAt: max(1, eng.clock.now()), userChanges: eng.userChanges.Load()}
-		p.pool.master.pushOwn(guardProbe, 1, func(reply []byte) { right.denied = reply[0] != ':' }, func() { right.askedAt = 0 })
+		*right = eng.denial()
+		pool.master.pushOwn(guardProbe, 1, func(reply []byte) { right.denied = reply[0] != ':' }, func() { right.askedAt = 0 })
 	}
 	return !right.denied
 }

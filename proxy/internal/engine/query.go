@@ -2,8 +2,6 @@ package engine
 
 import (
 	"time"
-
-	"holdfast/backend/resp"
 )
 
 // query is a request that the proxy sends on a client's behalf. The client's current request waits for
@@ -34,7 +32,7 @@ func (c *client) ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args
 		},
 	}
 	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: true}
-	sessionCheck{e, resp.AppendCommand(nil, args...)}.send(bypassGate(c, nq))
+	c.sendCheck(bypassGate(c, nq), e, args)
 	if !urgent {
 		return
 	}

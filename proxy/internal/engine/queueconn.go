@@ -7,6 +7,7 @@ import (
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/scripts"
 	"holdfast/proxy/internal/subscriber"
 )
 
@@ -25,8 +26,10 @@ type queueConn struct {
 	quiet           bool // nothing has arrived since the last call of leaveWhenQuiet
 	stall           stallState
 	gate            roleGate
-	scripts         sentScripts
-	checksMsetex    finding
+	scripts         map[scripts.Digest]bool // the scripts whose text has been sent; true if with SCRIPT LOAD
+	scriptsOf       uint64                  // the generation of the script table for which that holds; SCRIPT FLUSH outdates it
+	msetexProbed    bool
+	checksMsetex    bool   // the answer to the probe (cluster_slotguard.go)
 	open            bool   // the handshake is over
 	openedAt        uint32 // when the handshake ended, on the proxy's clock
 	native          bool   // true for a Holdfast node, false for a plain Redis

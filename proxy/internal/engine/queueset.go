@@ -28,10 +28,10 @@ type queueSet struct {
 	rights    userRights
 	idleSince uint32 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
-	generation    generation // of the user, as the master last reported it
-	commandDenial commandDenial
-	scripting     probedRight // for EVAL
-	transactions  probedRight // for MULTI and EXEC; a denial is not recorded
+	generation   generation  // of the user, as the master last reported it
+	describing   probedRight // for COMMAND INFO; only a denial is recorded
+	scripting    probedRight // for EVAL
+	transactions probedRight // for MULTI and EXEC; a denial is not recorded
 }
 
 // to returns the set's connections to the master and replicas of shard sh.

@@ -61,7 +61,7 @@ func (nq *nodeQueue) prepareScripts(cmd *command.Command, frame []byte) {
 			return
 		}
 		if cmd := command.Find(args); cmd != nil && cmd.ArityOK(len(args)) {
-			scriptLoader{nq, &nq.loop.engine.scripts}.prepare(scriptUseOf(cmd), args)
+			nq.prepareScript(scriptUseOf(cmd), args)
 		}
 		frame = frame[n:]
 	}
@@ -86,33 +86,27 @@ func (nq *nodeQueue) prepareHeldScripts() {
 	})
 }
 
-// scriptLoader keeps the node behind one queue supplied with scripts.
-type scriptLoader struct {
-	nq    *nodeQueue
-	table *scripts.Table
-}
-
-func (s scriptLoader) prepare(use scriptUse, args [][]byte) {
+func (nq *nodeQueue) prepareScript(use scriptUse, args [][]byte) {
 	switch use {
 	case evaluatesScript:
 		d := scripts.DigestOf(args[1])
-		if _, seen := s.sent()[d]; !seen {
-			s.table.Add(scripts.Evaluated, d, args[1])
-			s.noteSent(d, false) // the node may redirect the EVAL, or evict its script
+		if _, seen := nq.sentScripts()[d]; !seen {
+			nq.loop.engine.scripts.Add(scripts.Evaluated, d, args[1])
+			nq.noteScriptSent(d, false) // the node may redirect the EVAL, or evict its script
 		}
 	case loadsScript:
 		d := scripts.DigestOf(args[2])
-		s.table.Add(scripts.Loaded, d, args[2])
-		s.noteSent(d, true)
+		nq.loop.engine.scripts.Add(scripts.Loaded, d, args[2])
+		nq.noteScriptSent(d, true)
 	case callsScript:
-		s.load(args[1])
+		nq.loadScript(args[1])
 	case checksScripts:
 		for _, name := range args[2:] {
-			s.load(name)
+			nq.loadScript(name)
 		}
 	case flushesScripts:
 		if len(args) == 2 || len(args) == 3 && (is(args[2], "sync") || is(args[2], "async")) {
-			s.flush()
+			nq.flushScripts()
 		}
 	}
 }
@@ -120,66 +114,60 @@ func (s scriptLoader) prepare(use scriptUse, args [][]byte) {
 // flushProbe gets a syntax error from a node that would accept SCRIPT FLUSH, and the refusal from any other.
 var flushProbe = resp.AppendCommand(nil, "SCRIPT", "FLUSH", "?")
 
-// flush empties the table at once, so that the requests behind SCRIPT FLUSH load nothing. It puts the
+// flushScripts empties the table at once, so that the requests behind SCRIPT FLUSH load nothing. It puts the
 // scripts back if the node refuses. It asks with flushProbe, because the reply to the command itself may
 // be part of a transaction's reply, or be merged with those of other shards.
-func (s scriptLoader) flush() {
-	before := s.table.Snapshot()
-	s.table.Flush()
+func (nq *nodeQueue) flushScripts() {
+	before := nq.loop.engine.scripts.Snapshot()
+	nq.loop.engine.scripts.Flush()
 	if len(before[scripts.Loaded])+len(before[scripts.Evaluated]) == 0 {
 		return
 	}
-	s.nq.fifo.push(ownEntry(1, func(reply []byte) {
+	nq.fifo.push(ownEntry(1, func(reply []byte) {
 		if !bytes.HasPrefix(reply, []byte("-ERR ")) {
-			s.table.Restore(before)
+			nq.loop.engine.scripts.Restore(before)
 		}
 	}, nil), flushProbe)
 }
 
-// load queues SCRIPT LOAD if the named script is known and has not been sent on the connection.
-func (s scriptLoader) load(name []byte) {
+// loadScript queues SCRIPT LOAD if the named script is known and has not been sent on the connection.
+func (nq *nodeQueue) loadScript(name []byte) {
 	d, valid := scripts.ParseDigest(name)
-	sent := s.sent()
+	sent := nq.sentScripts()
 	if !valid || sent == nil || sent[d] {
 		return
 	}
-	if t := s.nq.tracking(); t != nil && t.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
+	if t := nq.tracking(); t != nil && t.cachingSent { // CLIENT CACHING would apply to SCRIPT LOAD
 		return
 	}
-	text, known := s.table.Text(d)
+	text, known := nq.loop.engine.scripts.Text(d)
 	if !known {
 		return
 	}
 	sent[d] = true
-	s.nq.fifo.push(ownEntry(1, func(frame []byte) {
+	nq.fifo.push(ownEntry(1, func(frame []byte) {
 		if frame[0] == '-' && !bytes.HasPrefix(frame, []byte("-NOPERM ")) {
 			delete(sent, d)
 		}
 	}, nil), resp.AppendCommand(nil, "SCRIPT", "LOAD", string(text)))
 }
 
-func (s scriptLoader) noteSent(d scripts.Digest, loaded bool) {
-	if sent := s.sent(); sent != nil {
+func (nq *nodeQueue) noteScriptSent(d scripts.Digest, loaded bool) {
+	if sent := nq.sentScripts(); sent != nil {
 		sent[d] = loaded
 	}
 }
 
-// sent returns the set of scripts that have been sent on the connection; nil without an open one.
-func (s scriptLoader) sent() map[scripts.Digest]bool {
-	qc := s.nq.conn
+// sentScripts returns the set of scripts that have been sent on the connection; nil without an open one.
+func (nq *nodeQueue) sentScripts() map[scripts.Digest]bool {
+	qc := nq.conn
 	if qc == nil || !qc.open {
 		return nil
 	}
-	if now := s.table.Generation(); qc.scripts.digests == nil || qc.scripts.generation != now || len(qc.scripts.digests) > scripts.MaxScripts {
-		qc.scripts = sentScripts{map[scripts.Digest]bool{}, now}
+	if now := nq.loop.engine.scripts.Generation(); qc.scripts == nil || qc.scriptsOf != now || len(qc.scripts) > scripts.MaxScripts {
+		qc.scripts, qc.scriptsOf = map[scripts.Digest]bool{}, now
 	}
-	return qc.scripts.digests
-}
-
-// sentScripts is the set of scripts whose text has been sent on one connection.
-type sentScripts struct {
-	digests    map[scripts.Digest]bool // true if it was sent with SCRIPT LOAD
-	generation uint64                  // the generation of the script table; SCRIPT FLUSH outdates the set
+	return qc.scripts
 }
 
 var noScriptError = []byte("NOSCRIPT")
@@ -193,6 +181,6 @@ func (qc *queueConn) hasLostScript(cmd *command.Command, request, reply []byte) 
 	}
 	d, _ := scripts.ParseDigest(argumentsOf(request)[1])
 	text, known := qc.shard.loop.engine.scripts.Text(d)
-	delete(qc.scripts.digests, d)
+	delete(qc.scripts, d)
 	return known && !bytes.Contains(text, noScriptError) && !bytes.Contains(request, noScriptError)
 }

@@ -7,22 +7,26 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/multi"
+	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/route"
 )
 
-// session holds the connection settings that a client has chosen. RESET restores their defaults.
+// session holds the connection settings that a client has chosen. RESET restores their defaults. A new setting goes
+// to one of three places, depending on who has to know it:
+//
+//  1. Only the proxy, as with CLIENT SETNAME: into reload.Options. A failover does not touch it, and a reload carries it.
+//  2. The node, and clients with the same value can share a connection, as with SELECT: into sessionKey. The handshake
+//     of each new connection applies it (handshake.selectState), and a reload carries it as a reload.Key
+//     (handover_state.go).
+//  3. The node, and the client needs a connection of its own, as with CLIENT NO-TOUCH: into mirror.
+//
+// A command that the proxy answers also needs an entry in handlers, and a class in package route.
 type session struct {
-	id          int64
-	queues      *queueSet  // the node queues for the session's protocol, user and database
-	generation  generation // of the user that the client has logged in as
-	name        string
-	libName     string
-	libVersion  string
-	tx          transaction
-	skipReplies int  // replies still to suppress after CLIENT REPLY SKIP
-	repliesOff  bool // CLIENT REPLY OFF
-	noEvict     bool // CLIENT NO-EVICT: exempt from maxmemory-clients
-	leaving     bool // after QUIT or a fatal error: no more requests are read
+	reload.Options
+	id         int64
+	queues     *queueSet  // the node queues for the session's protocol, user and database
+	generation generation // of the user that the client has logged in as
+	tx         transaction
 }
 
 // proto is the protocol version of the session.
@@ -88,7 +92,7 @@ func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	} else if !known {
 		return false
 	}
-	if c.completion == nil && c.onlySubscriber(c.proto()) {
+	if c.completion == nil && c.onlySubscriber() {
 		if answer := c.whileSubscribed(cmd, args); answer {
 			return true
 		}
@@ -170,7 +174,7 @@ func (c *client) reset([][]byte) bool {
 	c.discardDedicated()
 	c.queues.key.tracker.close()
 	c.queues.sessions--
-	c.session = session{id: c.id, libName: c.libName, libVersion: c.libVersion}
+	c.session = session{id: c.id, Options: reload.Options{LibName: c.LibName, LibVersion: c.LibVersion}}
 	c.beginSession()
 	return c.reply([]byte("+RESET\r\n"))
 }
@@ -301,8 +305,8 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 			return nil, true
 		},
 	}
-	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.repliesOff || c.skipReplies > 0}
-	sessionCheck{e, resp.AppendCommand(nil, ask...)}.send(nq)
+	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.RepliesOff || c.SkipReplies > 0}
+	c.sendCheck(nq, e, ask)
 	return true
 }
 
@@ -348,7 +352,7 @@ func (c *client) hello(args [][]byte) bool {
 	newName, hasName := string(name), name != nil
 	then := func() {
 		if hasName {
-			c.name = newName
+			c.Name = newName
 		}
 		confirm(c, c.helloReply())
 	}

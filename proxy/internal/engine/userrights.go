@@ -156,3 +156,18 @@ func (nq *nodeQueue) dialReplica() {
 		nq.dial()
 	}
 }
+
+// probedRight records whether the nodes accept a command from a user.
+type probedRight struct {
+	denied      bool
+	askedAt     uint32 // 0 if never
+	userChanges uint64
+}
+
+func (s probedRight) isFresh(eng *Engine) bool {
+	return s.askedAt != 0 && eng.clock.now()-s.askedAt < askAgainAfter && s.userChanges == eng.userChanges.Load()
+}
+
+func (eng *Engine) denial() probedRight {
+	return probedRight{true, eng.clock.now(), eng.userChanges.Load()}
+}

@@ -12,22 +12,29 @@ type Client struct {
 	ID        int64
 	BatchSize int `json:"ConvoySize,omitempty"` // if ID is BatchID, the number of BatchItem messages that follow
 	Key
-	Authenticated             bool
+	Authenticated bool
+	Options
+	ConnectedMS, IdleMS uint32 // connection age and idle time
+	LastCommand         string
+	Seen                protocol.Position // the replication position that a replica must reach to serve this client
+	WriteTerms          WriteTerms        `json:",omitzero"`
+	Unread, Unsent      []byte
+	Transaction         *Transaction // the open MULTI; nil if there is none
+	Watching, WatchLost bool
+	WatchedKeys         int32      `json:",omitempty"`
+	Slots               *Slots     `json:",omitempty"`
+	SharedSubscriptions Names      // channels and patterns on shared connections
+	NodeQueue           *NodeQueue `json:"Upstream"`   // the name in JSON is that of earlier releases
+	UserGeneration      uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
+}
+
+// Options are the settings of a client that only the proxy knows. The engine's session holds this very type, so a new
+// field needs no code to survive a reload. A release that lacks the field drops it.
+type Options struct {
 	Name, LibName, LibVersion string
-	RepliesOff, NoEvict       bool
-	SkipReplies               int
-	ConnectedMS, IdleMS       uint32 // connection age and idle time
-	LastCommand               string
-	Seen                      protocol.Position // the replication position that a replica must reach to serve this client
-	WriteTerms                WriteTerms        `json:",omitzero"`
-	Unread, Unsent            []byte
-	Transaction               *Transaction // the open MULTI; nil if there is none
-	Watching, WatchLost       bool
-	WatchedKeys               int32      `json:",omitempty"`
-	Slots                     *Slots     `json:",omitempty"`
-	SharedSubscriptions       Names      // channels and patterns on shared connections
-	NodeQueue                 *NodeQueue `json:"Upstream"`   // the name in JSON is that of earlier releases
-	UserGeneration            uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
+	RepliesOff                bool // CLIENT REPLY OFF
+	NoEvict                   bool // CLIENT NO-EVICT: exempt from maxmemory-clients
+	SkipReplies               int  // replies still to suppress after CLIENT REPLY SKIP
 }
 
 // Names lists channels, patterns and shard channels, in this order.
