@@ -163,11 +163,7 @@ var permissionProbes = map[string][]string{
 
 // concernsOthers reports whether a command inspects or affects other clients.
 func concernsOthers(cmd *command.Command) bool {
-	switch cmd.Full {
-	case "client|kill", "client|list", "client|unblock":
-		return true
-	}
-	return false
+	return cmd.Full == "client|kill" || cmd.Full == "client|list" || cmd.Full == "client|unblock"
 }
 
 // checkedElsewhere reports whether the proxy can skip asking the master if the user may run a command,
@@ -198,9 +194,7 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 	form := permissionProbes[cmd.Full]
 	switch {
 	case form == nil:
-		for _, arg := range args {
-			form = append(form, string(arg))
-		}
+		form = copyArgs(args)
 	case cmd.Full == "client|kill":
 		form = append(killedUsers(args), form[2:]...)
 	}

@@ -105,8 +105,7 @@ var errStreamEndLost = appendError("UNBLOCKED force unblock from blocking operat
 // request with its remaining timeout. An XREAD from $ could skip entries if it were resent, so reissue turns it into an
 // error reply and returns nil.
 func (qc *queueConn) reissue(l *loop, e *entry, frame []byte) []byte {
-	var r resp.Requests
-	if args, _, _ := r.Next(frame); len(streamEndsIn(e.cmd, args)) > 0 {
+	if len(streamEndsIn(e.cmd, argumentsOf(frame))) > 0 {
 		*e = newLocalReply(e, errStreamEndLost)
 		return nil
 	}

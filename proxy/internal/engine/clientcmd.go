@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/aggregate"
 	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/subscriber"
 )
@@ -127,7 +128,7 @@ func (s *session) helloReply() []byte {
 	b = resp.AppendInt(resp.AppendBulkString(b, "id"), s.id)
 	text("mode", "standalone")
 	text("role", "master")
-	b = server.appendModules(resp.AppendBulkString(b, "modules"), s.proto())
+	b = aggregate.AppendValue(resp.AppendBulkString(b, "modules"), s.proto(), resp.Value{Kind: '*', Elems: server.modules})
 	if zone != "" {
 		text("availability_zone", zone)
 	}
@@ -146,10 +147,8 @@ func (c *client) describe(asking int) string {
 	}
 	var sub [3]int
 	redirection := -1
-	if c.shared != nil {
-		for kind, set := range c.shared.names {
-			sub[kind] = len(set)
-		}
+	for kind, set := range c.shared.topics() {
+		sub[kind] = len(set)
 	}
 	if s := c.mirror(); s != nil {
 		for kind, set := range s.topics {

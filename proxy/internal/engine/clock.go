@@ -3,6 +3,8 @@ package engine
 import (
 	"sync/atomic"
 	"time"
+
+	"holdfast/proxy/internal/freshness"
 )
 
 // clock counts milliseconds since the proxy started. Its 32-bit times wrap after 49 days, which is longer
@@ -40,16 +42,7 @@ func (c *clock) beginTurn(now time.Time) {
 	if uint32(ms) == 0 { // 0 is reserved for "not set"
 		ms++
 	}
-	raise(&c.turn, ms)
-}
-
-// raise atomically stores the given value in v, unless v is already at least as large.
-func raise(v *atomic.Uint64, to uint64) {
-	for {
-		if old := v.Load(); old >= to || v.CompareAndSwap(old, to) {
-			return
-		}
-	}
+	freshness.Raise(&c.turn, ms)
 }
 
 // lastActivity records when a client last sent a request. An idle proxy polls the nodes' statistics less

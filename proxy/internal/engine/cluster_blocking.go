@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/multi"
 )
@@ -127,7 +128,7 @@ func (qc *queueConn) takeDetour(reply []byte) bool {
 	l.stats.Refusals++
 	d.countHop(l.engine.clock)
 	if bytes.HasPrefix(reply, []byte("-TRYAGAIN ")) && hasTimedOut(e, argumentsOf(nq.fifo.firstFrame()), l.engine.clock.now()) {
-		qc.deliverReply(timeoutReply(e.client.proto()))
+		qc.deliverReply(resp.AppendNullArray(nil, e.client.proto()))
 		return true
 	}
 	why := refusalText(qc, reply)
@@ -145,14 +146,6 @@ func (qc *queueConn) takeDetour(reply []byte) bool {
 	}
 	d.move(nq, sh, why)
 	return true
-}
-
-// timeoutReply returns the reply to a blocking command whose timeout has passed.
-func timeoutReply(proto int) []byte {
-	if proto == 3 {
-		return []byte("_\r\n")
-	}
-	return []byte("*-1\r\n")
 }
 
 func (d *detour) countHop(clock *clock) {

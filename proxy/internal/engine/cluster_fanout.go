@@ -58,14 +58,6 @@ func fanOut(c *client, cmd *command.Command, args [][]byte, frame []byte) bool {
 	return true
 }
 
-func copyArgs(args [][]byte) []string {
-	words := make([]string, len(args))
-	for i, arg := range args {
-		words[i] = string(arg)
-	}
-	return words
-}
-
 // whenLayoutIsKnown calls start as soon as the proxy knows a master of the cluster. Until then a PING is
 // held in place of the request, and the client gets its error after hold-timeout.
 func whenLayoutIsKnown(r *router, muted bool, start func()) {
@@ -172,9 +164,7 @@ func (f *fanout) observe(reply []byte) []byte {
 		f.client.loop.engine.eachLoop(func(l *loop) { l.cluster.order.publishers.forgetFunctions() })
 	}
 	if x := f.client.loop.engine.noticeFor(cmd, specOf(cmd).class, f.frame); x != nil && cmd != infoCommand {
-		if corrected, replace := x.onReply(reply); replace {
-			return corrected
-		}
+		return x.rewrite(reply)
 	}
 	return reply
 }

@@ -21,9 +21,9 @@ func (v *clusterView) subscriberSet(s *session) *queueSet {
 }
 
 // mainShard returns the shard at which messages for the topic are published.
-func (t topic) mainShard(h *hub) *shard {
-	if h.view != nil && t.kind == subscriber.ShardChannels {
-		if owner := h.view.owner(cluster.Slot([]byte(t.name))); owner != nil {
+func (h *hub) mainShard(t topic) *shard {
+	if h.view != nil && t.Kind == subscriber.ShardChannels {
+		if owner := h.view.owner(cluster.Slot([]byte(t.Name))); owner != nil {
 			return owner
 		}
 	}
@@ -31,23 +31,23 @@ func (t topic) mainShard(h *hub) *shard {
 }
 
 // hearsEvents reports whether the topic may deliver keyspace events.
-func (t topic) hearsEvents() bool {
-	return t.kind == subscriber.Channels && cluster.IsEventChannel([]byte(t.name)) || t.kind == subscriber.Patterns && cluster.MayMatchEvents(t.name)
+func hearsEvents(t topic) bool {
+	return t.Kind == subscriber.Channels && cluster.IsEventChannel([]byte(t.Name)) || t.Kind == subscriber.Patterns && cluster.MayMatchEvents(t.Name)
 }
 
 // shards returns the shards at which the topic has to be subscribed.
-func (t topic) shards(h *hub) []*shard {
-	if h.view != nil && t.hearsEvents() {
+func (h *hub) shards(t topic) []*shard {
+	if h.view != nil && hearsEvents(t) {
 		return h.view.eventSources()
 	}
-	return []*shard{t.mainShard(h)}
+	return []*shard{h.mainShard(t)}
 }
 
 // lose records that the master of feed b does not serve a topic, and arranges to look for the one that does.
 func (h *hub) lose(b *broadcast, t topic) {
-	if b.has(t) {
+	if b.Has(t) {
 		h.closeAtGap(t, b.nq.addr()+" no longer serves the subscription")
-		b.remove(t)
+		b.Remove(t)
 		h.noteMoving(b, t)
 		h.view.noteRedirect(noSlot)
 		h.reviewSoon()
@@ -67,8 +67,8 @@ func (h *hub) withholds(b *broadcast, frame []byte) bool {
 	name, rest := cutBulk(rest)
 	switch string(word) {
 	case "sunsubscribe":
-		t := topic{subscriber.ShardChannels, string(name)}
-		if q.inFlight() > 0 && !awaitsMark && bytes.HasPrefix(q.firstFrame(), resp.AppendCommand(nil, t.kind.Unsubscribe(), t.name)) {
+		t := subscriber.ShardChannels.Named(string(name))
+		if q.inFlight() > 0 && !awaitsMark && bytes.HasPrefix(q.firstFrame(), resp.AppendCommand(nil, t.Kind.Unsubscribe(), t.Name)) {
 			return false
 		}
 		h.lose(b, t)
@@ -97,7 +97,7 @@ const busDelay = 100 * time.Millisecond
 // for busDelay before the move, and afterwards until the old master has ended the subscriptions.
 func (h *hub) followHome() {
 	l := h.set.loop
-	if !h.topics.any() || !h.home.serves {
+	if h.topics.Len() == 0 || !h.home.serves {
 		h.setHome(l.anyShard())
 	}
 	if h.leaving || h.home == l.anyShard() {

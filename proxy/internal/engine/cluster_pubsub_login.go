@@ -11,7 +11,7 @@ import (
 // same user. Otherwise the next subscription would need a second hub, and two connections keep no order of
 // messages. s may be nil.
 func (s *sharedSubscriptions) followUser() {
-	for _, h := range s.all {
+	for _, h := range s.topics().All {
 		key, cred := h.set.key, s.client.queues.key.cred
 		if h.view != nil && key.proto == 3 && key.cred.UserName() != cred.UserName() && h.servesOnly(s.client) {
 			key.cred = cred
@@ -22,8 +22,8 @@ func (s *sharedSubscriptions) followUser() {
 }
 
 func (h *hub) servesOnly(c *client) bool {
-	for t := range h.topics.all {
-		if _, listens := h.topics.of(t).clients[c]; !listens || h.topics.of(t).wanted > 1 {
+	for t := range h.topics.All {
+		if _, listens := h.topics.Of(t).clients[c]; !listens || h.topics.Of(t).wanted > 1 {
 			return false
 		}
 	}
@@ -34,7 +34,7 @@ func (h *hub) servesOnly(c *client) bool {
 func (h *hub) logIn(set *queueSet) {
 	old, hubs := h.set, set.loop.hubs
 	if other := hubs[set]; other != nil {
-		if other.topics.any() {
+		if other.topics.Len() > 0 {
 			return
 		}
 		for b := range other.feeds {

@@ -205,10 +205,7 @@ func (d *redirector) resend(p *replyPlace) (failure []byte) {
 		return failure
 	}
 	if wait := q.pause - clock.since(q.refusedAt); wait > 0 || nq == nil {
-		d.timer = r.view.loop.io.After(max(wait, firstPause), func() {
-			d.timer = nil
-			r.advance()
-		})
+		r.view.loop.arm(&d.timer, max(wait, firstPause), r.advance)
 		return nil
 	}
 	q.target = nq.shard

@@ -129,8 +129,7 @@ var noScript = bytes.Repeat([]byte("-"), 40)
 // probeFor returns a request that a node routes and authorizes like the given call of a script or
 // function, but that has no effect.
 func probeFor(request []byte) []byte {
-	var parser resp.Requests
-	args, _, _ := parser.Next(request)
+	args := argumentsOf(request)
 	args[1] = noScript
 	return resp.AppendRequest(nil, args)
 }

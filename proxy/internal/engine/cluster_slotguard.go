@@ -175,21 +175,15 @@ const relayScript = "return redis.pcall(unpack(ARGV))"
 // hideMessages turns the transaction's PUBLISH and SPUBLISH into scripts, if it has keys. Without keys,
 // an SPUBLISH has to stay visible so that the node can redirect it.
 func (t *transaction) hideMessages() {
-	var parser resp.Requests
 	hidden, hasKeys := bufpool.Get(len(t.frames)), false
-	for rest := t.frames; ; {
-		args, n, err := parser.Next(rest)
-		if n == 0 || err != nil {
-			break
-		}
+	eachRequest(new(resp.Requests), t.frames, func(args [][]byte, request []byte) {
 		if cmd := command.Find(args); route.SendsMessage(cmd) {
 			hidden = resp.AppendRequest(hidden, append([][]byte{[]byte("EVAL"), []byte(relayScript), []byte("0")}, args...))
 		} else {
-			hidden = append(hidden, rest[:n]...)
+			hidden = append(hidden, request...)
 			hasKeys = hasKeys || cmd == nil || slotOf(cmd, args) != noSlot // a learned command may have keys
 		}
-		rest = rest[n:]
-	}
+	})
 	if hasKeys {
 		t.frames, hidden = hidden, t.frames
 	}

@@ -133,15 +133,14 @@ func (q *invalidationQueue) reserve() (fill func(frame []byte)) {
 }
 
 func (q *invalidationQueue) releaseSoon() {
-	if c := q.client; q.timer == nil {
-		q.timer = c.loop.io.After(time.Millisecond, func() {
-			if q.timer = nil; !q.release() {
-				q.releaseSoon()
-			} else if !c.closed {
-				c.loop.wake(c)
-			}
-		})
-	}
+	c := q.client
+	c.loop.arm(&q.timer, time.Millisecond, func() {
+		if !q.release() {
+			q.releaseSoon()
+		} else if !c.closed {
+			c.loop.wake(c)
+		}
+	})
 }
 
 // release delivers the invalidations if their turn has come, and reports whether the queue is empty. They

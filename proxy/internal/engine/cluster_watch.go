@@ -123,10 +123,3 @@ func (s keySet) includes(other keySet) bool {
 func existsRequest(keys [][]byte) []byte {
 	return resp.AppendRequest(nil, slices.Concat([][]byte{[]byte("EXISTS")}, keys))
 }
-
-// argumentsOf parses a request that is known to be valid. The arguments point into it.
-func argumentsOf(request []byte) [][]byte {
-	var parser resp.Requests
-	args, _, _ := parser.Next(request)
-	return args
-}

@@ -52,11 +52,8 @@ func (c *client) sendDedicated(pool *queuePool, cmd *command.Command, k route.Cl
 // has to wait because too many requests are already waiting for a master.
 func (nq *nodeQueue) pushForOwner(e entry, frame []byte) bool {
 	c := nq.owner
-	if ok, expired := c.fitsHold(nq); expired {
-		c.loop.stats.Unavailable++
-		return c.reply(nq.unavailableReply())
-	} else if !ok {
-		return false
+	if ok, expired := c.fitsHold(nq); !ok {
+		return expired && c.replyUnavailable(nq)
 	}
 	e.client, e.noReply = c, c.muted()
 	if e.kind != kindRead {

@@ -54,7 +54,7 @@ func (nq *nodeQueue) connect(addr string, ticket int, ended func()) {
 		}
 		nq.awaited.noteDialled()
 		qc := newQueueConn(nq, conn, addr)
-		qc.dialSlot = dialSlot{ended, nq.loop.io.After(maxSlotHold, qc.dialSlot.release)}
+		qc.slot, qc.freeSlot = nq.loop.io.After(maxSlotHold, ended), ended
 		return qc
 	})
 }

@@ -2,8 +2,6 @@ package engine
 
 import (
 	"time"
-
-	"holdfast/backend/netio"
 )
 
 // maxDials is how many single-client connections one event loop may be opening to one node at the same
@@ -42,23 +40,6 @@ func (q *dialQueue) advance() {
 	}
 }
 
-// dialSlot represents one of the concurrent connection attempts that a dialQueue allows. A connection
-// keeps its slot until its handshake is done, so that connections become usable batch by batch,
-// instead of all advancing slowly together.
-type dialSlot struct {
-	done  func() // returns the slot to the dialQueue; nil once released
-	timer *netio.Timer
-}
-
-// maxSlotHold is how long a handshake counts toward maxDials, the limit on concurrent connection
-// attempts, so that hanging handshakes do not block other attempts.
+// maxSlotHold is how long a handshake counts toward maxDials. It counts so that connections become usable batch by
+// batch, instead of all advancing slowly together. The limit keeps hanging handshakes from blocking other attempts.
 const maxSlotHold = 3 * time.Second
-
-// release frees the slot for the next connection attempt. Further calls do nothing.
-func (s *dialSlot) release() {
-	if done := s.done; done != nil {
-		s.timer.Stop()
-		*s = dialSlot{}
-		done()
-	}
-}

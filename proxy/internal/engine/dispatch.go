@@ -221,11 +221,8 @@ func (c *client) send(nq *nodeQueue, spec *commandSpec, k route.Class, keys fres
 	}
 	ready := nq.ready()
 	if !ready {
-		if ok, expired := c.fitsHold(nq); expired {
-			c.loop.stats.Unavailable++
-			return c.reply(nq.unavailableReply())
-		} else if !ok {
-			return false
+		if ok, expired := c.fitsHold(nq); !ok {
+			return expired && c.replyUnavailable(nq)
 		}
 	}
 	e := entry{client: c, cmd: spec.cmd, repliesLeft: 1, kind: kindWrite, keys: keys, noReply: c.muted()}

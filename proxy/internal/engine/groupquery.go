@@ -62,17 +62,11 @@ func (c *client) askGroup(pool *queuePool, cmd *command.Command, args [][]byte, 
 		return false
 	}
 	nq := cmp.Or(c.dedicated, pool.master)
-	if ok, expired := c.fitsHold(nq); expired {
-		c.loop.stats.Unavailable++
-		return c.reply(nq.unavailableReply())
-	} else if !ok {
-		return false
+	if ok, expired := c.fitsHold(nq); !ok {
+		return expired && c.replyUnavailable(nq)
 	}
 	eng, muted := c.loop.engine, c.muted()
-	q := &groupQuery{engine: eng, as: c.queues.key.cred, proto: c.proto()}
-	for _, a := range args {
-		q.args = append(q.args, string(a))
-	}
+	q := &groupQuery{engine: eng, as: c.queues.key.cred, proto: c.proto(), args: copyArgs(args)}
 	c.suspend()
 	x := &extra{showsNoData: true, onFail: c.proceed, onReply: func(frame []byte) ([]byte, bool) {
 		var err error

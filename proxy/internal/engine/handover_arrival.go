@@ -189,7 +189,7 @@ func (a *arrival) complete(c *client, item *reload.BatchItem, links map[*nodeQue
 			return
 		}
 		c.shared = c.shared.orNew(c)
-		c.shared.join(pool.set.hub(), topic{subscriber.Kind(s.Kind), string(s.Name)})
+		c.shared.join(pool.set.hub(), subscriber.Kind(s.Kind).Named(string(s.Name)))
 	}
 	if m.Replay != nil {
 		replayTransaction(c, m.Replay)
@@ -199,12 +199,13 @@ func (a *arrival) complete(c *client, item *reload.BatchItem, links map[*nodeQue
 // resumeLink restarts I/O on nq, a node connection taken over in a reload, or reconnects it. It also unsubscribes from
 // the channels whose subscribers have not moved to this process.
 func (nq *nodeQueue) resumeLink(s *reload.Link) {
+	topics := subscriber.TopicsOf(s.Names)
 	if nq.broadcast != nil {
-		nq.broadcast.adoptTopics(s.Names)
+		nq.broadcast.adoptTopics(topics)
 	}
 	if s.NodeQueue.Bookmark == nil {
-		for kind, name := range subscriber.TopicsOf(s.Names).All {
-			nq.restorer.Confirm(subscriber.Change{Kind: kind, Add: true}, name)
+		for t := range topics.All {
+			nq.restorer.Confirm(subscriber.Change{Kind: t.Kind, Add: true}, t.Name)
 		}
 		nq.askForCursors(s.NodeQueue)
 	}
@@ -234,14 +235,8 @@ func (t *transaction) keepForReplay(before int, request []byte) {
 // does not transfer.
 func replayTransaction(c *client, requests []byte) {
 	c.tx.commands, c.tx.bytes, c.tx.frames, c.tx.frameCount, c.tx.replay = 0, 0, nil, 0, requests
-	var parser resp.Requests
-	for {
-		args, n, err := parser.Next(requests)
-		if n == 0 || err != nil {
-			return
-		}
+	eachRequest(new(resp.Requests), requests, func(args [][]byte, request []byte) {
 		cmd := command.Find(args)
-		c.tx.add(cmd, route.ClassOfRequest(cmd, args), args, requests[:n])
-		requests = requests[n:]
-	}
+		c.tx.add(cmd, route.ClassOfRequest(cmd, args), args, request)
+	})
 }

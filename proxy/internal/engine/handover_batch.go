@@ -213,9 +213,7 @@ func (s *batchLoop) packLink(nq *nodeQueue, role reload.LinkRole) bool {
 	}
 	link := &reload.Link{Role: role, NodeQueue: state}
 	if nq.broadcast != nil {
-		for kind, audiences := range nq.broadcast.audiences {
-			link.Names[kind] = sortedNames(audiences)
-		}
+		link.Names = nq.broadcast.Names()
 	}
 	if s.links[nq] = nq.conn; nq.conn != nil {
 		nq.conn.open = false // the connection is moving to the new process, so send nothing more on it
@@ -247,8 +245,8 @@ func (s *batchLoop) itemOf(c *client, state *reload.Client) reload.BatchItem {
 	if r := c.redirection(); r != nil {
 		m.Redirect, m.RedirectBroken = r.id, r.broken
 	}
-	for t, h := range c.shared.all {
-		m.Shared = append(m.Shared, reload.Shared{Set: s.describe(h.set), Kind: int(t.kind), Name: []byte(t.name)})
+	for t, h := range c.shared.topics().All {
+		m.Shared = append(m.Shared, reload.Shared{Set: s.describe(h.set), Kind: int(t.Kind), Name: []byte(t.Name)})
 	}
 	return reload.BatchItem{Set: s.describe(c.queues), Member: m}
 }

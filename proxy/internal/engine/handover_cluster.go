@@ -88,17 +88,11 @@ func (r *router) restore(s *reload.Slots) {
 		c.tx.pin = slotPin{slot: s.Slot, pinned: s.Pinned, asking: s.Asking, unguarded: s.Unguarded}
 		c.tx.pin.addWatched(s.Watched)
 	}
-	var parser resp.Requests
-	for frames := c.tx.frames; ; {
-		args, n, err := parser.Next(frames)
-		if n == 0 || err != nil {
-			return
-		}
+	eachRequest(new(resp.Requests), c.tx.frames, func(args [][]byte, _ []byte) {
 		if c.tx.admit(command.Find(args), args) != nil {
 			c.tx.abort()
 		}
-		frames = frames[n:]
-	}
+	})
 }
 
 func (w *writeLog) restore(s *reload.Slots, v *clusterView) {

@@ -10,10 +10,10 @@ import (
 
 // adoptTopics makes b, a subscriber connection of the previous process with the given topics, part of its
 // hub, and ends the topics without a subscriber in this process. The hub's clients must have been adopted.
-func (b *broadcast) adoptTopics(names [3][][]byte) {
+func (b *broadcast) adoptTopics(topics subscriber.Topics) {
 	b.hub = b.nq.set.hub()
-	for kind, name := range subscriber.TopicsOf(names).All {
-		if t := (topic{kind, name}); b.hub.topics.has(t) {
+	for t := range topics.All {
+		if b.hub.topics.Has(t) {
 			b.hub.record(b, t)
 		} else {
 			b.unsubscribe(t)
@@ -24,8 +24,9 @@ func (b *broadcast) adoptTopics(names [3][][]byte) {
 // restore subscribes a client that has arrived without its subscriber connection. It returns s, or nil if the
 // client has no subscription.
 func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
-	for kind, name := range subscriber.TopicsOf(names).All {
-		h, t := s.nextHub(), topic{kind, name}
+	topics := subscriber.TopicsOf(names)
+	for t := range topics.All {
+		h := s.nextHub()
 		s.join(h, t)
 		h.place(t)
 	}

@@ -47,11 +47,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 			Commands: c.tx.commands, Bytes: c.tx.bytes, Frames: slices.Clone(c.tx.frames), FrameCount: c.tx.frameCount,
 		}
 	}
-	if c.shared != nil {
-		for kind, names := range c.shared.names {
-			s.SharedSubscriptions[kind] = sortedNames(names)
-		}
-	}
+	s.SharedSubscriptions = c.shared.topics().Names()
 	return s
 }
 

@@ -275,7 +275,7 @@ func (qc *queueConn) handshakeDone() {
 	qc.open, qc.openedAt = true, nq.loop.engine.clock.now()
 	qc.node.failures = 0
 	qc.prepareFreshness()
-	qc.dialSlot.release()
+	qc.endDial()
 	qc.startKeepAlive()
 	qc.compareGenerations()
 	qc.noteLogin()

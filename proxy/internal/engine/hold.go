@@ -89,10 +89,7 @@ func (nq *nodeQueue) hold() {
 	}
 	if first := nq.fifo.firstUnsent(); first != nil && nq.holdTimer == nil {
 		left := nq.loop.engine.cfg.HoldTimeout - nq.loop.engine.clock.since(first.heldSince)
-		nq.holdTimer = nq.loop.io.After(max(left, 0)+time.Millisecond, func() {
-			nq.holdTimer = nil
-			nq.settleSoon()
-		})
+		nq.loop.arm(&nq.holdTimer, max(left, 0)+time.Millisecond, nq.settleSoon)
 	}
 }
 
@@ -118,21 +115,16 @@ func (nq *nodeQueue) expire() {
 		if first == nil || nq.loop.engine.clock.since(first.heldSince) < nq.loop.engine.cfg.HoldTimeout {
 			return
 		}
-		if nq.fifo.inFlight() > 0 { // the master is unresponsive and has not been replaced
+		switch {
+		case nq.fifo.inFlight() > 0: // the master is unresponsive and has not been replaced
 			nq.disconnect(link.Dropped, fmt.Sprintf("%s did not answer within %s", nq.conn.addr, nq.loop.engine.cfg.HoldTimeout))
-			nq.deliverLocalReplies()
-			continue
-		}
-		if nq.conn != nil && first.endsWatch() {
+		case nq.conn != nil && first.endsWatch():
 			nq.disconnect(link.Dropped, "UNWATCH could not be sent in time")
-			nq.deliverLocalReplies()
+		case first.kind != kindLocalReply:
+			nq.answerExpired(*first)
 			continue
 		}
-		if first.kind == kindLocalReply {
-			nq.deliverLocalReplies()
-			continue
-		}
-		nq.answerExpired(*first)
+		nq.deliverLocalReplies()
 	}
 }
 
@@ -158,6 +150,12 @@ func (nq *nodeQueue) answerExpired(e entry) {
 func (nq *nodeQueue) unavailableReply() []byte {
 	return resp.AppendError(nil, fmt.Sprintf("UNAVAILABLE no master took this request within %s: %s",
 		nq.loop.engine.cfg.HoldTimeout, nq.whyNotReady()))
+}
+
+// replyUnavailable fails the client's current request, which has waited for room in nq. It returns true.
+func (c *client) replyUnavailable(nq *nodeQueue) bool {
+	c.loop.stats.Unavailable++
+	return c.reply(nq.unavailableReply())
 }
 
 // whyNotReady returns the reason why requests cannot be sent to the node, for error messages.
@@ -203,11 +201,8 @@ func (c *client) fitsHold(nq *nodeQueue) (ok, expired bool) {
 const overflowCheck = 50 * time.Millisecond
 
 func (l *loop) watchOverflow() {
-	if l.overflowTimer == nil && len(l.overflow) > 0 {
-		l.overflowTimer = l.io.After(overflowCheck, func() {
-			l.overflowTimer = nil
-			l.retryOverflow()
-		})
+	if len(l.overflow) > 0 {
+		l.arm(&l.overflowTimer, overflowCheck, l.retryOverflow)
 	}
 }
 

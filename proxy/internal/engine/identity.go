@@ -66,22 +66,3 @@ func awaitsIdentity(c *client) bool {
 	c.ask(master, true, func([]byte) {}, "PING")
 	return true
 }
-
-// appendModules appends the list of modules for a reply to HELLO.
-func (id serverIdentity) appendModules(b []byte, proto int) []byte {
-	b = resp.AppendArray(b, len(id.modules))
-	for _, m := range id.modules {
-		b = resp.AppendMap(b, proto, len(m.Elems)/2)
-		for _, v := range m.Elems {
-			switch v.Kind {
-			case ':':
-				b = resp.AppendInt(b, v.Int)
-			case '*':
-				b = resp.AppendCommand(b, v.Strings()...)
-			default:
-				b = resp.AppendBulkString(b, v.Text)
-			}
-		}
-	}
-	return b
-}

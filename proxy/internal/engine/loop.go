@@ -133,3 +133,13 @@ func (l *loop) pools(yield func(*queuePool) bool) {
 		}
 	}
 }
+
+// arm starts the timer *t, unless it is running. It is nil again when f runs.
+func (l *loop) arm(t **netio.Timer, d time.Duration, f func()) {
+	if *t == nil {
+		*t = l.io.After(d, func() {
+			*t = nil
+			f()
+		})
+	}
+}

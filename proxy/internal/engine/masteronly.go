@@ -6,6 +6,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
 )
 
@@ -79,9 +80,9 @@ func (eng *Engine) changesPause(cmd *command.Command, request []byte) *extra {
 			eng.notePause(protocol.Pause{})
 			eng.settings.Renew() // another pause may have been reported before this reply arrived
 		default: // a second pause never shortens the first
-			raise(&eng.masterOnly.pausedUntil, eng.clock.elapsed()+length)
+			freshness.Raise(&eng.masterOnly.pausedUntil, eng.clock.elapsed()+length)
 			if writesOnly {
-				raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+length)
+				freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+length)
 			}
 		}
 		return nil, false

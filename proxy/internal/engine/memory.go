@@ -115,14 +115,7 @@ func (m *memoryAudit) run() {
 }
 
 // runSoon schedules a check of the clients' memory use within auditInterval.
-func (m *memoryAudit) runSoon() {
-	if m.timer == nil {
-		m.timer = m.loop.io.After(auditInterval, func() {
-			m.timer = nil
-			m.run()
-		})
-	}
-}
+func (m *memoryAudit) runSoon() { m.loop.arm(&m.timer, auditInterval, m.run) }
 
 // recheckSoftLimits closes the clients that have been over their soft output limit for too long, and
 // reports whether any client was over it.
@@ -302,10 +295,8 @@ func sessionBytes(c *client) int {
 			size += namesBytes(set)
 		}
 	}
-	if c.shared != nil {
-		for _, set := range c.shared.names {
-			size += namesBytes(set)
-		}
+	for _, set := range c.shared.topics() {
+		size += namesBytes(set)
 	}
 	return size
 }

@@ -87,25 +87,20 @@ var selectCommand = command.Lookup([]byte("select"))
 // executedByNode reports whether cmd, which the proxy normally answers itself, is sent to the node
 // when it is part of a transaction.
 func executedByNode(cmd *command.Command) bool {
-	switch cmd.Name {
-	case "ping", "echo", "unwatch", "select":
-		return true
-	}
-	return false
+	return cmd == pingCommand || cmd == unwatchCommand || cmd == selectCommand || cmd.Name == "echo"
 }
 
 func (t *transaction) databaseSelected(args [][]byte) func([]byte) ([]byte, bool) {
 	c := t.client
 	db, _ := integer(args[1])
-	return func(reply []byte) ([]byte, bool) {
+	return observe(func(reply []byte) {
 		if reply[0] == '+' {
 			key := c.queues.key
 			key.db = int(db)
 			c.dedicated.join(c.loop.queueSetFor(key))
 			c.moveTo(c.loop.queueSetFor(key))
 		}
-		return nil, false
-	}
+	})
 }
 
 // addSubscribe adds a command of the SUBSCRIBE family to the transaction. Redis sends one reply per

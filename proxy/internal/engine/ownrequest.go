@@ -12,10 +12,7 @@ import (
 func ownEntry(replies int, onReply func(reply []byte), onFail func()) entry {
 	e := entry{repliesLeft: int32(replies), kind: kindOwn}
 	if onReply != nil {
-		e.extra = &extra{onFail: onFail, onReply: func(reply []byte) ([]byte, bool) {
-			onReply(reply)
-			return nil, false
-		}}
+		e.extra = &extra{onFail: onFail, onReply: observe(onReply)}
 	} else if onFail != nil {
 		e.extra = &extra{onFail: onFail}
 	}

@@ -98,16 +98,7 @@ func isPaused(cmd *command.Command) bool {
 }
 
 // anyPaused reports whether CLIENT PAUSE WRITE may hold one of the requests in frames.
-func anyPaused(frames []byte) bool {
-	var parser resp.Requests
-	for {
-		args, n, err := parser.Next(frames)
-		if n == 0 || err != nil {
-			return false
-		}
-		if isPaused(command.Find(args)) {
-			return true
-		}
-		frames = frames[n:]
-	}
+func anyPaused(frames []byte) (paused bool) {
+	eachRequest(new(resp.Requests), frames, func(args [][]byte, _ []byte) { paused = paused || isPaused(command.Find(args)) })
+	return paused
 }

@@ -3,6 +3,8 @@ package engine
 import (
 	"bytes"
 	"time"
+
+	"holdfast/proxy/internal/freshness"
 )
 
 // pauseWatch finds the shared connections that a plain master has stopped at a write. The pause may have been
@@ -69,7 +71,7 @@ func (h *waitingWrite) inspect(nq *nodeQueue) {
 	key.stripe = pausedReads
 	switch reads := nq.shard.poolFor(key); {
 	case h.overtaken:
-		raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+pauseLinger)
+		freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+pauseLinger)
 		if nq.dryRun {
 			nq.moveUnpaused(reads.dryRunQueue())
 		} else {

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"bytes"
-
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/route"
@@ -65,8 +63,7 @@ func (nq *nodeQueue) takeMessage(frame []byte) bool {
 	}
 	switch frame[0] {
 	case '>', '*':
-		name := firstBulk(frame)
-		switch string(name) {
+		switch word, _ := firstBulks(frame); string(word) {
 		case "message", "pmessage", "smessage":
 			nq.countMessage(frame)
 			nq.deliverMessage(frame)
@@ -111,40 +108,4 @@ func (nq *nodeQueue) deliverMessage(frame []byte) {
 		c.writeMessage(frame)
 		c.checkOutputLimit()
 	}
-}
-
-// firstBulk returns the first element of an aggregate if that is a bulk string.
-func firstBulk(frame []byte) []byte {
-	_, rest := cutLine(frame)
-	size, rest := cutLine(rest)
-	if len(size) == 0 || size[0] != '$' {
-		return nil
-	}
-	end := bytes.IndexByte(rest, '\r')
-	if end < 0 {
-		return nil
-	}
-	return rest[:end]
-}
-
-// firstBulks returns the first two elements of an aggregate if both are bulk strings.
-func firstBulks(frame []byte) (first, second []byte) {
-	_, rest := cutLine(frame)
-	first, rest = cutBulk(rest)
-	second, _ = cutBulk(rest)
-	return first, second
-}
-
-// cutBulk returns the contents of the bulk string at the start of b, and the bytes after it. Both are
-// nil if b does not begin with a complete bulk string.
-func cutBulk(b []byte) (text, rest []byte) {
-	size, rest := cutLine(b)
-	if len(size) == 0 || size[0] != '$' {
-		return nil, nil
-	}
-	n, okay := integer(size[1:])
-	if !okay || n < 0 || int(n)+2 > len(rest) {
-		return nil, nil
-	}
-	return rest[:n], rest[n+2:]
 }

@@ -9,15 +9,7 @@ import (
 	"holdfast/proxy/internal/subscriber"
 )
 
-// topic is a channel, a pattern or a shard channel.
-type topic struct {
-	kind subscriber.Kind
-	name string
-}
-
-func (t topic) subscribeRequest() []byte {
-	return resp.AppendCommand(nil, t.kind.Subscribe(), t.name)
-}
+type topic = subscriber.Topic
 
 // audience is the set of clients subscribed to one topic.
 type audience struct {
@@ -25,41 +17,12 @@ type audience struct {
 	clients map[*client]struct{}
 }
 
-// audiences lists topics with their subscribers. It is indexed by subscriber.Kind.
-type audiences [3]map[string]*audience
-
-// of returns the audience of a topic, or nil if the topic is not listed.
-func (s *audiences) of(t topic) *audience { return s[t.kind][t.name] }
-
-func (s *audiences) has(t topic) bool { return s.of(t) != nil }
-
-func (s *audiences) any() bool {
-	return len(s[subscriber.Channels])+len(s[subscriber.Patterns])+len(s[subscriber.ShardChannels]) > 0
-}
-
-func (s *audiences) put(t topic, a *audience) {
-	if s[t.kind] == nil {
-		s[t.kind] = map[string]*audience{}
-	}
-	s[t.kind][t.name] = a
-}
-
-func (s *audiences) remove(t topic) { delete(s[t.kind], t.name) }
-
-// all iterates over the topics.
-func (s *audiences) all(yield func(topic) bool) {
-	for kind, names := range s {
-		for name := range names {
-			if !yield(topic{subscriber.Kind(kind), name}) {
-				return
-			}
-		}
-	}
-}
+// audiences lists topics with their subscribers.
+type audiences = subscriber.Table[*audience]
 
 // deliver forwards a pub/sub message to the clients subscribed to its channel or pattern. It
 // returns false if frame is not a message.
-func (s *audiences) deliver(frame []byte) bool {
+func (h *hub) deliver(frame []byte) bool {
 	if frame[0] != '>' && frame[0] != '*' {
 		return false
 	}
@@ -74,7 +37,7 @@ func (s *audiences) deliver(frame []byte) bool {
 	default:
 		return false
 	}
-	a := s[kind][string(name)] // the string conversion in a map lookup does not allocate
+	a := h.topics[kind][string(name)] // the string conversion in a map lookup does not allocate
 	if a == nil {
 		return true
 	}
@@ -111,17 +74,17 @@ func (s *queuePool) sharedBroadcast() *broadcast {
 }
 
 // any reports whether anybody is subscribed. b may be nil.
-func (b *broadcast) any() bool { return b != nil && b.audiences.any() }
+func (b *broadcast) any() bool { return b != nil && b.Len() > 0 }
 
 // unsubscribe ends a topic at the master.
 //
 // A master that loses a slot sends a notice that looks exactly like the reply to SUNSUBSCRIBE. If the
 // notice crosses the request, there seem to be two replies. So a PING follows, to mark their end.
 func (b *broadcast) unsubscribe(t topic) {
-	b.remove(t)
+	b.Remove(t)
 	answered := func(reply []byte) { b.hasLeftovers = b.hasLeftovers || reply[0] == '-' }
-	e, request := ownEntry(1, answered, nil), resp.AppendCommand(nil, t.kind.Unsubscribe(), t.name)
-	if t.kind == subscriber.ShardChannels && b.hub.view != nil {
+	e, request := ownEntry(1, answered, nil), resp.AppendCommand(nil, t.Kind.Unsubscribe(), t.Name)
+	if t.Kind == subscriber.ShardChannels && b.hub.view != nil {
 		e.repliesLeft, e.extra, request = 2, &extra{replies: 2, lastOnly: true}, append(request, pingRequest...)
 	}
 	b.nq.push(e, request)
@@ -130,9 +93,9 @@ func (b *broadcast) unsubscribe(t topic) {
 // takeMessage handles a frame from the connection. It returns false if the frame is the reply to a request.
 func (b *broadcast) takeMessage(frame []byte) bool {
 	if b.hub.view != nil {
-		return b.hub.withholds(b, frame) || b.hub.topics.deliver(frame)
+		return b.hub.withholds(b, frame) || b.hub.deliver(frame)
 	}
-	if b.hub.topics.deliver(frame) {
+	if b.hub.deliver(frame) {
 		b.nq.countMessage(frame)
 		return true
 	}
@@ -155,7 +118,7 @@ func (b *broadcast) close() {
 // sharedSubscriptions holds the subscriptions that a client has at hubs.
 type sharedSubscriptions struct {
 	client *client
-	names  [3]map[string]*hub // the hub that delivers each topic, indexed by subscriber.Kind
+	names  subscriber.Table[*hub] // the hub that delivers each topic
 
 	afterChange func() // lets a reload stop the client between two pipelined commands of the SUBSCRIBE family; usually nil
 }
@@ -163,7 +126,7 @@ type sharedSubscriptions struct {
 // orNew returns s, or an empty record for the client if s is nil.
 func (s *sharedSubscriptions) orNew(member *client) *sharedSubscriptions {
 	if s == nil {
-		return &sharedSubscriptions{client: member, names: [3]map[string]*hub{{}, {}, {}}}
+		return &sharedSubscriptions{client: member}
 	}
 	return s
 }
@@ -176,12 +139,15 @@ func (s *sharedSubscriptions) orNil() *sharedSubscriptions {
 	return s
 }
 
-func (s *sharedSubscriptions) count() int {
+// topics returns the client's topics. s may be nil.
+func (s *sharedSubscriptions) topics() *subscriber.Table[*hub] {
 	if s == nil {
-		return 0
+		return new(subscriber.Table[*hub])
 	}
-	return s.countOf(subscriber.Channels) + s.countOf(subscriber.ShardChannels)
+	return &s.names
 }
+
+func (s *sharedSubscriptions) count() int { return s.topics().Len() }
 
 // countOf returns the subscription count to report in the reply to a subscribe or unsubscribe command
 // of the given kind. Shard channels are counted separately from channels and patterns.
@@ -192,26 +158,12 @@ func (s *sharedSubscriptions) countOf(kind subscriber.Kind) int {
 	return len(s.names[subscriber.Channels]) + len(s.names[subscriber.Patterns])
 }
 
-// all iterates over the topics and their hubs. s may be nil.
-func (s *sharedSubscriptions) all(yield func(topic, *hub) bool) {
-	if s == nil {
-		return
-	}
-	for kind, names := range s.names {
-		for name, h := range names {
-			if !yield(topic{subscriber.Kind(kind), name}, h) {
-				return
-			}
-		}
-	}
-}
-
 // nextHub returns the hub for the client's next subscription. The client keeps its hub, and so the order
 // of its messages, unless that hub is logged in as another user: the master has to check the right
 // permissions.
 func (s *sharedSubscriptions) nextHub() *hub {
 	c := s.client
-	for _, h := range s.all {
+	for _, h := range s.topics().All {
 		if h.set.key.cred.UserName() == c.queues.key.cred.UserName() {
 			return h
 		}
@@ -224,24 +176,24 @@ func (s *sharedSubscriptions) nextHub() *hub {
 
 // join makes h deliver a topic to the client, unless a hub does so already.
 func (s *sharedSubscriptions) join(h *hub, t topic) {
-	if s.names[t.kind][t.name] == nil {
-		s.names[t.kind][t.name] = h
+	if !s.names.Has(t) {
+		s.names.Put(t, h)
 		h.want(t).clients[s.client] = struct{}{}
 	}
 }
 
 // leave ends one subscription.
 func (s *sharedSubscriptions) leave(t topic) {
-	if h := s.names[t.kind][t.name]; h != nil {
-		delete(s.names[t.kind], t.name)
-		delete(h.topics.of(t).clients, s.client)
+	if h := s.names.Of(t); h != nil {
+		s.names.Remove(t)
+		delete(h.topics.Of(t).clients, s.client)
 		h.release(t)
 	}
 }
 
 // leaveAll ends all subscriptions. s may be nil.
 func (s *sharedSubscriptions) leaveAll() {
-	for t := range s.all {
+	for t := range s.topics().All {
 		s.leave(t)
 	}
 }
@@ -256,7 +208,7 @@ func (s *sharedSubscriptions) leaveNamed(cmd *command.Command, kind subscriber.K
 		return s.client.subscriptionReply(cmd, nil, s.countOf(kind))
 	}
 	for _, name := range names {
-		s.leave(topic{kind, name})
+		s.leave(kind.Named(name))
 		out = append(out, s.client.subscriptionReply(cmd, &name, s.countOf(kind))...)
 	}
 	return out

@@ -12,8 +12,8 @@ func (nq *nodeQueue) subscribers() map[*client]struct{} {
 		clients[nq.owner] = struct{}{}
 	}
 	if nq.broadcast != nil {
-		for t := range nq.broadcast.all {
-			maps.Copy(clients, nq.broadcast.of(t).clients)
+		for _, a := range nq.broadcast.All {
+			maps.Copy(clients, a.clients)
 		}
 	}
 	return clients
@@ -40,9 +40,9 @@ func (nq *nodeQueue) eventSubscribers() map[*client]struct{} {
 	}
 	clients := map[*client]struct{}{}
 	if b := nq.broadcast; b != nil {
-		for t := range b.all {
-			if t.kind.MayMatchEvents(t.name) {
-				maps.Copy(clients, b.of(t).clients)
+		for t := range b.All {
+			if t.MayMatchEvents() {
+				maps.Copy(clients, b.Of(t).clients)
 			}
 		}
 	}

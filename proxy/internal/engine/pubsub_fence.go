@@ -207,7 +207,7 @@ func (f *messageFence) endRound() {
 // noteFallback records that a read has found no replica that is fresh enough.
 func (f *messageFence) noteFallback() {
 	if eng := f.loop.engine; f.shard.fresh != nil {
-		raise(&f.shard.fresh.Fence.FellBackAt, eng.clock.elapsed())
+		freshness.Raise(&f.shard.fresh.Fence.FellBackAt, eng.clock.elapsed())
 	}
 }
 

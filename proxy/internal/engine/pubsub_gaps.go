@@ -33,11 +33,11 @@ func (nq *nodeQueue) closeAtLinkGap(qc *queueConn, reason string) {
 
 // closeAtGap closes the subscribers of a topic, if the rules apply.
 func (h *hub) closeAtGap(t topic, reason string) {
-	if !h.home.closesAtGaps() || !h.topics.has(t) {
+	if !h.home.closesAtGaps() || !h.topics.Has(t) {
 		return
 	}
 	l, closed := h.set.loop, 0
-	for c := range h.topics.of(t).clients {
+	for c := range h.topics.Of(t).clients {
 		if !c.leaving {
 			closed++
 			l.fence.release(c)
@@ -55,9 +55,9 @@ func (h *hub) closeIfMisplaced(t topic, shards []*shard) {
 	if !h.home.closesAtGaps() {
 		return
 	}
-	misplaced := slices.ContainsFunc(shards, func(sh *shard) bool { return !h.feed(sh).has(t) })
+	misplaced := slices.ContainsFunc(shards, func(sh *shard) bool { return !h.feed(sh).Has(t) })
 	for b := range h.feeds {
-		misplaced = misplaced || t.kind != subscriber.ShardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard)
+		misplaced = misplaced || t.Kind != subscriber.ShardChannels && b.Has(t) && !slices.Contains(shards, b.nq.shard)
 	}
 	if misplaced {
 		h.closeAtGap(t, "the subscription has to move to another master")
@@ -70,8 +70,8 @@ func (h *hub) setHome(home *shard) {
 		return
 	}
 	h.home = home
-	for t := range h.topics.all {
-		if t.kind != subscriber.ShardChannels {
+	for t := range h.topics.All {
+		if t.Kind != subscriber.ShardChannels {
 			h.closeAtGap(t, "another shard now delivers the published messages")
 		}
 	}

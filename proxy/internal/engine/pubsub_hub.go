@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/resp"
 	"holdfast/proxy/internal/subscriber"
 )
 
@@ -68,28 +69,28 @@ func (s *queueSet) hub() *hub {
 
 // want counts one more subscriber of a topic, and returns the topic's audience.
 func (h *hub) want(t topic) *audience {
-	if !h.topics.has(t) {
-		h.topics.put(t, &audience{clients: map[*client]struct{}{}})
+	if !h.topics.Has(t) {
+		h.topics.Put(t, &audience{clients: map[*client]struct{}{}})
 	}
-	a := h.topics.of(t)
+	a := h.topics.Of(t)
 	a.wanted++
 	return a
 }
 
 // release undoes want. After the last subscriber it ends the topic at all masters.
 func (h *hub) release(t topic) {
-	a := h.topics.of(t)
+	a := h.topics.Of(t)
 	if a.wanted--; a.wanted > 0 {
 		return
 	}
-	h.topics.remove(t)
+	h.topics.Remove(t)
 	for b := range h.feeds {
-		if b.has(t) {
+		if b.Has(t) {
 			b.unsubscribe(t)
 		}
 	}
 	h.noteSettled(t)
-	if !h.topics.any() {
+	if h.topics.Len() == 0 {
 		h.reviewSoon()
 	}
 }
@@ -126,15 +127,15 @@ func (h *hub) followLayout() {
 	h.review.Stop()
 	h.review = nil
 	h.followHome()
-	for t := range h.topics.all {
+	for t := range h.topics.All {
 		h.place(t)
 	}
-	inUse := h.topics.any()
+	inUse := h.topics.Len() > 0
 	for b := range h.feeds {
 		switch {
 		case b.nq.shard.retired:
 			b.close()
-		case h.topics.any():
+		case h.topics.Len() > 0:
 		case b.nq.fifo.len() > 0:
 			inUse = true
 			h.reviewSoon()
@@ -153,15 +154,15 @@ func (h *hub) followLayout() {
 // place subscribes a topic at the masters that lack it, and unsubscribes it at those that should not have
 // it. A shard channel is left for its old owner to end, which may still have messages to deliver.
 func (h *hub) place(t topic) {
-	shards := t.shards(h)
+	shards := h.shards(t)
 	h.closeIfMisplaced(t, shards)
 	for b := range h.feeds {
-		if t.kind != subscriber.ShardChannels && b.has(t) && !slices.Contains(shards, b.nq.shard) {
+		if t.Kind != subscriber.ShardChannels && b.Has(t) && !slices.Contains(shards, b.nq.shard) {
 			b.unsubscribe(t)
 		}
 	}
 	for _, sh := range shards {
-		if b := h.feed(sh); !b.has(t) {
+		if b := h.feed(sh); !b.Has(t) {
 			h.noteMoving(b, t)
 			h.subscribe(b, t)
 		}
@@ -171,9 +172,9 @@ func (h *hub) place(t topic) {
 // subscribe asks the master of feed b for one of the hub's topics, until the master answers.
 func (h *hub) subscribe(b *broadcast, t topic) {
 	h.record(b, t)
-	b.nq.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, func() {
+	b.nq.pushOwn(resp.AppendCommand(nil, t.Kind.Subscribe(), t.Name), 1, func(reply []byte) { h.answered(b, t, reply) }, func() {
 		h.set.loop.io.After(subscribeRetry, func() {
-			if b.has(t) {
+			if b.Has(t) {
 				h.subscribe(b, t)
 			}
 		})
@@ -182,28 +183,28 @@ func (h *hub) subscribe(b *broadcast, t topic) {
 
 // restore queues the subscriptions of feed b for a new connection.
 func (h *hub) restore(b *broadcast) {
-	for t := range b.all {
-		b.nq.pushOwn(t.subscribeRequest(), 1, func(reply []byte) { h.answered(b, t, reply) }, nil)
+	for t := range b.All {
+		b.nq.pushOwn(resp.AppendCommand(nil, t.Kind.Subscribe(), t.Name), 1, func(reply []byte) { h.answered(b, t, reply) }, nil)
 	}
 	b.nq.endRestore(pingRequest)
 }
 
 // record notes that the master of feed b has been asked for one of the hub's topics.
-func (h *hub) record(b *broadcast, t topic) { b.put(t, h.topics.of(t)) }
+func (h *hub) record(b *broadcast, t topic) { b.Put(t, h.topics.Of(t)) }
 
 // answered handles a master's reply to a subscription that no client is waiting for.
 func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 	switch {
-	case !b.has(t):
+	case !b.Has(t):
 	case reply[0] != '-':
-		if b.nq.shard == t.mainShard(h) {
+		if b.nq.shard == h.mainShard(t) {
 			h.noteSettled(t)
 		}
 	case h.view != nil && (isRedirect(reply) || bytes.HasPrefix(reply, []byte("-BUSY "))):
 		h.lose(b, t)
 	default: // usually the user lacks the permission on this node; the clients would miss messages
-		clients := b.of(t).clients
-		b.remove(t)
+		clients := b.Of(t).clients
+		b.Remove(t)
 		for c := range clients {
 			c.loop.engine.log.Warn("closing a subscriber because a master refuses its subscription: give its user the same permissions on all nodes",
 				"node", b.nq.addr(), "err", string(bytes.TrimSpace(reply[1:])))
@@ -215,7 +216,7 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 // noteMoving makes publishers wait if feed b, which lacks the topic, leads to the topic's main shard.
 // They do not wait for a topic that no client has been promised yet, whose shard may be down.
 func (h *hub) noteMoving(b *broadcast, t topic) {
-	if _, known := h.moving[t]; known || b.nq.shard != t.mainShard(h) || len(h.topics.of(t).clients) == 0 {
+	if _, known := h.moving[t]; known || b.nq.shard != h.mainShard(t) || len(h.topics.Of(t).clients) == 0 {
 		return
 	}
 	h.moving[t] = struct{}{}

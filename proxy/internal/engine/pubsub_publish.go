@@ -73,12 +73,11 @@ func (c *client) sendGuarded(pool *queuePool, cmd *command.Command, args [][]byt
 	if noticed || !nq.ready() || c.conn.UnreadBytes() < longPipeline*size || !cmd.ArityOK(len(args)) || !pool.mayRunGuard() {
 		return false
 	}
-	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
+	x := &extra{onReply: observe(func(reply []byte) {
 		if reply[0] == '-' { // the user may have lost EVAL
 			right.askedAt = 0
 		}
-		return nil, false
-	}}
+	})}
 	c.loop.stats.countRequest(nq, route.Write)
 	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindWrite, keys: pool.keysOf(cmd, args), extra: x, noReply: c.muted()}
 	c.enqueue(nq, e, resp.AppendRequest(nil, append([][]byte{[]byte("EVAL"), []byte(guardScript), []byte("0")}, args...)))

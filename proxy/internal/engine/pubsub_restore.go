@@ -132,8 +132,8 @@ func (nq *nodeQueue) restoreBroadcast(resume bool) {
 	b := nq.broadcast
 	if _, confirmed := nq.restorer.Place(); resume {
 		nq.queueResume(confirmed)
-		for kind, name := range confirmed.All {
-			if t := (topic{kind, name}); !b.has(t) {
+		for t := range confirmed.All {
+			if !b.Has(t) {
 				b.unsubscribe(t)
 			}
 		}

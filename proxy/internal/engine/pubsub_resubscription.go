@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/route"
 )
 
 // resubscription tracks the move of subscribers to a new or restarted master. A PUBLISH that runs there before
@@ -52,7 +53,7 @@ func (r *resubscription) count(l *loop) {
 	sh.resubscription = r
 	for s := range sh.pools {
 		if s.broadcast.any() {
-			r.add(s.broadcast.nq, s.broadcast.hearsEvents())
+			r.add(s.broadcast.nq, s.broadcast.HearsEvents())
 		}
 		for _, nq := range s.dedicated {
 			if nq.mirror.count() > 0 || nq.changesSubscriptions() { // the old master may still confirm a pending SUBSCRIBE
@@ -147,14 +148,7 @@ func (r *resubscription) holdsBack(e *entry) bool {
 
 // mayPublish reports whether a write may publish a message, apart from keyspace events.
 func (e *entry) mayPublish() bool {
-	if e.cmd == nil {
-		return true
-	}
-	switch e.cmd.Name {
-	case "publish", "spublish", "exec", "eval", "evalsha", "fcall":
-		return true
-	}
-	return false
+	return e.cmd == nil || e.cmd == execCommand || route.SendsMessage(e.cmd) || route.IsScript(e.cmd)
 }
 
 // sendable returns how many of the unsent requests may be sent now without overtaking a subscriber
@@ -196,15 +190,6 @@ func (a *awaited) end() {
 		r.missing.Add(-1)
 		r.endIfDone()
 	}
-}
-
-func (b *broadcast) hearsEvents() bool {
-	for t := range b.all {
-		if t.kind.MayMatchEvents(t.name) {
-			return true
-		}
-	}
-	return false
 }
 
 // An application may subscribe on one connection and publish on another without waiting for the

@@ -18,10 +18,7 @@ func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	x := &subscriptionChange{client: c, cmd: cmd, kind: what.Kind, hub: s.nextHub()}
-	for _, name := range args[1:] {
-		x.names = append(x.names, string(name))
-	}
+	x := &subscriptionChange{client: c, cmd: cmd, kind: what.Kind, hub: s.nextHub(), names: copyArgs(args[1:])}
 	begin := x.unsubscribe
 	if what.Add {
 		nq := x.nextFeed().nq
@@ -56,10 +53,10 @@ func (s *subscriptionChange) subscribe() {
 	h, l := s.hub, s.client.loop
 	var others []*nodeQueue
 	for _, name := range s.names {
-		t := topic{s.kind, name}
+		t := s.kind.Named(name)
 		h.want(t)
-		for _, sh := range t.shards(h) {
-			if b := h.feed(sh); sh != t.mainShard(h) {
+		for _, sh := range h.shards(t) {
+			if b := h.feed(sh); sh != h.mainShard(t) {
 				h.subscribe(b, t)
 				if !slices.Contains(others, b.nq) {
 					others = append(others, b.nq)
@@ -76,7 +73,7 @@ func (s *subscriptionChange) subscribe() {
 
 // nextFeed returns the connection to the main shard of the first unconfirmed topic.
 func (s *subscriptionChange) nextFeed() *broadcast {
-	return s.hub.feed(topic{s.kind, s.names[0]}.mainShard(s.hub))
+	return s.hub.feed(s.hub.mainShard(s.kind.Named(s.names[0])))
 }
 
 // nextBatch returns the leading names that fit into one request. In a cluster, shard channels must share a slot.
@@ -100,7 +97,7 @@ func (s *subscriptionChange) send() {
 	b, batch := s.nextFeed(), s.nextBatch()
 	if s.hub.view == nil { // no redirect is possible, so the feed can list the topics now, which makes publishers wait for it at a failover
 		for _, name := range batch {
-			s.hub.record(b, topic{s.kind, name})
+			s.hub.record(b, s.kind.Named(name))
 		}
 	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
@@ -110,7 +107,7 @@ func (s *subscriptionChange) send() {
 			s.refused(reply)
 			return
 		}
-		s.confirmed(b, topic{s.kind, batch[0]})
+		s.confirmed(b, s.kind.Named(batch[0]))
 		if batch = batch[1:]; len(batch) == 0 {
 			s.send()
 		}
@@ -145,7 +142,7 @@ func (s *subscriptionChange) retry(refusal []byte) {
 // confirmed handles a master's confirmation, which may arrive after the client has stopped waiting.
 func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
 	c, h := s.client, s.hub
-	if !h.topics.has(t) {
+	if !h.topics.Has(t) {
 		b.unsubscribe(t)
 		return
 	}
@@ -158,7 +155,7 @@ func (s *subscriptionChange) confirmed(b *broadcast, t topic) {
 	c.shared.join(h, t)
 	s.names = s.names[1:]
 	h.release(t)
-	c.write(c.subscriptionReply(s.cmd, &t.name, c.shared.countOf(t.kind)))
+	c.write(c.subscriptionReply(s.cmd, &t.Name, c.shared.countOf(t.Kind)))
 }
 
 // expire runs after hold-timeout. Outside a cluster, a master that is merely slow gets as long as for any request.
@@ -183,7 +180,7 @@ func (s *subscriptionChange) endSubscribe(failure []byte) {
 	s.deadline.Stop()
 	s.publishers.end()
 	for _, name := range s.names {
-		s.hub.release(topic{s.kind, name})
+		s.hub.release(s.kind.Named(name))
 	}
 	s.deadline, s.names = nil, nil
 	s.finish(failure)

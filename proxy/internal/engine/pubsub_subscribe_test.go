@@ -136,7 +136,7 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 // A hub that moves to another shard still delivers what the previous one has sent, whatever its size.
 func TestLargeMessageHasTheRecipientsOfASmallOne(t *testing.T) {
 	h, c := &hub{}, &client{}
-	h.want(topic{subscriber.Channels, "a"}).clients[c] = struct{}{}
+	h.want(subscriber.Channels.Named("a")).clients[c] = struct{}{}
 	nq := &nodeQueue{broadcast: &broadcast{hub: h}}
 	if got, _, _ := nq.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
 		t.Errorf("got %d recipients", len(got))

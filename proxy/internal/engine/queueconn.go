@@ -22,7 +22,8 @@ type queueConn struct {
 	large           largeReply
 	lent            *largeRequest // the last large request sent, whose buffer the connection may still be writing from; nil once answered
 	handshake       handshake
-	dialSlot        dialSlot
+	slot            *netio.Timer // runs freeSlot after maxSlotHold
+	freeSlot        func()
 	quiet           bool // nothing has arrived since the last call of leaveWhenQuiet
 	stall           stallState
 	gate            roleGate
@@ -66,11 +67,18 @@ func newQueueConn(nq *nodeQueue, conn *netio.Conn, addr string) *queueConn {
 // takesRequests reports whether requests may be sent on the connection.
 func (qc *queueConn) takesRequests() bool { return qc.open && qc.resend == nil }
 
+// endDial lets the next connection attempt in the dialQueue begin, unless that has happened.
+func (qc *queueConn) endDial() {
+	if qc.slot.Stop() {
+		qc.freeSlot()
+	}
+}
+
 // abandon closes the connection and detaches it from its node queue. The queue remains usable.
 func (qc *queueConn) abandon() {
 	qc.nodeQueue = nil
 	qc.nc.Close()
-	qc.dialSlot.release()
+	qc.endDial()
 }
 
 // Drained implements netio.Draining. It is called when the connection can accept output again, and

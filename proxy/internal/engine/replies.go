@@ -46,25 +46,11 @@ func is(b []byte, word string) bool {
 // validName reports whether a client may have this name: printable and without blanks, since
 // CLIENT LIST is separated by them.
 func validName(name []byte) bool {
-	for _, c := range name {
-		if c < '!' || c > '~' {
-			return false
-		}
-	}
-	return true
+	return !bytes.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
 }
 
 // sameSecret compares two passwords. The time that it takes gives away only their length.
 func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
-
-// cutLine splits b after its first line, and returns that line without the line ending.
-func cutLine(b []byte) (line, rest []byte) {
-	i := bytes.IndexByte(b, '\n')
-	if i < 0 {
-		return b, nil
-	}
-	return bytes.TrimSuffix(b[:i], []byte("\r")), b[i+1:]
-}
 
 // integer parses an integer as strictly as Redis does: no leading zeros or plus sign.
 func integer(b []byte) (int64, bool) {

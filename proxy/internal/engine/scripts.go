@@ -53,18 +53,12 @@ func (nq *nodeQueue) prepareScripts(cmd *command.Command, frame []byte) {
 		return
 	}
 	nq.watchScripts()
-	parser := &nq.loop.scriptParser
-	defer parser.Release(frame)
-	for {
-		args, n, err := parser.Next(frame)
-		if n == 0 || err != nil {
-			return
-		}
+	eachRequest(&nq.loop.scriptParser, frame, func(args [][]byte, _ []byte) {
 		if cmd := command.Find(args); cmd != nil && cmd.ArityOK(len(args)) {
 			nq.prepareScript(scriptUseOf(cmd), args)
 		}
-		frame = frame[n:]
-	}
+	})
+	nq.loop.scriptParser.Release(frame)
 }
 
 // hasAllScripts reports whether the connected node has received every script by replication. A Holdfast

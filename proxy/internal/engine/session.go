@@ -135,10 +135,7 @@ func (c *client) ping(args [][]byte) bool {
 	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.active(c.loop.engine) {
 		return c.send(c.queues.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
 	} else if n != nil && c.current == nil {
-		x := &extra{onReply: func(frame []byte) ([]byte, bool) {
-			n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY "))
-			return nil, false
-		}}
+		x := &extra{onReply: observe(func(frame []byte) { n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY ")) })}
 		c.enqueue(c.queues.to(sh).master, entry{client: c, repliesLeft: 1, cmd: pingCommand, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
 		return true
 	}

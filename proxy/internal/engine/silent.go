@@ -16,10 +16,9 @@ func limitSilence(nq *nodeQueue) {
 	case nq.shard.term == 0 || nq.shard.topology.Phase != topology.Failover || nq.fifo.inFlight() == 0 || nq.fifo.firstUnsent() != nil:
 	case nq == nq.pool.master:
 		nq.pushOwn(pingRequest, 1, nil, nil)
-	case nq.dedicated && nq.holdTimer == nil:
+	case nq.dedicated:
 		qc, limit := nq.conn, nq.loop.engine.cfg.HoldTimeout
-		nq.holdTimer = nq.loop.io.After(limit, func() {
-			nq.holdTimer = nil
+		nq.loop.arm(&nq.holdTimer, limit, func() {
 			if nq.conn == qc && !nq.shard.serves && nq.fifo.inFlight() > 0 {
 				nq.disconnect(link.Dropped, qc.addr+" did not answer within "+limit.String())
 			}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"holdfast/backend/command"
-	"holdfast/backend/resp"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
@@ -67,7 +66,7 @@ func (l *loop) noteExecutesLong(addr string, long bool) {
 				continue
 			}
 			if e, frame := nq.longRead(); e != nil {
-				read := longRead{cmd: e.cmd, args: hashFrame(frame), seenAt: l.engine.clock.now()}
+				read := longRead{cmd: e.cmd, args: hashArgs(argumentsOf(frame)), seenAt: l.engine.clock.now()}
 				l.engine.eachLoop(func(l *loop) { l.nodeAt(addr).longRead = read })
 			}
 		}
@@ -93,12 +92,6 @@ func hashArgs(args [][]byte) (sum uint64) {
 		sum = 31*sum + maphash.Bytes(argsSeed, args[i])
 	}
 	return sum
-}
-
-func hashFrame(frame []byte) uint64 {
-	var parser resp.Requests
-	args, _, _ := parser.Next(frame)
-	return hashArgs(args)
 }
 
 // ranLong reports whether a read with this command and these arguments is running long at a replica, or has
@@ -138,9 +131,9 @@ func (s *queuePool) slowReader(r *readState, needs *freshness.Requirement, cmd *
 // slowClients returns the client of the long read e, and the clients whose pending reads at this replica
 // repeat it.
 func (nq *nodeQueue) slowClients(long *entry, frame []byte) []*client {
-	clients, args := []*client{long.client}, hashFrame(frame)
+	clients, args := []*client{long.client}, hashArgs(argumentsOf(frame))
 	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
-		if e.cmd != nil && e.cmd == long.cmd && mayBeSlow(e.cmd) && !slices.Contains(clients, e.client) && hashFrame(frame) == args {
+		if e.cmd != nil && e.cmd == long.cmd && mayBeSlow(e.cmd) && !slices.Contains(clients, e.client) && hashArgs(argumentsOf(frame)) == args {
 			clients = append(clients, e.client)
 		}
 	})

@@ -48,11 +48,10 @@ func (a *userRights) fresh(eng *Engine) bool {
 // changesUsers returns a reply hook for a request that may change ACLs. When the reply arrives, the
 // hook invalidates the permissions that the event loops have cached.
 func (eng *Engine) changesUsers() *extra {
-	return &extra{onReply: func([]byte) ([]byte, bool) {
+	return &extra{onReply: observe(func([]byte) {
 		eng.userChanges.Add(1)
 		eng.doubtMaster()
-		return nil, false
-	}}
+	})}
 }
 
 // parseRights parses a reply to ACL GETUSER. answered is false if the reply says nothing about

@@ -52,12 +52,11 @@ func (w *waitRound) noticeUnblock() *extra {
 	if w == nil {
 		return nil
 	}
-	return &extra{onReply: func(reply []byte) ([]byte, bool) {
+	return &extra{onReply: observe(func(reply []byte) {
 		if string(reply) == ":1\r\n" {
 			w.unblocked.Store(true)
 		}
-		return nil, false
-	}}
+	})}
 }
 
 // unconfirmedReplies holds the replies that confirm nothing, by command ID. It is nil for other commands.
@@ -178,10 +177,7 @@ func (w *waitRound) askNext(cmd *command.Command, args [][]byte) bool {
 		issuedAt:    c.loop.engine.clock.now(),
 		onFail:      func() { w.failure = nq.unavailableReply() },
 		onMarkReply: func(reply []byte) { marked = append(marked[:0], reply...) },
-		onReply: func(reply []byte) ([]byte, bool) {
-			w.take(marked, reply, wanted, timeout)
-			return nil, false
-		},
+		onReply:     observe(func(reply []byte) { w.take(marked, reply, wanted, timeout) }),
 	}
 	e, mark := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, extra: x, noReply: true}, w.search.mark.request(w.shards[0])
 	if mark != nil {

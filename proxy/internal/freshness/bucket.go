@@ -95,11 +95,11 @@ func (t *bucketTable) raise(k Bucket, to uint64) {
 	if k == NoKeys {
 		return
 	}
-	raise(&t.highest, to) // raise the overall maximum first, so that a concurrent reader never finds it below a bucket's value
+	Raise(&t.highest, to) // raise the overall maximum first, so that a concurrent reader never finds it below a bucket's value
 	if k == AnyKey {
-		raise(&t.floor, to)
+		Raise(&t.floor, to)
 	} else {
-		raise(&t.buckets[k], to)
+		Raise(&t.buckets[k], to)
 	}
 }
 
@@ -113,8 +113,8 @@ func (t *bucketTable) of(k Bucket) uint64 {
 	return max(t.floor.Load(), t.buckets[k].Load())
 }
 
-// raise atomically stores the given value in v, unless v is already at least as large.
-func raise(v *atomic.Uint64, to uint64) {
+// Raise atomically stores the given value in v, unless v is already at least as large.
+func Raise(v *atomic.Uint64, to uint64) {
 	for {
 		if old := v.Load(); old >= to || v.CompareAndSwap(old, to) {
 			return

@@ -26,7 +26,7 @@ func (r *Progress) Advance(p protocol.Position) {
 		case was != nil && was.epoch > p.Epoch:
 			return
 		case was != nil && was.epoch == p.Epoch:
-			raise(&was.offset, p.Offset)
+			Raise(&was.offset, p.Offset)
 			return
 		}
 		next := &epochOffset{epoch: p.Epoch}

@@ -27,16 +27,23 @@ func (k Kind) Unsubscribe() string {
 	return [...]string{"UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"}[k]
 }
 
-// MayMatchEvents reports whether a channel or pattern may deliver keyspace events.
-func (k Kind) MayMatchEvents(name string) bool {
+// Named returns the topic of this kind with the name.
+func (k Kind) Named(name string) Topic { return Topic{k, name} }
+
+// Topic is a channel, a pattern or a shard channel.
+type Topic struct {
+	Kind Kind
+	Name string
+}
+
+// MayMatchEvents reports whether the topic may deliver keyspace events.
+func (t Topic) MayMatchEvents() bool {
 	const prefix = "__key"
-	if k == Patterns {
-		if i := strings.IndexAny(name, `*?[\`); i >= 0 {
-			name = name[:i]
-		}
-		return strings.HasPrefix(name, prefix) || strings.HasPrefix(prefix, name)
+	name := t.Name
+	if i := strings.IndexAny(name, `*?[\`); i >= 0 && t.Kind == Patterns {
+		name = name[:i]
 	}
-	return k == Channels && strings.HasPrefix(name, prefix)
+	return t.Kind != ShardChannels && strings.HasPrefix(name, prefix) || t.Kind == Patterns && strings.HasPrefix(prefix, name)
 }
 
 // Change is what a command of the SUBSCRIBE family does.
@@ -51,22 +58,25 @@ var Changes = map[string]Change{
 	"unsubscribe": {Channels, false}, "punsubscribe": {Patterns, false}, "sunsubscribe": {ShardChannels, false},
 }
 
-// Topics is a set of subscriptions, indexed by Kind.
-type Topics [3]map[string]struct{}
+// Table maps topics to values. It is indexed by Kind, and its zero value is empty.
+type Table[V any] [3]map[string]V
 
-// TopicsOf is the inverse of Topics.Names.
-func TopicsOf(names reload.Names) (t Topics) {
+// Topics is a set of subscriptions.
+type Topics = Table[struct{}]
+
+// TopicsOf is the inverse of Table.Names.
+func TopicsOf(names reload.Names) (s Topics) {
 	for kind := range names {
 		for _, name := range names[kind] {
-			t.Apply(Change{Kind(kind), true}, string(name))
+			s.Put(Topic{Kind(kind), string(name)}, struct{}{})
 		}
 	}
-	return t
+	return s
 }
 
-// Names lists the subscriptions in sorted order.
-func (t Topics) Names() (names reload.Names) {
-	for kind, set := range t {
+// Names lists the topics in sorted order.
+func (s *Table[V]) Names() (names reload.Names) {
+	for kind, set := range s {
 		for _, name := range slices.Sorted(maps.Keys(set)) {
 			names[kind] = append(names[kind], []byte(name))
 		}
@@ -74,45 +84,62 @@ func (t Topics) Names() (names reload.Names) {
 	return names
 }
 
-// Len returns the number of subscriptions.
-func (t *Topics) Len() int { return len(t[Channels]) + len(t[Patterns]) + len(t[ShardChannels]) }
+// Len returns the number of topics.
+func (s *Table[V]) Len() int { return len(s[Channels]) + len(s[Patterns]) + len(s[ShardChannels]) }
 
-// Apply adds or removes a subscription.
-func (t *Topics) Apply(c Change, name string) {
-	switch set := t[c.Kind]; {
-	case !c.Add:
-		delete(set, name)
-	case set == nil:
-		t[c.Kind] = map[string]struct{}{name: {}}
-	default:
-		set[name] = struct{}{}
+// Of returns the value of a topic, or the zero value.
+func (s *Table[V]) Of(t Topic) V { return s[t.Kind][t.Name] }
+
+// Has reports whether the topic is listed.
+func (s *Table[V]) Has(t Topic) bool {
+	_, has := s[t.Kind][t.Name]
+	return has
+}
+
+// Put sets the value of a topic.
+func (s *Table[V]) Put(t Topic, v V) {
+	if s[t.Kind] == nil {
+		s[t.Kind] = map[string]V{}
+	}
+	s[t.Kind][t.Name] = v
+}
+
+// Remove deletes a topic.
+func (s *Table[V]) Remove(t Topic) { delete(s[t.Kind], t.Name) }
+
+// Apply adds a topic with the zero value, or removes it.
+func (s *Table[V]) Apply(c Change, name string) {
+	if c.Add {
+		s.Put(c.Kind.Named(name), *new(V))
+	} else {
+		s.Remove(c.Kind.Named(name))
 	}
 }
 
-// All iterates over the subscriptions.
-func (t Topics) All(yield func(Kind, string) bool) {
-	for kind, set := range t {
-		for name := range set {
-			if !yield(Kind(kind), name) {
+// All iterates over the topics and their values.
+func (s *Table[V]) All(yield func(Topic, V) bool) {
+	for kind, set := range s {
+		for name, v := range set {
+			if !yield(Topic{Kind(kind), name}, v) {
 				return
 			}
 		}
 	}
 }
 
-// HearsEvents reports whether a subscription may deliver keyspace events.
-func (t Topics) HearsEvents() bool {
-	for kind, name := range t.All {
-		if kind.MayMatchEvents(name) {
+// HearsEvents reports whether a topic may deliver keyspace events.
+func (s *Table[V]) HearsEvents() bool {
+	for t := range s.All {
+		if t.MayMatchEvents() {
 			return true
 		}
 	}
 	return false
 }
 
-// Requests iterates over the requests that make the subscriptions, each with its number of replies.
-func (t Topics) Requests(yield func([]byte, int) bool) {
-	for kind, set := range t {
+// Requests iterates over the requests that subscribe to the topics, each with its number of replies.
+func (s *Table[V]) Requests(yield func([]byte, int) bool) {
+	for kind, set := range s {
 		if len(set) > 0 && !yield(resp.AppendCommand(nil, slices.AppendSeq([]string{Kind(kind).Subscribe()}, maps.Keys(set))...), len(set)) {
 			return
 		}

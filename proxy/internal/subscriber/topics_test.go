@@ -13,8 +13,8 @@ func TestTopics(t *testing.T) {
 	for _, c := range [][2]string{{"unsubscribe", "x"}, {"subscribe", "a"}, {"subscribe", "a"}, {"ssubscribe", "a"}, {"psubscribe", "*"}, {"punsubscribe", "*"}} {
 		topics.Apply(Changes[c[0]], c[1])
 	}
-	requests := map[string]int{}
-	for request, replies := range TopicsOf(topics.Names()).Requests {
+	requests, moved := map[string]int{}, TopicsOf(topics.Names())
+	for request, replies := range moved.Requests {
 		requests[string(request)] = replies
 	}
 	want := map[string]int{string(resp.AppendCommand(nil, "SUBSCRIBE", "a")): 1, string(resp.AppendCommand(nil, "SSUBSCRIBE", "a")): 1}
@@ -36,7 +36,7 @@ func TestChannelsOfEvents(t *testing.T) {
 		{Channels, "news", false}, {Channels, "__keyevent@0__:del", true}, {ShardChannels, "__keyevent@0__:del", false},
 		{Patterns, "news*", false}, {Patterns, "*", true}, {Patterns, "__key*__:*", true}, {Patterns, "_[_]key*", true}, {Patterns, "__keyspace@0__:a", true},
 	} {
-		if got := c.kind.MayMatchEvents(c.name); got != c.want {
+		if got := c.kind.Named(c.name).MayMatchEvents(); got != c.want {
 			t.Errorf("%d %s: %t", c.kind, c.name, got)
 		}
 	}
