@@ -72,18 +72,57 @@ func TestEngineServesShards(t *testing.T) {
 	}
 }
 
+// The owners of state that need the engine's types cannot be packages, so this test does what the compiler would.
+func TestOnlyItsFileWritesAnOwnersFields(t *testing.T) {
+	owners := map[string]string{"attempts": "attempts.go", "resend": "resend.go", "mirror": "mirror.go", "tracking": "tracking.go", "state": "tracking.go", "awaited": "pubsub_resubscription.go"}
+	writes := 0
+	for file, parsed := range engineFiles(t) {
+		ast.Inspect(parsed, func(n ast.Node) bool {
+			var targets []ast.Expr
+			switch n := n.(type) {
+			case *ast.AssignStmt:
+				targets = n.Lhs
+			case *ast.IncDecStmt:
+				targets = []ast.Expr{n.X}
+			}
+			for _, target := range targets {
+				path := strings.Split(types.ExprString(target), ".")
+				if len(path) < 3 || owners[path[len(path)-2]] == "" {
+					continue
+				}
+				if writes++; owners[path[len(path)-2]] != file {
+					t.Errorf("%s writes %s: give its owner in %s a method for the event", file, strings.Join(path, "."), owners[path[len(path)-2]])
+				}
+			}
+			return true
+		})
+	}
+	if writes == 0 {
+		t.Error("no write to an owner was found: have the fields been renamed?")
+	}
+}
+
+// engineFiles parses the files of the engine, without those of its tests.
+func engineFiles(t *testing.T) map[string]*ast.File {
+	files, _ := filepath.Glob(root + "/proxy/internal/engine/*.go")
+	all := map[string]*ast.File{}
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[filepath.Base(file)] = parsed
+	}
+	return all
+}
+
 // engineFunctions iterates over the functions of the engine, without those of its tests. A method is named Type.name.
 func engineFunctions(t *testing.T) iter.Seq2[string, *ast.FuncDecl] {
-	files, _ := filepath.Glob(root + "/proxy/internal/engine/*.go")
 	return func(yield func(string, *ast.FuncDecl) bool) {
-		for _, file := range files {
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
-			parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatal(err)
-			}
+		for _, parsed := range engineFiles(t) {
 			for _, d := range parsed.Decls {
 				f, ok := d.(*ast.FuncDecl)
 				if !ok {

@@ -13,7 +13,7 @@ type clusterView struct {
 	active   []*shard            // the shards that own slots, in the order of their lowest slots
 	home     *shard              // the shard for work without keys; nil while no shard owns a slot
 	standIn  *shard              // takes the work without keys since another master left it unanswered; usually nil
-	watched  map[*nodeQueue]bool // the node queues that have a keylessWatch
+	watched  map[*nodeQueue]bool // the node queues for which watchKeyless runs
 	monitors map[*client]*monitorTaps
 	trackers map[*tracker]struct{}
 	order    messageOrder

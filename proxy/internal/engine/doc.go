@@ -15,16 +15,27 @@
 // if the node is busy. Replies arrive in order and are forwarded without being decoded. Consecutive replies for one
 // client are copied together, and large replies are sent directly from the receive buffer.
 //
-// While a node queue has no connection, it keeps its requests in order (hold.go). After a failover it connects to the
-// new master, asks which of the unanswered requests were executed, and continues (connection.go). A plain Redis cannot
-// tell, so its unanswered writes fail with -UNKNOWN.
-//
 // A long-running request delays all clients on its connection. If it is a script, the node reports
 // that, and the other clients continue on a new connection (pushframes.go).
 //
 // The master answers INFO, SLOWLOG and LATENCY. The proxy adds the replicas' statistics (groupquery.go)
 // and its own clients (infoclients.go). CONFIG SET also changes the limits that every proxy applies to
 // its clients (settings.go).
+//
+// # State
+//
+// connection.go lists all that happens when a connection is lost and when the next one opens. It tells these owners,
+// each of which alone changes its state:
+//
+//	link.Link, link.Lost   the numbers of the requests, and the outcome of each after a loss
+//	resend                 the requests that a node has refused
+//	multi.Watch, Exec      a client's WATCH, and a transaction in flight
+//	subscriber.Restorer    the states of a subscriber's connection
+//	mirror, tracking       what a node keeps for one client: subscriptions, CLIENT TRACKING and the like
+//	login.Status           whether the node accepts the user
+//	attempts               dialling and its backoff
+//
+// The comment of session says where a client's settings go, so that they survive a failover and a reload.
 //
 // # Cluster
 //
@@ -34,7 +45,7 @@
 // error is sent again (cluster_redirect.go). Commands that need more, such as MGET, SCAN, EXEC and SUBSCRIBE, have
 // handlers in the other cluster_*.go files.
 //
-// # Ownership
+// # Concurrency
 //
 // Each event loop owns its clients, node queues, node connections and its view of the nodes. No other goroutine touches
 // them, so handling a request takes no lock. The loops share the replication positions of writes and replicas through

@@ -154,9 +154,8 @@ func (c *client) quit([][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	c.leaving = true
 	c.write(quitReply(c))
-	c.conn.CloseAfterWrite()
+	c.closeAfterWrite()
 	return true
 }
 
