@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/tasks"
 )
 
 // Layout returns the cluster's latest layout. It is nil until a node has answered, and without a cluster.
@@ -20,12 +21,8 @@ func (s *Source) Layout() *cluster.Layout {
 
 // Refresh reports a sign that the cluster's layout is out of date. It never blocks.
 func (s *Source) Refresh() {
-	if s.cluster == nil {
-		return
-	}
-	select {
-	case s.cluster.refresh <- struct{}{}:
-	default:
+	if s.cluster != nil {
+		tasks.TrySend(s.cluster.refresh, struct{}{})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/redissentinel"
+	"holdfast/proxy/internal/tasks"
 )
 
 // Intervals between queries to a Redis Sentinel.
@@ -166,7 +167,7 @@ func (w *redisWatcher) listen(ctx context.Context) {
 		if !refused {
 			_, refused = errors.AsType[resp.Error](w.subscribe(ctx))
 		}
-		w.promptQuery()
+		tasks.TrySend(w.prompt, struct{}{})
 		select {
 		case <-time.After(redisFastPoll):
 		case <-ctx.Done():
@@ -189,14 +190,7 @@ func (w *redisWatcher) subscribe(ctx context.Context) error {
 		}
 		// The confirmation of the subscription counts too, because events before it were missed.
 		if isEvent := len(v.Elems) == 4; !isEvent || strings.Contains(v.Elems[3].Text, w.source.cfg.Group) {
-			w.promptQuery()
+			tasks.TrySend(w.prompt, struct{}{})
 		}
-	}
-}
-
-func (w *redisWatcher) promptQuery() {
-	select {
-	case w.prompt <- struct{}{}:
-	default:
 	}
 }

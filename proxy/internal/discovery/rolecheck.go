@@ -13,6 +13,7 @@ import (
 	dial "holdfast/backend/client"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/tasks"
 )
 
 // RoleCheck proves that a plain Redis master still has its role. Most masters need no proof, because they
@@ -96,10 +97,7 @@ func (c *RoleCheck) Confirm(done func(error)) {
 	c.mu.Lock()
 	c.waiting = append(c.waiting, done)
 	c.mu.Unlock()
-	select {
-	case c.asked <- struct{}{}:
-	default:
-	}
+	tasks.TrySend(c.asked, struct{}{})
 }
 
 // run answers the calls of Confirm, and reads the server's setting for as long as it is the master.

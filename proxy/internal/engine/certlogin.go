@@ -25,7 +25,7 @@ func certificateLogin(c *client) func() {
 		eng, master := c.loop.engine, c.loop.queueSetFor(key).anyMaster()
 		asked := eng.clock.now()
 		c.ask(master, false, func(frame []byte) {
-			if refusal := master.login.RefusedSince(asked, eng.clock.now()); frame == nil && refusal != nil {
+			if refusal := master.login.RefusedAfter(asked-1, eng.clock.now()); frame == nil && refusal != nil {
 				frame, c.access.queryUnanswered = refusal, false
 			}
 			switch {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -192,8 +193,5 @@ func (c *client) flagLetters() string {
 			b.WriteByte(f.letter)
 		}
 	}
-	if b.Len() == 0 {
-		return "N"
-	}
-	return b.String()
+	return cmp.Or(b.String(), "N")
 }

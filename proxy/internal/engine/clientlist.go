@@ -57,11 +57,7 @@ func (c *client) clientList(args [][]byte) bool {
 	}
 	return c.askLoops(func(l *loop) []string { return l.matching(f, describe) }, func(lines []string) {
 		sort.Slice(lines, func(i, j int) bool { return lineID(lines[i]) < lineID(lines[j]) })
-		text := ""
-		if len(lines) > 0 {
-			text = strings.Join(lines, "\n") + "\n"
-		}
-		c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", text))
+		c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", strings.Join(append(lines, ""), "\n")))
 	})
 }
 
@@ -226,13 +222,10 @@ func (c *client) clientUnblock(args [][]byte) bool {
 	if len(args) > 4 {
 		return c.reply(appendError("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try CLIENT HELP."))
 	}
-	rest := []string{}
-	if len(args) == 4 {
-		if !is(args[3], "timeout") && !is(args[3], "error") {
-			return c.reply(appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
-		}
-		rest = append(rest, string(args[3]))
+	if len(args) == 4 && !is(args[3], "timeout") && !is(args[3], "error") {
+		return c.reply(appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
 	}
+	rest := copyArgs(args[3:])
 	id, okay := integer(args[2])
 	if !okay {
 		return c.reply(appendError("ERR value is not an integer or out of range"))

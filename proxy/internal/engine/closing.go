@@ -1,7 +1,5 @@
 package engine
 
-// Each way to close a client sets client.leaving, so that no further request is read.
-
 // closeWhenAnswered closes the connection after the last reply.
 func (c *client) closeWhenAnswered() {
 	c.leaving = true

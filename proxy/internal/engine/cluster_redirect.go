@@ -226,7 +226,7 @@ func (d *redirector) nextQueue(q *refusedRequest) (nq *nodeQueue, whyNot string)
 		set = set.untracked()
 	}
 	if nq = bypassGate(d.router.client, set.to(sh).master); nq.isDown() {
-		if refusal := nq.login.RefusedSince(q.since, nq.loop.engine.clock.now()); refusal != nil {
+		if refusal := nq.login.RefusedAfter(q.since, nq.loop.engine.clock.now()); refusal != nil {
 			q.loginError = refusal
 		}
 		nq.dial()
@@ -275,11 +275,7 @@ func (d *redirector) giveUp(p *replyPlace) []byte {
 // whyUnowned explains, for error messages, why a slot has no owner.
 func (v *clusterView) whyUnowned(slot int) string {
 	if v.layout == nil {
-		return v.whyNoLayout()
+		return v.loop.engine.source.NoLayoutError().Error()
 	}
 	return fmt.Sprintf("no shard owns slot %d: check the cluster with redis-cli --cluster check", slot)
-}
-
-func (v *clusterView) whyNoLayout() string {
-	return v.loop.engine.source.NoLayoutError().Error()
 }

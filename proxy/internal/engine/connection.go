@@ -42,7 +42,7 @@ func (qc *queueConn) fail(why string) {
 	nq.connectLater(why)
 }
 
-// disconnect abandons the connection. It lists all that happens at that moment.
+// disconnect abandons the connection. It lists what happens at that moment, whoever has ended the connection.
 func (nq *nodeQueue) disconnect(cause link.Cause, why string) {
 	qc := nq.conn
 	if qc == nil {

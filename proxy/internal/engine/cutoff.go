@@ -6,6 +6,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/tasks"
 )
 
 // cutOff stops a shard from using a master that may have been replaced without the proxy's knowledge (package
@@ -89,10 +90,7 @@ func (eng *Engine) AnyLogin() nodeconn.Credentials {
 	eng.sumLoops(func(l *loop) int {
 		for key := range l.queueSets {
 			if key.cred.Login && !key.cred.ByCertificate && key.cred != eng.own {
-				select {
-				case found <- key.cred:
-				default:
-				}
+				tasks.TrySend(found, key.cred)
 			}
 		}
 		return 0

@@ -18,10 +18,10 @@ import (
 
 var delUserCommand = command.Named("acl|deluser")
 
-// noticeDeletion extends x, the reply hooks of an ACL DELUSER request, to apply rule 1.
-func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
+// noticeDeletion returns the reply hook for an ACL DELUSER request, which applies rule 1.
+func (eng *Engine) noticeDeletion(request []byte) *extra {
 	v, _ := resp.Parse(request)
-	words, next := v.Strings(), x.onReply
+	words := v.Strings()
 	closeClients := func(l *loop) {
 		for _, c := range l.clients {
 			if c.generation == 0 && c.queues.hasDeletableUser() && slices.Contains(words[2:], c.queues.key.cred.User) {
@@ -29,13 +29,11 @@ func (eng *Engine) noticeDeletion(x *extra, request []byte) *extra {
 			}
 		}
 	}
-	x.onReply = func(reply []byte) ([]byte, bool) {
+	return eng.changesUsers(func(reply []byte) {
 		if reply[0] == ':' && len(words) > 2 {
 			eng.eachLoop(closeClients)
 		}
-		return next(reply)
-	}
-	return x
+	})
 }
 
 // askDeletionCount adds the handshake step for rule 2. The connection must still be logged in as the proxy's own user.

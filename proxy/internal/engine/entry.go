@@ -126,15 +126,14 @@ func observe(see func(reply []byte)) func([]byte) ([]byte, bool) {
 	}
 }
 
-// setNumber records the sequence number that the request had on the lost connection. If e holds
-// several commands, as a transaction does, the number is that of the last command.
-func (e *entry) setNumber(number uint64) {
+// ownExtra returns e.extra for a change that must not affect other copies of the entry.
+func (e *entry) ownExtra() *extra {
 	x := new(extra)
 	if e.extra != nil {
 		*x = *e.extra
 	}
-	x.lostNumber = number
 	e.extra = x
+	return x
 }
 
 // number returns the sequence number that the request had on the lost connection, or 0 if it was not

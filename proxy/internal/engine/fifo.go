@@ -3,7 +3,6 @@ package engine
 import (
 	"math"
 
-	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
 )
 
@@ -33,14 +32,6 @@ func (q *fifo) len() int      { return int(q.tail - q.head) }
 func (q *fifo) inFlight() int { return int(q.sent - q.head) }
 func (q *fifo) bytes() int    { return len(q.log) - q.headAt + q.largeBytes }
 func (q *fifo) peek() *entry  { return q.at(q.head) }
-
-// peekCommand returns the command whose reply is next; nil if it is not known, or none is in flight.
-func (q *fifo) peekCommand() *command.Command {
-	if q.inFlight() == 0 {
-		return nil
-	}
-	return q.peek().cmd
-}
 
 // firstFrame returns the request at the head.
 func (q *fifo) firstFrame() []byte { return q.frame(q.peek(), q.headAt) }
@@ -335,11 +326,6 @@ func (q *fifo) removeUnsent(remove func(e *entry, frame []byte) bool) {
 // hasBlocking reports whether a request in the queue may block.
 func (q *fifo) hasBlocking() bool {
 	return q.find(func(e *entry) bool { return e.kind == kindBlocking }) >= 0
-}
-
-// hasClient reports whether a client has an entry in the queue.
-func (q *fifo) hasClient(c *client) bool {
-	return q.find(func(e *entry) bool { return e.client == c }) >= 0
 }
 
 // rewriteUnsent calls change for each unsent request. A non-nil result replaces the request's bytes in

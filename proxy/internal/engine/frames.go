@@ -33,11 +33,8 @@ func eachRequest(parser *resp.Requests, frames []byte, visit func(args [][]byte,
 
 // cutLine splits b after its first line, and returns that line without the line ending.
 func cutLine(b []byte) (line, rest []byte) {
-	i := bytes.IndexByte(b, '\n')
-	if i < 0 {
-		return b, nil
-	}
-	return bytes.TrimSuffix(b[:i], []byte("\r")), b[i+1:]
+	line, rest, _ = bytes.Cut(b, []byte("\n"))
+	return bytes.TrimSuffix(line, []byte("\r")), rest
 }
 
 // cutBulk returns the contents of the bulk string at the start of b, and the bytes after it. Both are

@@ -107,7 +107,7 @@ func (r *readRounds) arePossible() (possible, known bool) {
 		return false, true
 	}
 	for _, nq := range r.pool.replicas {
-		if n := nq.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && !nq.login.WasRefused() {
+		if n := nq.node; !n.knowsRounds && n.failures == 0 && n.health <= freshness.Slow && nq.login.RefusedAt() == 0 {
 			r.pool.learnAboutReplicas(&freshness.Requirement{})
 			return false, n.runID != "" || nq.ready() // a Redis reports no run ID
 		}

@@ -163,7 +163,7 @@ func (nq *nodeQueue) whyNotReady() string {
 	t := nq.shard.topology
 	switch {
 	case t == nil && nq.loop.cluster != nil:
-		return nq.loop.cluster.whyNoLayout()
+		return nq.loop.engine.source.NoLayoutError().Error()
 	case t == nil:
 		return "no sentinel has reported a master yet" + nq.loop.engine.source.ErrorSummary()
 	case t.Reason != "":

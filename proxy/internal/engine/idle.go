@@ -74,26 +74,15 @@ func (s *queueSet) close() bool {
 		return false
 	}
 	for _, p := range s.pools {
-		p.close()
+		for _, nq := range p.queues() {
+			nq.close()
+		}
 	}
 	return true
 }
 
 func (s *queuePool) inUse() bool {
 	return len(s.dedicated) > 0 || s.master.fifo.len() > 0 || s.dryRun != nil && s.dryRun.fifo.len() > 0 || s.broadcast.any()
-}
-
-func (s *queuePool) close() {
-	s.master.close()
-	if s.dryRun != nil {
-		s.dryRun.close()
-	}
-	if s.broadcast != nil {
-		s.broadcast.nq.close()
-	}
-	for _, nq := range s.replicas {
-		nq.close()
-	}
 }
 
 // A plain Redis closes connections that exceed its idle timeout. The proxy's connections can be idle
@@ -114,19 +103,14 @@ var emptyLine = []byte("\r\n")
 // keepLinksAlive periodically sends an empty line on the idle connections to plain Redis servers.
 func (l *loop) keepLinksAlive() {
 	var spacing time.Duration
-	touch := func(queues ...*nodeQueue) {
-		for _, nq := range queues {
-			if nq != nil && nq.needsKeepAlive() {
-				nq.conn.nc.Write(emptyLine)
-				spacing += keepAliveSpacing
-			}
-		}
-	}
 	if !l.engine.reload.handingOver.Load() { // skip during a reload, when the new process may be writing to the same sockets
 		for s := range l.pools {
-			touch(s.master, s.dryRun)
-			touch(s.replicas...)
-			touch(s.dedicated...)
+			for _, nq := range s.queues() {
+				if nq.broadcast == nil && nq.needsKeepAlive() {
+					nq.conn.nc.Write(emptyLine)
+					spacing += keepAliveSpacing
+				}
+			}
 		}
 	}
 	l.keepAlive = l.io.After(max(keepAlivePeriod, spacing), l.keepLinksAlive)

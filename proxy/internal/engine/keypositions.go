@@ -86,50 +86,37 @@ func (qc *queueConn) raise(a *freshness.Table, k freshness.Bucket, writes bool) 
 	}
 }
 
-// positionQuery asks the master for its replication position after a reply that did not report the
-// position. Until the answer arrives, only the master serves reads of the affected keys.
-type positionQuery struct {
-	shard  *shard
-	pin    *freshness.Pin
-	client *client // the client that received the original reply; may be nil
-}
-
 // positionRetry is the delay before a failed query for the master's replication position is repeated.
 const positionRetry = 100 * time.Millisecond
 
 func (qc *queueConn) askPositionOf(c *client, buckets []freshness.Bucket) {
 	nq := qc.nodeQueue
 	if pin := nq.shard.fresh.Pin(qc.position.Epoch, buckets); pin != nil {
-		q := &positionQuery{nq.shard, pin, c}
-		q.ask(nq.pool.master)
+		nq.pool.master.askForPin(pin, c)
 	}
 }
 
-func (q *positionQuery) ask(master *nodeQueue) {
-	master.askPosition(func(at protocol.Position, known bool) {
-		if known {
-			q.answered(at)
-		} else {
-			q.askAgain()
-		}
-	}, q.askAgain)
-}
-
-// askAgain schedules another query for the master's replication position, as the proxy's own user. The
-// query is skipped if a newer master has taken over by then.
-func (q *positionQuery) askAgain() {
-	q.shard.loop.io.After(positionRetry, func() {
-		if !q.pin.Obsolete() {
-			q.ask(q.shard.ownPool().master)
-		}
-	})
-}
-
-func (q *positionQuery) answered(at protocol.Position) {
-	q.pin.Release(at)
-	if q.client != nil {
-		q.client.reads.observe(q.shard, at)
+// askForPin asks the master for its replication position after a reply to c, which may be nil, did not report the
+// position. Until the answer arrives, only the master serves reads of the pinned keys. A failed query is repeated as the
+// proxy's own user, unless a newer master has taken over.
+func (nq *nodeQueue) askForPin(pin *freshness.Pin, c *client) {
+	again := func() {
+		nq.loop.io.After(positionRetry, func() {
+			if !pin.Obsolete() {
+				nq.shard.ownPool().master.askForPin(pin, c)
+			}
+		})
 	}
+	nq.askPosition(func(at protocol.Position, known bool) {
+		if !known {
+			again()
+			return
+		}
+		pin.Release(at)
+		if c != nil {
+			c.reads.observe(nq.shard, at)
+		}
+	}, again)
 }
 
 // noteWaitingMove records whether the client has a pending BLMOVE or BRPOPLPUSH. The flag is cleared when

@@ -149,10 +149,10 @@ func TestReplyWithoutAPosition(t *testing.T) {
 
 	// A question that was lost with its connection is asked again.
 	l := g.p.allLoops()[0]
-	q := &positionQuery{shard: l.anyShard(), pin: table.Pin(required(1).Epoch, []freshness.Bucket{1})}
+	pin := table.Pin(required(1).Epoch, []freshness.Bucket{1})
 	l.io.Post(func() {
 		g.a.cut()
-		q.ask(q.shard.ownPool().master)
+		l.anyShard().ownPool().master.askForPin(pin, nil)
 	})
 	testkit.Eventually(t, "the proxy knows that position too", func() bool { return required(1) != freshness.OnlyMaster })
 }

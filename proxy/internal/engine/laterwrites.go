@@ -63,10 +63,7 @@ func (w laterWrites) cover(e *entry, frame []byte, place int) bool {
 	hit := written.anyKey > place
 	var parser resp.Requests
 	known := eachKey(&parser, e.cmd, frame, func(key []byte) { hit = hit || written.keys[string(key)] > place })
-	if !known { // the read's keys are unknown, so any later write counts
-		return true
-	}
-	return hit
+	return hit || !known // if the read's keys are unknown, any later write counts
 }
 
 // eachKey calls visit for each key of a request. It returns false if the affected keys cannot be

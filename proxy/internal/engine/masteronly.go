@@ -44,7 +44,7 @@ var observedCommands = []*command.Command{configGetCommand, resetStatCommand, in
 func (eng *Engine) noticeFor(cmd *command.Command, k route.Class, request []byte) *extra {
 	switch {
 	case cmd == configSetCommand:
-		return eng.noticeSet(eng.changesUsers(), request)
+		return eng.noticeSet(request)
 	case cmd == configGetCommand:
 		return &extra{onReply: eng.correctGet}
 	case cmd == resetStatCommand:
@@ -52,9 +52,9 @@ func (eng *Engine) noticeFor(cmd *command.Command, k route.Class, request []byte
 	case cmd == infoCommand:
 		return &extra{onReply: eng.correctInfo}
 	case cmd == delUserCommand:
-		return eng.noticeDeletion(eng.changesUsers(), request)
+		return eng.noticeDeletion(request)
 	case k == route.Users:
-		return eng.changesUsers()
+		return eng.changesUsers(func([]byte) {})
 	case cmd != nil && (cmd == pauseCommand || cmd == unpauseCommand):
 		return eng.changesPause(cmd, request)
 	}

@@ -7,8 +7,8 @@ import (
 	"holdfast/proxy/internal/subscriber"
 )
 
-// mirror is the proxy's copy of the state that a node keeps for a client's dedicated connection. It changes only when
-// the node confirms a request. After a failover, the requests that it returns recreate that state (pubsub_restore.go).
+// mirror is the proxy's copy of the state that a node keeps for a client's dedicated connection. A setting is recorded
+// when the node confirms it. After a failover, the requests that it returns recreate that state (pubsub_restore.go).
 // In a reload, it moves as a reload.Subscriptions.
 type mirror struct {
 	topics     subscriber.Topics
@@ -78,7 +78,7 @@ func (nq *nodeQueue) noteSetting(cmd *command.Command, request []byte, on bool, 
 	case cmd == trackingCommand:
 		nq.singleUse = nq.singleUse || on
 		nq.mirror.tracking.set(on, request, to)
-	default:
+	case cmd.Name == "monitor":
 		nq.singleUse, nq.mirror.monitoring = true, true
 		nq.owner.noteMonitor(true)
 	}

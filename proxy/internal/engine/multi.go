@@ -365,6 +365,7 @@ func (t *transaction) endWatch() {
 	if t.watching() && c.dedicated != nil {
 		c.dedicated.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
 	}
-	t.watched, t.watchedKeys, t.pin = multi.Off, 0, slotPin{}
+	t.watched.End()
+	t.watchedKeys, t.pin = 0, slotPin{}
 	c.giveBackDedicated()
 }

@@ -96,10 +96,10 @@ func (nq *nodeQueue) awaitsArray() bool {
 	if nq.set.key.proto == 3 {
 		return true
 	}
-	if nq.mirror.count() > 0 {
+	if nq.mirror.count() > 0 || nq.fifo.inFlight() == 0 {
 		return false
 	}
-	cmd := nq.fifo.peekCommand()
+	cmd := nq.fifo.peek().cmd
 	return cmd != nil && cmd != pingCommand && route.ClassOf(cmd) != route.Subscribe
 }
 

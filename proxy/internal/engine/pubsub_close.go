@@ -5,15 +5,17 @@ import "maps"
 // hasSubscribers reports whether the node queue delivers published messages.
 func (nq *nodeQueue) hasSubscribers() bool { return nq.mirror.count() > 0 || nq.broadcast.any() }
 
-// subscribers returns the clients with confirmed subscriptions.
-func (nq *nodeQueue) subscribers() map[*client]struct{} {
+// subscribers returns the clients with confirmed subscriptions, or only those that may receive keyspace events.
+func (nq *nodeQueue) subscribers(ofEvents bool) map[*client]struct{} {
 	clients := make(map[*client]struct{})
-	if nq.owner != nil && nq.mirror.count() > 0 {
+	if nq.owner != nil && nq.mirror.count() > 0 && (!ofEvents || nq.mirror.topics.HearsEvents()) {
 		clients[nq.owner] = struct{}{}
 	}
 	if nq.broadcast != nil {
-		for _, a := range nq.broadcast.All {
-			maps.Copy(clients, a.clients)
+		for t, a := range nq.broadcast.All {
+			if !ofEvents || t.MayMatchEvents() {
+				maps.Copy(clients, a.clients)
+			}
 		}
 	}
 	return clients
@@ -22,7 +24,7 @@ func (nq *nodeQueue) subscribers() map[*client]struct{} {
 // closeSubscribers closes the clients with confirmed subscriptions, because they may have missed
 // messages. It does not wait for their pending replies, so that they receive no further message after
 // the missing ones.
-func (nq *nodeQueue) closeSubscribers(reason string) { nq.closeClients(nq.subscribers(), reason) }
+func (nq *nodeQueue) closeSubscribers(reason string) { nq.closeClients(nq.subscribers(false), reason) }
 
 func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 	for c := range clients {
@@ -31,20 +33,4 @@ func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 	if len(clients) > 0 {
 		nq.loop.engine.log.Warn("closing subscribers that may have missed messages while the proxy was disconnected from the master; they must reconnect and subscribe again", "clients", len(clients), "reason", reason)
 	}
-}
-
-// eventSubscribers returns the clients that may receive keyspace events.
-func (nq *nodeQueue) eventSubscribers() map[*client]struct{} {
-	if nq.mirror != nil && nq.mirror.topics.HearsEvents() {
-		return nq.subscribers()
-	}
-	clients := map[*client]struct{}{}
-	if b := nq.broadcast; b != nil {
-		for t := range b.All {
-			if t.MayMatchEvents() {
-				maps.Copy(clients, b.Of(t).clients)
-			}
-		}
-	}
-	return clients
 }

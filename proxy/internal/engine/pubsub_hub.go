@@ -114,11 +114,7 @@ func (h *hub) feeds(yield func(*broadcast) bool) {
 	}
 }
 
-func (h *hub) reviewSoon() {
-	if h.review == nil {
-		h.review = h.set.loop.io.After(subscribeRetry, h.followLayout)
-	}
-}
+func (h *hub) reviewSoon() { h.set.loop.arm(&h.review, subscribeRetry, h.followLayout) }
 
 // followLayout subscribes each topic where the current layout requires it, and closes what is no longer
 // needed, including the hub itself. Outside a cluster, an unused feed stays with its set for the next hub: the

@@ -11,8 +11,8 @@ import (
 	"holdfast/proxy/internal/subscriber"
 )
 
-// This file reports to a node queue's subscriber.Restorer every event that changes its state, and acts on the answers.
-// Package subscriber lists the states and the rules.
+// This file reports to a node queue's subscriber.Restorer the events that move it from one subscriber.State to another,
+// and acts on the answers. Package subscriber lists the states and the rules.
 
 // master describes the other end of the connection to a Restorer.
 func (qc *queueConn) master() subscriber.Master {
@@ -54,7 +54,7 @@ func (nq *nodeQueue) loseSubscriptions(m subscriber.Master, cause link.Cause) {
 	if nq.mirror != nil && nq.restorer.State() != subscriber.Lost {
 		nq.mirror.tracking.lose(nq.loop, nq.flushCache)
 	}
-	if nq.mirror != nil || nq.broadcast != nil || nq.restorer.Missing() {
+	if nq.mirror != nil || nq.broadcast != nil || nq.restorer.State() != subscriber.Live {
 		nq.restorer.Lose(m, cause)
 	}
 }
@@ -71,7 +71,7 @@ func (nq *nodeQueue) restoreSubscriptions() {
 	if nq.restorer.State() != subscriber.Lost {
 		return
 	}
-	plan := nq.restorer.Restore(nq.conn.master(), len(nq.subscribers()) > 0)
+	plan := nq.restorer.Restore(nq.conn.master(), len(nq.subscribers(false)) > 0)
 	if plan.Obstacle != "" {
 		nq.closeSubscribers(plan.Obstacle)
 	}
@@ -155,7 +155,7 @@ func (nq *nodeQueue) queueResume(topics subscriber.Topics) {
 	}
 	nq.fifo.push(ownEntry(1, func(reply []byte) {
 		if check(reply); string(reply) == "+"+protocol.EventsMissing+"\r\n" {
-			nq.closeClients(nq.eventSubscribers(), "an earlier master may have raised keyspace events that they have not received")
+			nq.closeClients(nq.subscribers(true), "an earlier master may have raised keyspace events that they have not received")
 		}
 		nq.flushOnce() // a replayed message must not precede the invalidation of its cause
 	}, nil), resp.AppendCommand(nil, protocol.ResumeArgs(nq.shard.topology.Epoch, cursor)...))

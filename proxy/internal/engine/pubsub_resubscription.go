@@ -88,21 +88,14 @@ func (r *resubscription) watchProgress(l *loop) {
 func (r *resubscription) giveUp(l *loop) {
 	if sh := l.shards[r.shard]; sh.serves {
 		for s := range sh.pools {
-			if s.broadcast != nil {
-				r.closeIfMissing(s.broadcast.nq)
-			}
-			for _, nq := range s.dedicated {
-				r.closeIfMissing(nq)
+			for _, nq := range s.queues() {
+				if nq.awaited.by == r && !nq.restorer.Resumes(sh.isGroup()) {
+					nq.closeSubscribers("the subscriptions were not restored at the new master in time")
+				}
 			}
 		}
 	}
 	r.end(l)
-}
-
-func (r *resubscription) closeIfMissing(nq *nodeQueue) {
-	if nq.awaited.by == r && !nq.restorer.Resumes(nq.shard.isGroup()) {
-		nq.closeSubscribers("the subscriptions were not restored at the new master in time")
-	}
 }
 
 // add counts nq among the node queues that still have to resubscribe on the new master, unless its subscriptions are

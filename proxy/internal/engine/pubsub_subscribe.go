@@ -101,7 +101,7 @@ func (s *subscriptionChange) send() {
 		}
 	}
 	request := resp.AppendCommand(nil, append([]string{s.cmd.Name}, batch...)...)
-	queuedAt := b.nq.loop.engine.clock.now()
+	lastRefusal := b.nq.login.RefusedAt()
 	b.nq.pushOwn(request, len(batch), func(reply []byte) {
 		if reply[0] == '-' {
 			s.refused(reply)
@@ -112,7 +112,7 @@ func (s *subscriptionChange) send() {
 			s.send()
 		}
 	}, func() {
-		s.client.loop.io.Post(func() { s.retry(b.nq.login.RefusedSince(queuedAt, b.nq.loop.engine.clock.now())) })
+		s.client.loop.io.Post(func() { s.retry(b.nq.login.RefusedAfter(lastRefusal, b.nq.loop.engine.clock.now())) })
 	})
 }
 

@@ -244,11 +244,7 @@ func (r *redirection) trackingInfo(proto int, flags, prefixes []string) []byte {
 		b = resp.AppendBulkString(b, f)
 	}
 	b = resp.AppendInt(resp.AppendBulkString(b, "redirect"), r.id)
-	b = resp.AppendArray(resp.AppendBulkString(b, "prefixes"), len(prefixes))
-	for _, p := range prefixes {
-		b = resp.AppendBulkString(b, p)
-	}
-	return b
+	return resp.AppendCommand(resp.AppendBulkString(b, "prefixes"), prefixes...)
 }
 
 var (

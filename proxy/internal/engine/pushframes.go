@@ -15,9 +15,7 @@ func (qc *queueConn) takePush(frame []byte) bool {
 		return false
 	case protocol.NodePosition:
 		qc.position, qc.positionIsNew = f.Position, true
-		if qc.native { // otherwise the frame has come before the reply to HELLO, or from another kind of server
-			qc.progress.Advance(f.Position)
-		}
+		qc.progress.Advance(f.Position)
 	case protocol.ReplicaConfirmed:
 		qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:

@@ -248,7 +248,8 @@ func (qc *queueConn) mayBeSpecial(frame []byte) bool {
 }
 
 // deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
-// errors that mean the node is not serving, and replies that the proxy has to inspect.
+// errors that mean the node is not serving, and replies that the proxy has to inspect. A method that
+// returns true in a case has handled the frame.
 func (qc *queueConn) deliverSpecial(frame []byte) {
 	nq := qc.nodeQueue
 	if isOutOfMemory(frame) {
@@ -259,48 +260,35 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 	}
 	switch {
 	case frame[0] == '>' && qc.native && qc.takePush(frame):
-		return
 	case nq.mirror != nil && nq.takeMessage(frame):
-		return
 	case nq.broadcast != nil && nq.broadcast.takeMessage(frame):
-		return
 	case frame[0] == '>' && nq.set.key.tracker != nil:
 		nq.set.key.tracker.takePush(nq, frame)
-		return
 	case frame[0] == '>' && nq.broadcast == nil:
 		if nq.owner != nil {
 			nq.owner.writeMessage(frame)
 		}
-		return
 	case nq.fifo.inFlight() == 0 && nq.restorer.State() == subscriber.Draining:
 		nq.disconnect(link.Dropped, masterChanged)
-		return
 	case nq.fifo.inFlight() == 0:
 		qc.fail(qc.addr + " sent a reply without a request")
-		return
 	case isDoubtfulTimeout(nq, frame):
 		cause := link.Dropped
 		if nq.fifo.inFlight() == 1 { // a command that has timed out has had no effect
 			cause = link.NotExecuted
 		}
 		nq.disconnect(cause, contact.ErrCutOff.Error())
-		return
 	case nq.fifo.peek().routed:
 		qc.deliverRouted(frame)
-		return
 	case frame[0] == '-' && nq.dedicated && nq.loop.cluster != nil && qc.takeDetour(frame):
-		return
 	case qc.resend != nil && nq.fifo.peek().extra != nil && nq.fifo.peek().extra.refused:
 		qc.refuseHead()
-		return
 	case frame[0] == '-' && !qc.native && (isRefusal(frame) || qc.isRecall(frame)) && qc.takeRefusal(frame):
-		return
 	case frame[0] == '*' && !qc.native && qc.refusesScriptInExec(frame) && qc.takeRefusal(frame):
-		return
 	case qc.holdBackReply(frame):
-		return
+	default:
+		qc.deliverReply(frame)
 	}
-	qc.deliverReply(frame)
 }
 
 // deliverReply gives one reply to the request at the head of the queue.

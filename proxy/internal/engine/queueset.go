@@ -67,6 +67,15 @@ func (s *queuePool) newNodeQueue() *nodeQueue {
 	return &nodeQueue{loop: s.loop, set: s.set, shard: s.shard, pool: s}
 }
 
+// queues returns all node queues of the pool.
+func (s *queuePool) queues() []*nodeQueue {
+	shared := []*nodeQueue{s.master, s.dryRun}
+	if s.broadcast != nil {
+		shared = append(shared, s.broadcast.nq)
+	}
+	return without(slices.Concat(shared, s.replicas, s.dedicated), nil)
+}
+
 // newDedicated adds a node connection for the exclusive use of the client owner, which may be nil. It
 // does not check the limit on such connections.
 func (s *queuePool) newDedicated(owner *client) *nodeQueue {
@@ -137,14 +146,7 @@ func (s *queuePool) follow(t *topology.Topology) {
 			nq.close()
 		}
 	}
-	s.master.followMaster()
-	if s.dryRun != nil {
-		s.dryRun.followMaster()
-	}
-	if s.broadcast != nil {
-		s.broadcast.nq.followMaster()
-	}
-	for _, nq := range s.dedicated {
+	for _, nq := range s.queues() {
 		nq.followMaster()
 	}
 }

@@ -23,12 +23,7 @@ func (qc *queueConn) noteRefusedScript(e *entry, reply []byte) bool {
 	if qc.term == 0 || !hasReplicaError(reply) {
 		return false
 	}
-	x := new(extra)
-	if e.extra != nil {
-		*x = *e.extra
-	}
-	x.refusedScript = &refusedScript{qc.term, bytes.Clone(reply)}
-	e.extra = x
+	e.ownExtra().refusedScript = &refusedScript{qc.term, bytes.Clone(reply)}
 	return true
 }
 

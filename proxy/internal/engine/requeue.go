@@ -19,16 +19,16 @@ func (nq *nodeQueue) requeue(qc *queueConn, cause link.Cause) {
 	old.each(func(e *entry, frame []byte, sent bool) {
 		place++
 		r := e.facts(frame, later, place)
-		if sent && e.kind != kindLocalReply {
+		if r.Sent = sent; sent && !r.Local {
 			number += e.requests()
-			r.Sent, r.Number, r.MayKill = true, number, nq.mayKill(qc, e)
+			r.Number, r.MayKill = number, nq.mayKill(qc, e)
 		}
 		switch o, why := lost.Decide(r, &e.suspicion); o {
 		case link.Drop:
 			e.giveUpOwn()
 		case link.Pending:
 			nq.lost = lost
-			e.setNumber(number)
+			e.ownExtra().lostNumber = number
 			fallthrough
 		case link.Resend:
 			nq.fifo.push(qc.again(*e, frame, sent))
@@ -97,7 +97,7 @@ func (nq *nodeQueue) resolveLost() {
 // facts describes the request at the given place of a queue to package link.
 func (e *entry) facts(frame []byte, later laterWrites, place int) link.Request {
 	return link.Request{
-		Cmd: e.cmd, Number: e.number(), Commands: e.requests(), Abandoned: e.client == nil, Own: e.kind == kindOwn,
+		Cmd: e.cmd, Number: e.number(), Commands: e.requests(), Abandoned: e.client == nil, Own: e.kind == kindOwn, Local: e.kind == kindLocalReply,
 		Read: e.kind == kindRead, MayChange: e.mayHaveChanged(), Watched: e.extra != nil && e.extra.exec.Watched,
 		Followed: later.follow(e, place), Covered: later.cover(e, frame, place),
 	}

@@ -36,7 +36,9 @@ func newResend(why string, q *fifo, executesLater bool) *resend {
 }
 
 // has reports whether c has a request to resend, which its later replies must not overtake. r may be nil.
-func (r *resend) has(c *client) bool { return r != nil && c != nil && r.requests.hasClient(c) }
+func (r *resend) has(c *client) bool {
+	return r != nil && c != nil && r.requests.find(func(e *entry) bool { return e.client == c }) >= 0
+}
 
 // refuse consumes a reply to a refused request, and reports whether it was the last. Only the reply to
 // EXEC shows that nothing of a transaction was executed.

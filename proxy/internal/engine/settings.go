@@ -15,22 +15,19 @@ var (
 	resetStatCommand = command.Named("config|resetstat")
 )
 
-// noticeSet extends x, the reply hooks of a CONFIG SET request, so that the proxy applies the settings
+// noticeSet returns the reply hook for a CONFIG SET request, with which the proxy applies the settings
 // that concern its clients once the master has accepted them.
-func (eng *Engine) noticeSet(x *extra, request []byte) *extra {
+func (eng *Engine) noticeSet(request []byte) *extra {
 	v, _ := resp.Parse(request)
 	values := protocol.EndpointSettings{}
 	for i := 2; i+1 < len(v.Elems); i += 2 {
 		values.Set(v.Elems[i].Text, v.Elems[i+1].Text)
 	}
-	next := x.onReply
-	x.onReply = func(reply []byte) ([]byte, bool) {
+	return eng.changesUsers(func(reply []byte) {
 		if reply[0] == '+' {
 			eng.settings.Add(values)
 		}
-		return next(reply)
-	}
-	return x
+	})
 }
 
 // correctGet rewrites the master's reply to CONFIG GET, so that the settings enforced by the proxy,

@@ -41,15 +41,10 @@ func (l *loop) copyStats() traffic.Counts {
 		s.Shards[sh.index] = traffic.Shard{Requests: sh.requests, Held: sh.held.commands}
 	}
 	for pool := range l.pools {
-		for _, lanes := range [][]*nodeQueue{{pool.master}, pool.replicas, pool.dedicated} {
-			for _, nq := range lanes {
-				if nq.conn != nil && nq.conn.open {
-					s.Links++
-				}
+		for _, nq := range pool.queues() {
+			if !nq.dryRun && nq.conn != nil && nq.conn.open {
+				s.Links++
 			}
-		}
-		if b := pool.broadcast; b != nil && b.nq.conn != nil && b.nq.conn.open {
-			s.Links++
 		}
 	}
 	return s

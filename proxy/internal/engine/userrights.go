@@ -46,9 +46,10 @@ func (a *userRights) fresh(eng *Engine) bool {
 }
 
 // changesUsers returns a reply hook for a request that may change ACLs. When the reply arrives, the
-// hook invalidates the permissions that the event loops have cached.
-func (eng *Engine) changesUsers() *extra {
-	return &extra{onReply: observe(func([]byte) {
+// hook shows it to see, and invalidates the permissions that the event loops have cached.
+func (eng *Engine) changesUsers(see func(reply []byte)) *extra {
+	return &extra{onReply: observe(func(reply []byte) {
+		see(reply)
 		eng.userChanges.Add(1)
 		eng.doubtMaster()
 	})}
@@ -111,7 +112,7 @@ func (nq *nodeQueue) hasMastersRights() bool {
 	if nq.rights.Due(nq.loop.engine.userChanges.Load(), now) {
 		nq.compareRights(now)
 	}
-	return nq.rights.Allows(now, nq.pool.master.isDown())
+	return nq.rights.Allows(now) || !nq.rights.Differs() && nq.pool.master.isDown()
 }
 
 // compareRights sends ACL GETUSER to the master and to the replica, and records in nq.rights whether the user's

@@ -10,7 +10,7 @@ import (
 type Outcome uint8
 
 const (
-	Resend        Outcome = iota // the request is sent on the next connection, because it was not sent yet or had no effect
+	Resend        Outcome = iota // the request stays queued for the next connection, because it was not sent or had no effect
 	Drop                         // discarded, because nobody is waiting for the reply
 	Pending                      // the request keeps its number and place until Resolve decides
 	Executed                     // the request took effect, and the next master has its reply
@@ -30,6 +30,7 @@ type Request struct {
 	Sent      bool             // it was in flight on this connection
 	Abandoned bool             // no client waits for the reply
 	Own       bool             // the proxy has sent it for itself
+	Local     bool             // it is no request, but a reply of the proxy that waits for its turn
 	Read      bool             // it changes nothing and does not block
 	MayChange bool             // it is a write, or a blocking command that writes, such as BLPOP
 	Watched   bool             // it is an EXEC after WATCH
@@ -56,11 +57,11 @@ func (l *Lost) Decide(r Request, s *Suspicion) (o Outcome, why string) {
 	switch ran := r.Sent && l.Cause.MayHaveExecuted(); {
 	case r.Abandoned && (ran || r.Own):
 		return Drop, ""
-	case !r.Sent && r.Number > 0: // it is pending since an earlier loss
+	case !r.Sent && r.Number > 0: // it stays pending from an earlier loss
 		return Resend, ""
 	case !ran && r.Watched:
 		return WatchBroken, ""
-	case !ran:
+	case !ran, r.Local:
 		return Resend, ""
 	case l.Numbered() && l.ToMaster && (r.MayChange || r.Read && r.Followed):
 		l.asks = true

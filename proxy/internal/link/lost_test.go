@@ -30,6 +30,8 @@ func request(t *testing.T, description string) Request {
 			r.Abandoned = true
 		case "own":
 			r.Abandoned, r.Own = true, true
+		case "local":
+			r.Local = true
 		case "watched":
 			r.Watched = true
 		case "followed":
@@ -64,6 +66,8 @@ func TestDecide(t *testing.T) {
 		{"exec watched pending", Resend, Resend, Resend, false},
 		{"set unsent", Resend, Resend, Resend, false},
 		{"set abandoned", Drop, Drop, Resend, false},
+		{"ping local", Resend, Resend, Resend, false},
+		{"ping local abandoned", Drop, Drop, Resend, false},
 		{"ping own unsent", Drop, Drop, Drop, false},
 	} {
 		node, redis := lostNode(Closed), &Lost{Cause: Closed, ToMaster: true}

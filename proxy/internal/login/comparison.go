@@ -50,8 +50,8 @@ func (c *Comparison) Ask(now uint32) (answer func(equal bool)) {
 }
 
 // Allows reports whether the replica may serve the user's reads.
-func (c *Comparison) Allows(now uint32, masterIsDown bool) bool {
-	return c.result == same || c.result == unknown && (masterIsDown || now-c.wantedAt >= compareTimeout)
+func (c *Comparison) Allows(now uint32) bool {
+	return c.result == same || c.result == unknown && now-c.wantedAt >= compareTimeout
 }
 
 // Differs reports whether the permissions are known to differ.

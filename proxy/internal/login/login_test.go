@@ -11,11 +11,11 @@ var starts = []uint32{10, math.MaxUint32 - 50}
 func TestRefusal(t *testing.T) {
 	for _, at := range starts {
 		var s Status
-		if s.WasRefused() || !s.MayTry(at) || s.RefusedSince(at, at+100) != nil {
+		if s.RefusedAt() != 0 || !s.MayTry(at) || s.RefusedAfter(at, at+100) != nil {
 			t.Errorf("a new status has a refusal: %+v", s)
 		}
 		s.Refuse([]byte("-WRONGPASS"), at)
-		if s.RefusedSince(at-5, at+100) == nil || s.RefusedSince(at, at) == nil || s.RefusedSince(at+1, at+100) != nil {
+		if s.RefusedAfter(at-5, at+100) == nil || s.RefusedAfter(at-1, at) == nil || s.RefusedAfter(at, at+100) != nil {
 			t.Errorf("the refusal at %d is found in the wrong periods", at)
 		}
 		if s.MayTry(at+refusedPause) || !s.MayTry(at+refusedPause+1) {
@@ -52,14 +52,11 @@ func TestComparison(t *testing.T) {
 		var c Comparison
 		check := func(when string, changes uint64, after uint32, due, allows bool) {
 			t.Helper()
-			if d, a := c.Due(changes, at+after), c.Allows(at+after, false); d != due || a != allows {
+			if d, a := c.Due(changes, at+after), c.Allows(at+after); d != due || a != allows {
 				t.Errorf("%s: due %t, allows %t", when, d, a)
 			}
 		}
 		check("at first", 0, 0, true, false)
-		if !c.Allows(at, true) {
-			t.Error("a replica waits for a master that is down")
-		}
 		late := c.Ask(at)
 		check("just asked", 0, compareRetry-1, false, false)
 		check("unanswered", 0, compareRetry, true, false)
@@ -67,8 +64,8 @@ func TestComparison(t *testing.T) {
 		c.Ask(at + compareTimeout)(false)
 		late(true)
 		check("different", 0, compareTimeout+compareEvery-1, false, false)
-		if !c.Differs() || c.Allows(at+compareTimeout, true) {
-			t.Error("an outdated answer, or a master that is down, hides a difference")
+		if !c.Differs() {
+			t.Error("an outdated answer hides a difference")
 		}
 		check("a second later", 0, compareTimeout+compareEvery, true, false)
 		c.Ask(at + 2000)(true)

@@ -23,19 +23,19 @@ type Deletions struct {
 // Refuse records that the node has rejected the login.
 func (s *Status) Refuse(reply []byte, now uint32) { s.refusal, s.refusedAt = reply, now }
 
-// RefusedSince returns the error with which the master has rejected the login between then and now, or nil.
-func (s *Status) RefusedSince(then, now uint32) []byte {
-	if s.refusedAt-then > now-then {
+// RefusedAfter returns the error with which the master has rejected the login after then and up to now, or nil.
+func (s *Status) RefusedAfter(then, now uint32) []byte {
+	if after := s.refusedAt - then; after == 0 || after > now-then {
 		return nil
 	}
 	return s.refusal
 }
 
-// WasRefused reports whether the node has ever rejected the login.
-func (s *Status) WasRefused() bool { return s.refusedAt != 0 }
+// RefusedAt returns when the node last rejected the login, or 0 if it never has.
+func (s *Status) RefusedAt() uint32 { return s.refusedAt }
 
 // MayTry reports whether the last refusal is old enough for a connection that no request needs.
-func (s *Status) MayTry(now uint32) bool { return !s.WasRefused() || now-s.refusedAt > refusedPause }
+func (s *Status) MayTry(now uint32) bool { return s.refusedAt == 0 || now-s.refusedAt > refusedPause }
 
 // Lose records that a connection has ended, or could not be opened. loggedIn is true if it was the shared connection to
 // the master, and had logged in.

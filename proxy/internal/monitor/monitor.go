@@ -122,22 +122,14 @@ func (m *Monitor) Follow(now discovery.Map) {
 // WantReads reports that replicas are needed for reads, so they should be polled more often. It does not block.
 func (m *Monitor) WantReads() {
 	for _, o := range *m.pollers.Load() {
-		trySend(o.readsWanted, struct{}{})
+		tasks.TrySend(o.readsWanted, struct{}{})
 	}
 }
 
 // NoteStall reports that the replica at addr has left reads unanswered. It does not block.
 func (m *Monitor) NoteStall(addr string) {
 	for _, o := range *m.pollers.Load() {
-		trySend(o.readsStalled, addr)
-	}
-}
-
-// trySend sends v unless the channel is full.
-func trySend[T any](to chan<- T, v T) {
-	select {
-	case to <- v:
-	default:
+		tasks.TrySend(o.readsStalled, addr)
 	}
 }
 

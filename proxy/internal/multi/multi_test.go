@@ -34,15 +34,16 @@ func TestExec(t *testing.T) {
 
 func TestWatch(t *testing.T) {
 	for story, want := range map[string]Watch{
-		"lose":                  Off,
-		"first":                 Pending,
-		"first denied":          Off,
-		"first ok":              On,
-		"first lose ok":         On,
-		"first ok again":        On,
-		"first ok lose":         Lost,
-		"first ok lose again":   Lost,
-		"first denied first ok": On,
+		"lose":                    Off,
+		"first":                   Pending,
+		"first denied":            Off,
+		"first ok":                On,
+		"first lose ok":           On,
+		"first ok again":          On,
+		"first ok lose":           Lost,
+		"first ok lose again":     Lost,
+		"first ok lose end first": Pending,
+		"first denied first ok":   On,
 	} {
 		var w Watch
 		for event := range strings.FieldsSeq(story) {
@@ -51,6 +52,8 @@ func TestWatch(t *testing.T) {
 				if w.Send() != (event == "first") {
 					t.Errorf("%s: Send is wrong about %q", story, event)
 				}
+			case "end":
+				w.End()
 			case "lose":
 				w.Lose()
 			default:

@@ -1,7 +1,6 @@
 package multi
 
 // Watch is the state of a client's WATCH. A node watches keys per connection, so the WATCH ends with that connection.
-// The zero value is Off, to which UNWATCH, EXEC and DISCARD return it.
 type Watch uint8
 
 const (
@@ -32,3 +31,6 @@ func (w *Watch) Lose() {
 		*w = Lost
 	}
 }
+
+// End records UNWATCH, EXEC or DISCARD.
+func (w *Watch) End() { *w = Off }

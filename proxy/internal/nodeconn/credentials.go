@@ -1,8 +1,10 @@
 package nodeconn
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"strings"
 
 	"holdfast/backend/protocol"
@@ -40,23 +42,13 @@ const NoCertificateLogin = "ERR the server cannot log a user in without a passwo
 var noPassword = rand.Text()
 
 // UserName returns the name under which the server knows the user.
-func (c Credentials) UserName() string {
-	if c.User == "" {
-		return "default"
-	}
-	return c.User
-}
+func (c Credentials) UserName() string { return cmp.Or(c.User, "default") }
 
 // RefusesLogin reports whether err is a server's demand for other credentials.
 func RefusesLogin(err error) bool { return HasCode(err, "NOAUTH", "WRONGPASS") }
 
 // HasCode reports whether err is an error reply that begins with one of the codes.
 func HasCode(err error, codes ...string) bool {
-	var reply resp.Error
-	for _, code := range codes {
-		if errors.As(err, &reply) && strings.HasPrefix(string(reply), code) {
-			return true
-		}
-	}
-	return false
+	reply, ok := errors.AsType[resp.Error](err)
+	return ok && slices.ContainsFunc(codes, func(code string) bool { return strings.HasPrefix(string(reply), code) })
 }

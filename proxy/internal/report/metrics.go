@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/proxy/internal/cluster"
+	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/traffic"
 )
 
@@ -92,12 +93,7 @@ func (r *Report) collectTopology(gauge func(d *prometheus.Desc, v float64, label
 	if t == nil {
 		return
 	}
-	up := 0
-	for _, r := range t.Replicas {
-		if r.Up {
-			up++
-		}
-	}
+	up := len(monitor.Shard{Topology: t}.ReplicaAddrs(true))
 	serving := "no"
 	if t.Serves() {
 		serving = "yes"

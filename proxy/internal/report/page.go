@@ -36,10 +36,7 @@ func (r *Report) snapshot() statuspage.Snapshot {
 	}
 	if t := r.Group.Current(); t != nil {
 		v.Topology = cmp.Or(r.Source.AnnouncedTopology(), t)
-		v.Group, v.Epoch, v.WriteAcks, v.Degraded, v.Waits = t.Group, t.Epoch, t.WriteAcks, t.Degraded, t.Reason
-		if v.Waits == "" {
-			v.Waits = t.Leaderless
-		}
+		v.Group, v.Epoch, v.WriteAcks, v.Degraded, v.Waits = t.Group, t.Epoch, t.WriteAcks, t.Degraded, cmp.Or(t.Reason, t.Leaderless)
 		v.Nodes = append(v.Nodes, r.pageNodes(t)...)
 	}
 	if len(r.Config.Cluster) > 0 {

@@ -30,3 +30,11 @@ func (g *Group) Stop() { g.cancel() }
 
 // Wait waits until they have ended.
 func (g *Group) Wait() { g.running.Wait() }
+
+// TrySend sends v unless the channel is full.
+func TrySend[T any](to chan<- T, v T) {
+	select {
+	case to <- v:
+	default:
+	}
+}
