@@ -2,12 +2,16 @@ package election
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/group"
 )
 
@@ -64,4 +68,27 @@ func TestGatedEntry(t *testing.T) {
 			return s.group().FeatureLevel == protocol.Release030Level && s.group().Settings.ParallelSyncs == 7
 		})
 	}
+}
+
+// A sentinel that has stopped counts as silent. The proxies of its last report may have been upgraded since.
+func TestGateForgetsTheLastReport(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.whole(2)
+	ids := slices.Collect(maps.Keys(c.sentinels))
+	stopped := ids[0]
+	c.stop(stopped)
+	last := api.Report{ID: stopped, Version: conf.Version, Level: group.KnownLevel, Proxies: map[string]map[string]string{"mymaster": {"proxy p:1": "0.2.0"}}}
+	testkit.Within(t, testkit.Timeout, "the leader has the last report", func() error {
+		_, err := leader{c.leader().loop}.Report(last)
+		return err
+	})
+	testkit.Eventually(t, "the report expires", func() (expired bool) {
+		c.leader().loop.do(func(l *loop) {
+			want := map[string]string{"sentinel " + stopped: "", "sentinel " + ids[1]: conf.Version, "sentinel " + ids[2]: conf.Version}
+			delete(want, "sentinel "+l.id)
+			expired = maps.Equal(l.versions("mymaster", time.Now()), want)
+		})
+		return expired
+	})
 }

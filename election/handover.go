@@ -74,7 +74,7 @@ func (l *loop) handOver(state *group.State, now time.Time) {
 }
 
 // reportFresh is the maximum age of a sentinel's status report for that sentinel to be considered as
-// the next leader.
+// the next leader, and for the versions in it to count.
 const reportFresh = 4 * tick
 
 // reach scores how well the sentinel that sent report r can contact the nodes that a leader needs.

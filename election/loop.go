@@ -305,7 +305,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 	}
 	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
-	m.answers.Versions = l.versions(g.Name)
+	m.answers.Versions = l.versions(g.Name, now)
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {
 		m.answers.Heard(id, r.Tilt, r.at)

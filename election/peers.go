@@ -175,10 +175,10 @@ func (l *loop) ownReport(state *group.State, now time.Time) report {
 }
 
 // versions returns the value of failover.Answers.Versions for the named group.
-func (l *loop) versions(name string) map[string]string {
+func (l *loop) versions(name string, now time.Time) map[string]string {
 	versions := l.s.server.OtherProxies(name)
 	for _, m := range slices.Concat(l.members.voters, l.members.joining) {
-		if r, reported := l.reports[m.ID]; reported {
+		if r := l.reports[m.ID]; now.Sub(r.at) < reportFresh {
 			versions["sentinel "+m.ID] = cmp.Or(r.Version, failover.UnnamedVersion)
 			maps.Copy(versions, r.Proxies[name])
 		} else if m.ID != l.id {

@@ -21,7 +21,7 @@ type Answers struct {
 	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
 
 	// Versions has the versions of the other sentinels, and of the proxies that differ from their sentinel, by names
-	// such as "sentinel s1". It is "" for a sentinel that has not reported to this leader.
+	// such as "sentinel s1". It is "" for a sentinel that has no recent report at this leader.
 	Versions map[string]string
 
 	nodes          map[string]*node
