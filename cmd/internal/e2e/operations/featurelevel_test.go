@@ -176,3 +176,20 @@ func TestReleaseGate(t *testing.T) {
 	harness.AwaitLogged(t, filepath.Join(u.Opts.Dir, fmt.Sprint("n", slices.Index(up.Addrs(u.State().Nodes), node)+1), "log"), "upgrade the replica to 0.3.0 or later", 1)
 	harness.MustDo(t, u.Proxy(), "SET", "k", "v")
 }
+
+// While a sentinel of 0.2.0 leads, an upgraded one names it and the release that it needs.
+func TestReleaseGateWithOldLeader(t *testing.T) {
+	t.Parallel()
+	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
+	copyProgram(t, u.released, u.installed)
+	u.Scenario = &harness.Scenario{Cluster: harness.StartReleased(t, u.installed, harness.Fast+"--restart-after 200ms")}
+	u.settle()
+	addr := u.State().Sentinels[0].Addr
+	u.upgraded[addr] = true
+	for again := true; again; again = u.Leader().Addr == addr {
+		p := u.State().Sentinels[0]
+		u.signal(p, syscall.SIGTERM)
+		u.AwaitRestart(p)
+	}
+	testkit.AwaitReply(t, addr, "upgrade it to 0.3.0 or later", "SENTINEL SET mymaster feature-level 2")
+}
