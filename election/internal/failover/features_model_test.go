@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
 
@@ -157,6 +158,7 @@ func TestModelReleaseGate(t *testing.T) {
 	}{
 		"all new":         {versions: map[string]string{"sentinel s2": "0.3.0"}},
 		"later releases":  {versions: map[string]string{"sentinel s2": "0.10.0", "proxy p:1": "1.0.0"}},
+		"this build":      {versions: map[string]string{"sentinel s2": conf.Version, "proxy p:1": "0.3.0-rc1"}},
 		"new node down":   {node: down},
 		"old node":        {node: (*modelNode).goBackOneRelease, refusal: "upgrade node NODE (0.2.0 or older)"},
 		"oldest node":     {node: (*modelNode).downgrade, refusal: "upgrade node NODE (0.2.0 or older)"},
