@@ -54,7 +54,7 @@ func (a *attempts) backoff() time.Duration {
 	return min(firstRetry<<min(a.failures-1, 10), lastRetry)
 }
 
-// forget abandons the attempt or pause for a previous master, so that the new one is tried immediately.
+// forget abandons the attempt or pause, so that a new master is tried immediately.
 func (a *attempts) forget() {
 	a.state, a.failures = mayDial, 0
 	a.ticket++

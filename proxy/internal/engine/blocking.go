@@ -30,21 +30,16 @@ func withRemainingTimeout(e *entry, frame []byte, now uint32) []byte {
 	head := frame[:0]
 	if e.extra.replies > 1 && n < len(frame) { // skip the mark that the proxy sends ahead of a client's WAIT (see replicaWait)
 		head = frame[:n]
-		args, n, err = r.Next(frame[n:])
+		args, _, err = r.Next(frame[n:])
 	}
-	if n == 0 || err != nil || e.cmd == nil {
+	if len(args) == 0 || err != nil || e.cmd == nil {
 		return frame
 	}
-	i, unit := timeoutIndex(e.cmd.Name, args)
-	if i <= 0 || i >= len(args) {
+	i, total, unit := timeoutOf(e.cmd.Name, args)
+	if _, whole := integer(args[i]); !(total > 0 && total < maxTimeout) || unit == 1 && !whole { // no timeout, or one that the node rejects
 		return frame
 	}
-	total, err := strconv.ParseFloat(string(args[i]), 64)
-	_, whole := integer(args[i])
-	if err != nil || !(total > 0 && total*unit < maxTimeout) || unit == 1 && !whole { // no timeout, or one that the node rejects
-		return frame
-	}
-	left := max(1, int64(total*unit)-int64(now-e.extra.issuedAt))
+	left := max(1, int64(total)-int64(now-e.extra.issuedAt))
 	text := strconv.FormatInt(left, 10)
 	if unit != 1 {
 		text = strconv.FormatFloat(float64(left)/unit, 'f', 3, 64)
@@ -58,24 +53,26 @@ func withRemainingTimeout(e *entry, frame []byte, now uint32) []byte {
 // hasTimedOut reports whether a blocking request has used up its timeout, apart from the millisecond that
 // withRemainingTimeout always leaves.
 func hasTimedOut(e *entry, args [][]byte, now uint32) bool {
-	i, unit := timeoutIndex(e.cmd.Name, args)
-	if i <= 0 || i >= len(args) {
-		return false
-	}
-	total, err := strconv.ParseFloat(string(args[i]), 64)
-	return err == nil && total > 0 && total*unit <= float64(now-e.extra.issuedAt)+1
+	_, total, _ := timeoutOf(e.cmd.Name, args)
+	return total > 0 && total <= float64(now-e.extra.issuedAt)+1
 }
 
-func timeoutIndex(name string, args [][]byte) (index int, unit float64) {
+// timeoutOf returns the index of a blocking request's timeout, and its value and unit in milliseconds. All are 0 if the
+// argument is missing or no number.
+func timeoutOf(name string, args [][]byte) (index int, total, unit float64) {
+	index, unit = timeoutPlaces[name].index, timeoutPlaces[name].unit
 	if name == "xread" || name == "xreadgroup" {
 		index, _ = streamOptions(args)
-		return index, 1
+		unit = 1
+	} else if index < 0 {
+		index += len(args)
 	}
-	at := timeoutPlaces[name]
-	if at.index < 0 {
-		at.index += len(args)
+	if index > 0 && index < len(args) {
+		if n, err := strconv.ParseFloat(string(args[index]), 64); err == nil {
+			return index, n * unit, unit
+		}
 	}
-	return at.index, at.unit
+	return 0, 0, 0
 }
 
 // streamOptions returns the argument indexes of the BLOCK timeout and of the first key of an XREAD or
@@ -94,26 +91,6 @@ func streamOptions(args [][]byte) (timeout, firstKey int) {
 		}
 	}
 	return timeout, 0
-}
-
-// errStreamEndLost is the reply to an XREAD from $ whose connection was lost. Resending the command
-// would skip the entries that were added in the meantime.
-var errStreamEndLost = appendError("UNBLOCKED force unblock from blocking operation, the connection to the master was lost " +
-	"and the proxy does not know the ID that $ stood for: read from an ID, or allow this user XREVRANGE")
-
-// reissue prepares the blocking command e, which was sent on the lost connection qc, to be sent again, and returns the
-// request with its remaining timeout. An XREAD from $ could skip entries if it were resent, so reissue turns it into an
-// error reply and returns nil.
-func (qc *queueConn) reissue(l *loop, e *entry, frame []byte) []byte {
-	if len(streamEndsIn(e.cmd, argumentsOf(frame))) > 0 {
-		*e = newLocalReply(e, errStreamEndLost)
-		return nil
-	}
-	now := l.engine.clock.now()
-	if l.engine.clock.since(qc.openedAt) >= blockedAfter { // time spent blocked on a master does not count toward hold-timeout, the limit on waiting for a master
-		e.heldSince = now
-	}
-	return withRemainingTimeout(e, frame, now)
 }
 
 // negligibleHold is how long a blocking command may wait in the proxy before the waiting time is

@@ -176,7 +176,7 @@ func (c *client) describe(asking int) string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.Name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
-		c.queues.key.db, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
+		c.queues.key.DB, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
 		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion)
 }
 
@@ -187,8 +187,8 @@ func (c *client) flagLetters() string {
 	for _, f := range []struct {
 		letter byte
 		on     bool
-	}{{'O', m != nil && m.monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', t.isOn()},
-		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watched == multi.Lost}, {'e', c.NoEvict}, {'T', m != nil && m.noTouch}} {
+	}{{'O', m != nil && m.Monitoring}, {'P', c.subscriptionCount() > 0}, {'x', c.tx.inMulti}, {'b', c.blocked()}, {'t', t.isOn()},
+		{'B', t.isOn() && t.mode().has("BCAST")}, {'R', c.redirection() != nil && c.redirection().broken}, {'d', c.tx.watched == multi.Lost}, {'e', c.NoEvict}, {'T', m != nil && m.NoTouch}} {
 		if f.on {
 			b.WriteByte(f.letter)
 		}

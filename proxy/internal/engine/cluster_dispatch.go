@@ -139,7 +139,7 @@ func (r *router) readerFor(pool *queuePool, q *routedRequest, args [][]byte) *no
 		return pool.master
 	}
 	var needs freshness.Requirement
-	pool.shard.fresh.Require(&needs, q.keys, pool.set.key.db, q.cmd, args)
+	pool.shard.fresh.Require(&needs, q.keys, pool.set.key.DB, q.cmd, args)
 	return pool.chooseReader(&r.client.reads, &needs)
 }
 

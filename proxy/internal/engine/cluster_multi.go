@@ -76,7 +76,7 @@ func (t *transaction) admit(cmd *command.Command, args [][]byte) []byte {
 	}
 	switch slot := slotOf(cmd, args); {
 	case route.ClassOf(cmd) == route.Subscribe: // the proxy executes it after EXEC
-	case cmd == selectCommand && string(args[1]) != itoa(t.client.queues.key.db):
+	case cmd == selectCommand && string(args[1]) != itoa(t.client.queues.key.DB):
 		return appendError(cluster.NotInMulti(cmd))
 	case !t.pin.accepts(slot):
 		return errCrossSlotTransaction

@@ -13,9 +13,9 @@ import (
 // counts it, until the loop's hubs could need maxOwnSubscribers connections. Its own connections speak its
 // protocol, because only a subscriber with RESP3 can change its user (followUser).
 func (v *clusterView) subscriberSet(s *session) *queueSet {
-	l, key := v.loop, sessionKey{proto: 2, cred: s.queues.key.cred}
+	l, key := v.loop, sessionKey{Selection: defaults, cred: s.queues.key.cred}
 	if len(l.hubs)*max(1, len(v.active)) < maxOwnSubscribers && l.whyNoMoreDedicated() == "" {
-		key.proto, key.stripe = s.proto(), l.engine.cfg.SharedConnections+int(s.id) // above the stripes that clients share
+		key.Proto, key.stripe = s.proto(), l.engine.cfg.SharedConnections+int(s.id) // above the stripes that clients share
 	}
 	return l.queueSetFor(key)
 }

@@ -13,7 +13,7 @@ import (
 func (s *sharedSubscriptions) followUser() {
 	for _, h := range s.topics().All {
 		key, cred := h.set.key, s.client.queues.key.cred
-		if h.view != nil && key.proto == 3 && key.cred.UserName() != cred.UserName() && h.servesOnly(s.client) {
+		if h.view != nil && key.Proto == 3 && key.cred.UserName() != cred.UserName() && h.servesOnly(s.client) {
 			key.cred = cred
 			h.logIn(h.set.loop.queueSetFor(key))
 		}

@@ -54,7 +54,7 @@ func newMonitorTaps(c *client) *monitorTaps {
 // open adds a connection to a shard's master. Its output is dropped until it has an owner.
 func (m *monitorTaps) open(sh *shard) *nodeQueue {
 	nq := m.client.queues.to(sh).newDedicated(nil)
-	nq.takesMessages().adopt(&reload.Subscriptions{Monitoring: true})
+	nq.takesMessages().adopt(&reload.Subscriptions{Flags: reload.Flags{Monitoring: true}})
 	m.taps[sh] = nq
 	return nq
 }

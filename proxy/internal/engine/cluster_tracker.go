@@ -48,7 +48,7 @@ func newTracker(c *client) *tracker {
 	t.filter = migrationFilter{view: l.cluster, queue: &t.queue, behind: map[*nodeQueue]int{}}
 	t.moveClient()
 	key := c.queues.key
-	key.proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
+	key.Proto, key.stripe = 3, l.engine.cfg.SharedConnections+1
 	t.home, t.feeds = c.queues, l.queueSetFor(key)
 	t.home.sessions++
 	t.feeds.sessions++

@@ -7,13 +7,18 @@ import (
 	"holdfast/proxy/internal/link"
 )
 
-// This file has the life of a node queue's connection. When one is lost:
+// This file has the life of a node queue's connection. The node or the network may end it (Closed), or the proxy may,
+// as after a refusal or a change of master. The loss itself closes no client, but a gap or a refused login may. Then:
 //
 //  1. disconnect tells every owner of state, and decides for each request whether it is resent, fails or stays pending.
 //  2. While there is no connection, nodeQueue.hold keeps the requests in order, and dials with a backoff. A request that
 //     has waited for hold-timeout fails with -UNAVAILABLE, or with -UNKNOWN if it may have been executed.
 //  3. The handshake logs in, and asks a Holdfast master about the pending requests.
 //  4. connected answers or resends these. Then the subscriptions are restored, and the held requests follow.
+//
+// Package link has the rules for a request in flight. A plain Redis cannot be asked, so there a write gets -UNKNOWN.
+// A blocked pop counts as a write: only if it is known to have taken nothing is it resent, with the rest of its timeout.
+// The proxy buffers a transaction until EXEC, and sends it as one request. An open one thus loses only its WATCH.
 
 // Closed implements netio.Session: the node, or an error, has ended the connection.
 func (qc *queueConn) Closed(_ *netio.Conn, err error) {
@@ -56,7 +61,7 @@ func (nq *nodeQueue) disconnect(cause link.Cause, why string) {
 	nq.requeue(qc, cause)
 	nq.shard.lookups.addQueued(nq) // XREADs with $ get the IDs of their streams before the next master gets writes
 	if nq.owner != nil {
-		nq.owner.tx.watched.Lose() // its EXEC will return null. Commands after MULTI are unaffected: the proxy has them.
+		nq.owner.tx.watched.Lose() // its EXEC will return null
 	}
 	nq.closeAtLinkGap(qc, why) // with subscriber-gaps close, outside a group
 	nq.loseSubscriptions(qc.master(), cause)

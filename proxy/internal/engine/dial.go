@@ -6,7 +6,7 @@ import (
 	"holdfast/backend/netio"
 )
 
-// dial begins to connect, unless that is in progress.
+// dial begins to connect, unless the node queue is connected, dialling or pausing.
 func (nq *nodeQueue) dial() {
 	if nq.conn != nil || nq.attempts.state != mayDial || nq.closed {
 		return

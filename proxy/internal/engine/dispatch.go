@@ -115,7 +115,7 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 	}
 	switch route.Choose(k, state) {
 	case route.ToMaster:
-		return c.send(pool.master, spec, k, pool.shard.fresh.KeysOf(spec.scope, c.queues.key.db, cmd, args), frame)
+		return c.send(pool.master, spec, k, pool.shard.fresh.KeysOf(spec.scope, c.queues.key.DB, cmd, args), frame)
 	case route.ToReplica:
 		return c.read(pool, spec, args, frame)
 	case route.ToDedicated:
@@ -180,7 +180,7 @@ func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame [
 			return done
 		}
 	}
-	fresh, db := pool.shard.fresh, c.queues.key.db
+	fresh, db := pool.shard.fresh, c.queues.key.DB
 	keys := fresh.KeysOf(spec.scope, db, spec.cmd, args)
 	needs := freshness.Requirement{Position: *c.reads.token(pool.shard), HasCursor: spec.class == route.Scan, MayBeSlow: spec.slow}
 	needs.IsNewer = spec.isNewerRead != nil && spec.isNewerRead(args)

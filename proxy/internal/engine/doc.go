@@ -28,12 +28,12 @@
 // each of which alone changes its state:
 //
 //	link.Link, link.Lost   the numbers of the requests, and the outcome of each after a loss
-//	resend                 the requests that a node has refused
+//	resend                 the requests that a node has refused one by one; pushframes.go has the refusal of all at once
 //	multi.Watch, Exec      a client's WATCH, and a transaction in flight
 //	subscriber.Restorer    the states of a subscriber's connection
 //	mirror, tracking       what a node keeps for one client: subscriptions, CLIENT TRACKING and the like
-//	login.Status           whether the node accepts the user
-//	attempts               dialling and its backoff
+//	login.Status           whether the node accepts the user; deletedusers.go says what its clients see otherwise
+//	attempts               dialling, and the backoff for a master; a replica's is in node
 //
 // The comment of session says where a client's settings go, so that they survive a failover and a reload.
 //

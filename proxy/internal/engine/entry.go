@@ -42,15 +42,6 @@ func (e *entry) isPlain() bool {
 	return e.extra == nil && e.repliesLeft == 1 && e.client != nil && !e.noReply
 }
 
-// prepareResend prepares an entry that expects several replies to be sent again. The node will repeat
-// all replies, so those that the client has already received will be skipped.
-func (e *entry) prepareResend() {
-	if x := e.extra; !x.lastOnly {
-		x.passedOn += x.replies - e.repliesLeft
-	}
-	e.repliesLeft = e.extra.replies
-}
-
 // requests returns the number of commands in the entry, which is more than one for a transaction, for
 // example.
 func (e *entry) requests() uint64 {

@@ -38,7 +38,7 @@ func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
 // state, which cannot be kept. A tracking client thereby learns that its cache is no longer valid.
 func (c *client) adoptListener(from *reload.NodeQueue) {
 	subs := from.Subscriptions
-	if subs.Tracking != nil || subs.NoTouch || from.Blocked != nil || c.tx.watching() {
+	if subs.Tracking != nil || subs.Flags != (reload.Flags{Monitoring: subs.Monitoring}) || from.Blocked != nil || c.tx.watching() {
 		c.closeSoon()
 		return
 	}
@@ -53,7 +53,7 @@ func addClusterMonitor(s *reload.Client) {
 	if s.NodeQueue == nil {
 		s.NodeQueue = &reload.NodeQueue{Kept: true, SingleUse: true}
 	}
-	s.NodeQueue.Subscriptions = &reload.Subscriptions{Monitoring: true}
+	s.NodeQueue.Subscriptions = &reload.Subscriptions{Flags: reload.Flags{Monitoring: true}}
 }
 
 // In a reload, only a tracker's mode moves. The new process opens its own connections and invalidates all keys.

@@ -12,22 +12,9 @@ import (
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/multi"
-	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/subscriber"
 )
-
-func (k sessionKey) state(eng *Engine) reload.Key {
-	return reload.Key{Proto: k.proto, DB: k.db, User: []byte(k.cred.User), Password: []byte(k.cred.Pass), LogsIn: k.cred.Login, IsProxysUser: k.cred == eng.own && k.cred.Login}
-}
-
-func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
-	cred := nodeconn.Credentials{User: string(s.User), Pass: string(s.Password), Login: s.LogsIn}
-	if s.IsProxysUser {
-		cred = eng.own
-	}
-	return sessionKey{proto: s.Proto, db: s.DB, cred: cred, stripe: stripe}
-}
 
 func (c *client) state(own netio.Shared) *reload.Client {
 	now, key := c.loop.engine.clock.now(), c.queues.key

@@ -63,11 +63,11 @@ func (h *handshake) begin(qc *queueConn) {
 	}
 	h.next = (*queueConn).logInAsSessionUser
 	h.askDeletionCount(qc)
-	if key.db != 0 { // run SELECT as the proxy's user, because the session's user may no longer be allowed to
+	if key.DB != 0 { // run SELECT as the proxy's user, because the session's user may no longer be allowed to
 		h.add(func(qc *queueConn, v resp.Value) string {
 			qc.handshake.dbSelected = v.Err() == nil
 			return ""
-		}, "SELECT", itoa(key.db))
+		}, "SELECT", itoa(key.DB))
 	}
 	h.send(qc)
 }
@@ -111,27 +111,6 @@ func (qc *queueConn) loginTrouble(cred nodeconn.Credentials, v resp.Value) strin
 	}
 	qc.handshake.loginRefused = v.Err() != nil
 	return errorText(v)
-}
-
-// selectState adds the handshake steps that switch the connection to the session's protocol version
-// and database.
-func (h *handshake) selectState(qc *queueConn) {
-	key := qc.nodeQueue.set.key
-	must := func(_ *queueConn, v resp.Value) string { return errorText(v) }
-	if key.proto == 3 {
-		h.add(func(qc *queueConn, v resp.Value) string {
-			takeIdentity(qc, v)
-			return errorText(v)
-		}, "HELLO", "3")
-	} else if qc.wantsIdentity() {
-		h.add(takeIdentity, "HELLO", "2")
-	}
-	if key.db != 0 && !h.dbSelected {
-		h.add(must, "SELECT", itoa(key.db))
-	}
-	if qc.nodeQueue.dryRun {
-		h.openDryRun()
-	}
 }
 
 func (h *handshake) send(qc *queueConn) {
@@ -287,7 +266,7 @@ func (qc *queueConn) handshakeDone() {
 }
 
 // loginFailed forwards a handshake error, such as a wrong password or an invalid database, to all clients with requests
-// in the node queue. Requests for a replica go to the master instead, which may accept them.
+// in the node queue, and closes those whose login has failed. A replica's requests go to the master instead.
 func (qc *queueConn) loginFailed(text string) {
 	nq := qc.nodeQueue
 	nq.disconnect(link.Dropped, text)

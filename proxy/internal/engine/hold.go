@@ -14,7 +14,7 @@ import (
 //
 //  1. A node queue that cannot send keeps its requests, in order, until it can.
 //  2. A request that has waited for hold-timeout is answered -UNAVAILABLE, which means that it
-//     was certainly not applied. A request that may have been sent to a master is never
+//     was certainly not applied. A request that a master may have executed is never
 //     answered so.
 //  3. All held requests of the process together stay within hold-max-bytes and
 //     hold-max-commands. A client whose next request does not fit is not read from until there

@@ -68,7 +68,7 @@ func (qc *queueConn) noteAnswered(e *entry, request []byte) {
 // bucketsIn returns the buckets to which the keys of a request hash in freshness.Table, which records
 // per bucket how far a replica must have replicated to serve a read.
 func (qc *queueConn) bucketsIn(cmd *command.Command, request []byte) []freshness.Bucket {
-	l, db := qc.nodeQueue.loop, qc.nodeQueue.set.key.db
+	l, db := qc.nodeQueue.loop, qc.nodeQueue.set.key.DB
 	l.buckets = l.buckets[:0]
 	if !eachKey(&l.parser, cmd, request, func(key []byte) { l.buckets = append(l.buckets, qc.shard.fresh.BucketOf(db, key)) }) {
 		l.buckets = append(l.buckets, freshness.AnyKey)
@@ -137,5 +137,5 @@ func (r *readState) noteWaitingMove(sh *shard, waits bool) {
 // keysOf returns the hash bucket of a request's keys in freshness.Table. For each bucket, that table
 // records the replication position that a replica must reach before it may serve reads of those keys.
 func (s *queuePool) keysOf(cmd *command.Command, args [][]byte) freshness.Bucket {
-	return s.shard.fresh.KeysOf(specOf(cmd).scope, s.set.key.db, cmd, args)
+	return s.shard.fresh.KeysOf(specOf(cmd).scope, s.set.key.DB, cmd, args)
 }

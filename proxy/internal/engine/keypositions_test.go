@@ -35,7 +35,7 @@ func TestKeysOf(t *testing.T) {
 			t.Errorf("%s: %d, want %d", request, got, want)
 		}
 	}
-	pool.set.key.db = 1
+	pool.set.key.DB = 1
 	if pool.keysOf(command.Lookup([]byte("get")), [][]byte{[]byte("GET"), []byte("k")}) == k {
 		t.Error("databases share the bucket of a key")
 	}

@@ -72,7 +72,7 @@ var errNotDescribed = appendError("ERR unknown command, and the proxy may not as
 // proxy's user. It returns nil if both users were recently denied the command.
 func (n *learner) askerFor(session *queueSet) *queueSet {
 	eng := n.loop.engine
-	askers := []*queueSet{session, n.loop.queueSetFor(sessionKey{proto: 2, cred: eng.own})}
+	askers := []*queueSet{session, n.loop.queueSetFor(sessionKey{Selection: defaults, cred: eng.own})}
 	if eng.own.Login && !session.rights.all { // spare a restricted user an entry in ACL LOG
 		slices.Reverse(askers)
 	}

@@ -4,6 +4,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/route"
 	"holdfast/proxy/internal/subscriber"
 )
 
@@ -11,16 +12,15 @@ import (
 // when the node confirms it. After a failover, the requests that it returns recreate that state (pubsub_restore.go).
 // In a reload, it moves as a reload.Subscriptions.
 type mirror struct {
-	topics     subscriber.Topics
-	tracking   tracking
-	monitoring bool // the connection is in MONITOR mode
-	noTouch    bool // CLIENT NO-TOUCH is on
-	changing   bool // a request that may change these fields is still unanswered
+	reload.Flags
+	topics   subscriber.Topics
+	tracking tracking
+	changing bool // a request that may change these fields is still unanswered
 }
 
 // any reports whether the client needs a connection of its own. m may be nil.
 func (m *mirror) any() bool {
-	return m != nil && (m.changing || m.count() > 0 || m.monitoring || m.tracking.isOn() || m.noTouch)
+	return m != nil && (m.changing || m.count() > 0 || m.tracking.isOn() || m.Flags != reload.Flags{})
 }
 
 // count returns the number of subscriptions. m may be nil.
@@ -34,10 +34,10 @@ func (m *mirror) count() int {
 // settings returns the requests that recreate all state other than the subscriptions.
 func (m *mirror) settings() [][]byte {
 	requests := m.tracking.requests()
-	if m.noTouch {
+	if m.NoTouch {
 		requests = append(requests, resp.AppendCommand(nil, "CLIENT", "NO-TOUCH", "ON"))
 	}
-	if m.monitoring {
+	if m.Monitoring {
 		requests = append(requests, monitorRequest)
 	}
 	return requests
@@ -49,13 +49,13 @@ func (m *mirror) save() *reload.Subscriptions {
 		return nil
 	}
 	s := m.tracking.save()
-	s.Names, s.Monitoring, s.NoTouch = m.topics.Names(), m.monitoring, m.noTouch
+	s.Names, s.Flags = m.topics.Names(), m.Flags
 	return s
 }
 
 // adopt takes over what save has returned.
 func (m *mirror) adopt(s *reload.Subscriptions) {
-	m.topics, m.monitoring, m.noTouch = subscriber.TopicsOf(s.Names), s.Monitoring, s.NoTouch
+	m.topics, m.Flags = subscriber.TopicsOf(s.Names), s.Flags
 	m.tracking.adopt(s)
 }
 
@@ -69,17 +69,29 @@ func (nq *nodeQueue) takesMessages() *mirror {
 	return nq.mirror
 }
 
+// sendSetting queues MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING on the client's dedicated connection.
+func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *redirection) {
+	if !c.claim() {
+		return
+	}
+	nq := c.dedicated
+	nq.beginChange()
+	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
+	c.loop.stats.countRequest(nq, route.MasterRead)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
+}
+
 // noteSetting records the node's reply to MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING. to is the REDIRECT target.
 func (nq *nodeQueue) noteSetting(cmd *command.Command, request []byte, on bool, to *redirection, reply []byte) {
 	switch {
 	case reply[0] == '-':
 	case cmd == noTouchCommand:
-		nq.mirror.noTouch = on
+		nq.mirror.NoTouch = on
 	case cmd == trackingCommand:
 		nq.singleUse = nq.singleUse || on
 		nq.mirror.tracking.set(on, request, to)
 	case cmd.Name == "monitor":
-		nq.singleUse, nq.mirror.monitoring = true, true
+		nq.singleUse, nq.mirror.Monitoring = true, true
 		nq.owner.noteMonitor(true)
 	}
 }

@@ -96,7 +96,7 @@ func (t *transaction) databaseSelected(args [][]byte) func([]byte) ([]byte, bool
 	return observe(func(reply []byte) {
 		if reply[0] == '+' {
 			key := c.queues.key
-			key.db = int(db)
+			key.DB = int(db)
 			c.dedicated.join(c.loop.queueSetFor(key))
 			c.moveTo(c.loop.queueSetFor(key))
 		}

@@ -80,7 +80,7 @@ func (nq *nodeQueue) takeMessage(frame []byte) bool {
 			return true
 		}
 	case '+':
-		if nq.mirror.monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
+		if nq.mirror.Monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
 			nq.deliverMessage(frame)
 			return true
 		}
@@ -93,7 +93,7 @@ func (nq *nodeQueue) takeMessage(frame []byte) bool {
 // never so while the connection is subscribed, because a subscriber may run only the SUBSCRIBE family
 // and PING.
 func (nq *nodeQueue) awaitsArray() bool {
-	if nq.set.key.proto == 3 {
+	if nq.set.key.Proto == 3 {
 		return true
 	}
 	if nq.mirror.count() > 0 || nq.fifo.inFlight() == 0 {

@@ -273,7 +273,7 @@ func parseRoleOffset(v resp.Value) (at protocol.Position, known bool) {
 // between the two users.
 func (r *fenceRound) askMaster() {
 	l := r.fence.loop
-	r.key, r.native = sessionKey{proto: 2, cred: l.engine.own}, r.fence.shard.masterIsNative()
+	r.key, r.native = sessionKey{Selection: defaults, cred: l.engine.own}, r.fence.shard.masterIsNative()
 	if l.engine.own.Login == (r.attempts%2 == 1) {
 		r.key = r.fence.subscriber
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // This file reports to a node queue's subscriber.Restorer the events that move it from one subscriber.State to another,
-// and acts on the answers. Package subscriber lists the states and the rules.
+// and acts on the answers. Package subscriber lists the states and the rules. No other file changes the state.
 
 // master describes the other end of the connection to a Restorer.
 func (qc *queueConn) master() subscriber.Master {
@@ -26,15 +26,23 @@ func (qc *queueConn) master() subscriber.Master {
 	}
 }
 
-// drainMessages keeps a subscriber's connection to a replaced master open until all messages from that
-// master have been read. It sends a PING, whose reply marks the end. No request may be in flight. It
-// reports whether the connection has to stay open for now.
+// drainMessages is called when the topology has replaced the master, and no request is in flight. It reports whether
+// the connection stays open to read that master's last messages. It sends a PING, whose reply marks their end.
 func (nq *nodeQueue) drainMessages() bool {
 	if qc := nq.conn; nq.graceTimer == nil && nq.hasSubscribers() && nq.restorer.Drain() {
 		qc.nc.Write(pingRequest)
 		qc.leaveWhenQuiet()
 	}
 	return nq.restorer.State() == subscriber.Draining
+}
+
+// endsDraining is called with a reply. If that answers the PING of drainMessages, it disconnects and returns true.
+func (nq *nodeQueue) endsDraining() bool {
+	ends := nq.fifo.inFlight() == 0 && nq.restorer.State() == subscriber.Draining
+	if ends {
+		nq.disconnect(link.Dropped, masterChanged)
+	}
+	return ends
 }
 
 // leaveWhenQuiet ends the draining once nothing has arrived for a whole grace period.
@@ -49,7 +57,7 @@ func (qc *queueConn) leaveWhenQuiet() {
 }
 
 // loseSubscriptions records that the subscriptions, if there are any, have been lost with a connection to m. m is zero
-// for subscriptions that no node has had yet.
+// if there was none: a reload has brought only the subscriptions, or a cluster's monitor is about to watch a new shard.
 func (nq *nodeQueue) loseSubscriptions(m subscriber.Master, cause link.Cause) {
 	if nq.mirror != nil && nq.restorer.State() != subscriber.Lost {
 		nq.mirror.tracking.lose(nq.loop, nq.flushCache)
@@ -104,19 +112,14 @@ func (nq *nodeQueue) queueServingProbe() {
 // subscriptions come after the settings, which RESP2 does not allow once the connection is subscribed.
 func (nq *nodeQueue) restoreMirror(resume bool) {
 	m := nq.mirror
-	closeOwner := func() {
-		if nq.owner != nil {
-			nq.owner.closeWhenAnswered()
-		}
-	}
 	for _, request := range m.settings() {
-		nq.queueRestore(request, 1, closeOwner)
+		nq.queueRestore(request, 1)
 	}
 	if resume {
 		nq.queueResume(m.topics)
 	} else {
 		for request, replies := range m.topics.Requests {
-			nq.queueRestore(request, replies, closeOwner)
+			nq.queueRestore(request, replies)
 		}
 	}
 	if request := m.tracking.cachingRequest(); request != nil { // end with the pending CLIENT CACHING instead of PING, so that it applies to the client's next command
@@ -166,11 +169,11 @@ func (nq *nodeQueue) queueResume(topics subscriber.Topics) {
 }
 
 // queueRestore queues one request that restores subscriptions or other state on a new connection.
-// onRefusal runs if the node answers with an error.
-func (nq *nodeQueue) queueRestore(request []byte, replies int, onRefusal func()) {
+// The client is closed if the node answers with an error.
+func (nq *nodeQueue) queueRestore(request []byte, replies int) {
 	nq.fifo.push(ownEntry(replies, func(frame []byte) {
-		if frame[0] == '-' {
-			onRefusal()
+		if frame[0] == '-' && nq.owner != nil {
+			nq.owner.closeWhenAnswered()
 		}
 	}, nil), request)
 }

@@ -7,11 +7,10 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
-	"holdfast/proxy/internal/route"
 )
 
-// With CLIENT TRACKING, a node remembers per connection which keys were read, so a tracking client
-// uses one dedicated connection to the master for all its commands. With REDIRECT, another client
+// With CLIENT TRACKING, a node remembers per connection which keys were read, so outside a cluster a tracking
+// client uses one dedicated connection to the master for all its commands. With REDIRECT, another client
 // receives the invalidations. The proxy implements the redirection itself, without telling the nodes,
 // so that neither client is affected when the other's connection moves to a new master.
 
@@ -122,18 +121,6 @@ func (x *trackingChange) send() {
 	x.client.sendSetting(trackingCommand, resp.AppendCommand(nil, x.words...), x.on, x.to)
 }
 
-// sendSetting queues MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING on the client's dedicated connection.
-func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *redirection) {
-	if !c.claim() {
-		return
-	}
-	nq := c.dedicated
-	nq.beginChange()
-	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
-	c.loop.stats.countRequest(nq, route.MasterRead)
-	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
-}
-
 // invalidation is the prefix of a RESP3 invalidation message. The list of invalidated keys follows it.
 var invalidation = []byte(">2\r\n$10\r\ninvalidate\r\n")
 
@@ -142,7 +129,7 @@ var invalidateAll = append(bytes.Clone(invalidation), "_\r\n"...)
 
 // flushCache tells a tracking client to forget all keys, because invalidations may be missing.
 func (nq *nodeQueue) flushCache() {
-	if m := nq.mirror; m != nil && m.tracking.flush(nq.set.key.proto) {
+	if m := nq.mirror; m != nil && m.tracking.flush(nq.set.key.Proto) {
 		sendInvalidation(nq.owner, m.tracking.redirect, invalidateAll)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/scripts"
-	"holdfast/proxy/internal/subscriber"
 )
 
 // queueConn is one connection of a node queue. Once the queue has abandoned the connection, any data that still arrives
@@ -248,8 +247,8 @@ func (qc *queueConn) mayBeSpecial(frame []byte) bool {
 }
 
 // deliverSpecial handles the frames that cannot simply be forwarded: push frames, pub/sub messages,
-// errors that mean the node is not serving, and replies that the proxy has to inspect. A method that
-// returns true in a case has handled the frame.
+// errors that mean the node is not serving, and replies that the proxy has to inspect. In a case without
+// a body, the last method of the condition has handled the frame.
 func (qc *queueConn) deliverSpecial(frame []byte) {
 	nq := qc.nodeQueue
 	if isOutOfMemory(frame) {
@@ -268,8 +267,7 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 		if nq.owner != nil {
 			nq.owner.writeMessage(frame)
 		}
-	case nq.fifo.inFlight() == 0 && nq.restorer.State() == subscriber.Draining:
-		nq.disconnect(link.Dropped, masterChanged)
+	case nq.endsDraining():
 	case nq.fifo.inFlight() == 0:
 		qc.fail(qc.addr + " sent a reply without a request")
 	case isDoubtfulTimeout(nq, frame):

@@ -5,18 +5,7 @@ import (
 
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/link"
-	"holdfast/proxy/internal/nodeconn"
 )
-
-// sessionKey is what sessions must have in common to share a connection to a node.
-type sessionKey struct {
-	proto  int
-	db     int
-	cred   nodeconn.Credentials
-	stripe int // selects one of the parallel connections configured by shared-connections
-
-	tracker *tracker // set for a client with CLIENT TRACKING in a cluster, which shares no connection
-}
 
 // queueSet holds the node connections shared by all client sessions with the same RESP version, user and database. It
 // also caches that user's permissions.

@@ -9,7 +9,7 @@ import (
 // when it no longer does.
 func (c *client) rehearse(cmd *command.Command, args [][]byte, frame []byte) bool {
 	eng := c.loop.engine
-	reason := c.rehearsal.Examine(rehearsal.Session{DB: c.queues.key.db, InMulti: c.tx.inMulti, Watching: c.tx.watching()}, cmd, args)
+	reason := c.rehearsal.Examine(rehearsal.Session{DB: c.queues.key.DB, InMulti: c.tx.inMulti, Watching: c.tx.watching()}, cmd, args)
 	if reason == "" {
 		return c.dispatchTo(c.loop.shards[0], cmd, args, frame)
 	}

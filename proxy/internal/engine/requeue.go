@@ -9,8 +9,7 @@ import (
 )
 
 // requeue applies link.Lost.Decide to each request after the node queue has lost the connection qc. All requests keep
-// their order: one that fails stays in the queue as a local reply. A blocking command is resent with the rest of its
-// timeout. A transaction is one request, because the proxy buffers it until EXEC.
+// their order: one that fails stays in the queue as a local reply.
 func (nq *nodeQueue) requeue(qc *queueConn, cause link.Cause) {
 	old := nq.fifo.takeAll()
 	nq.fifo = qc.resend.take() // requests that the node refused earlier are the oldest
@@ -43,15 +42,37 @@ func (nq *nodeQueue) requeue(qc *queueConn, cause link.Cause) {
 
 // again prepares a request for the next connection. If it was sent on qc, some of its replies may have arrived.
 func (qc *queueConn) again(e entry, frame []byte, sent bool) (entry, []byte) {
-	l := qc.shard.loop
 	if sent && e.kind == kindBlocking {
-		frame = qc.reissue(l, &e, frame)
+		frame = qc.reissue(&e, frame)
 	}
-	if sent && e.extra != nil && e.extra.replies > 1 {
-		e.prepareResend()
+	if x := e.extra; sent && x != nil && x.replies > 1 {
+		if !x.lastOnly { // the node will repeat all replies, so skip those that the client has received
+			x.passedOn += x.replies - e.repliesLeft
+		}
+		e.repliesLeft = x.replies
 	}
-	e.heldSince = cmp.Or(e.heldSince, l.engine.clock.now())
+	e.heldSince = cmp.Or(e.heldSince, qc.shard.loop.engine.clock.now())
 	return e, frame
+}
+
+// errStreamEndLost is the reply to an XREAD from $ whose connection was lost. Resending the command
+// would skip the entries that were added in the meantime.
+var errStreamEndLost = appendError("UNBLOCKED force unblock from blocking operation, the connection to the master was lost " +
+	"and the proxy does not know the ID that $ stood for: read from an ID, or allow this user XREVRANGE")
+
+// reissue prepares the blocking command e, which was sent on the lost connection qc, to be sent again, and returns the
+// request with its remaining timeout. An XREAD from $ could skip entries if it were resent, so reissue turns it into an
+// error reply and returns nil.
+func (qc *queueConn) reissue(e *entry, frame []byte) []byte {
+	if len(streamEndsIn(e.cmd, argumentsOf(frame))) > 0 {
+		*e = newLocalReply(e, errStreamEndLost)
+		return nil
+	}
+	now := qc.shard.loop.engine.clock.now()
+	if qc.shard.loop.engine.clock.since(qc.openedAt) >= blockedAfter { // time spent blocked on a master does not count toward hold-timeout, the limit on waiting for a master
+		e.heldSince = now
+	}
+	return withRemainingTimeout(e, frame, now)
 }
 
 // resolveLost applies link.Lost.Resolve to the pending requests when the next connection has opened.

@@ -14,13 +14,15 @@ import (
 // session holds the connection settings that a client has chosen. RESET restores their defaults. A new setting goes
 // to one of three places, depending on who has to know it:
 //
-//  1. Only the proxy, as with CLIENT SETNAME: into reload.Options. A failover does not touch it, and a reload carries it.
-//  2. The node, and clients with the same value can share a connection, as with SELECT: into sessionKey. The handshake
-//     of each new connection applies it (handshake.selectState), and a reload carries it as a reload.Key
-//     (handover_state.go).
-//  3. The node, and the client needs a connection of its own, as with CLIENT NO-TOUCH: into mirror.
+//  1. Only the proxy, as with CLIENT SETNAME: into reload.Options. A failover does not touch it.
+//  2. The node, and clients with the same value can share a connection, as with SELECT: into reload.Selection, which is
+//     part of sessionKey. Its handler calls changeSession, and selectState sends it on each new connection (sessionkey.go).
+//  3. The node, and the client needs a connection of its own, as with CLIENT NO-TOUCH: into reload.Flags, which is part
+//     of mirror. Its handler calls sendSetting, noteSetting records it, and settings sends it again (mirror.go).
 //
-// A command that the proxy answers also needs an entry in handlers, and a class in package route.
+// A reload carries these three types whole. The handler goes into handlers, and route.exceptions gives its command the
+// class Session. In the third case it goes into client.sendDedicated, and the class is Tracking. A cluster cannot
+// keep such a flag, so cluster/plan.go has to refuse the command.
 type session struct {
 	reload.Options
 	id         int64
@@ -30,7 +32,7 @@ type session struct {
 }
 
 // proto is the protocol version of the session.
-func (s *session) proto() int { return s.queues.key.proto }
+func (s *session) proto() int { return s.queues.key.Proto }
 
 // handlers holds the functions for the commands that the proxy answers itself, indexed by command ID.
 // A handler returns false, without any effect, if the request has to wait for the replies to earlier
@@ -92,10 +94,8 @@ func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	} else if !known {
 		return false
 	}
-	if c.completion == nil && c.onlySubscriber() {
-		if answer := c.whileSubscribed(cmd, args); answer {
-			return true
-		}
+	if c.completion == nil && c.onlySubscriber() && c.whileSubscribed(cmd, args) {
+		return true
 	}
 	c.loop.stats.Local++
 	return handlers[cmd.ID](c, args)
@@ -179,39 +179,13 @@ func (c *client) reset([][]byte) bool {
 func (c *client) beginSession() {
 	c.tx.client = c
 	c.access.authenticated, c.access.certificateLogin, c.requests.Unauthenticated = false, nil, true
-	c.moveTo(c.loop.queueSetFor(sessionKey{proto: 2, stripe: c.loop.stripeOf(c.id)}))
+	c.moveTo(c.loop.queueSetFor(sessionKey{Selection: defaults, stripe: c.loop.stripeOf(c.id)}))
 }
 
 // stripeOf returns which of the parallel connections to a node (see the shared-connections directive)
 // the client with the given ID uses.
 func (l *loop) stripeOf(client int64) int {
 	return int(client) % max(1, l.engine.cfg.SharedConnections)
-}
-
-// moveTo switches the session to another set of node queues, after a change of its protocol, user or database.
-func (s *session) moveTo(set *queueSet) {
-	if s.queues != nil {
-		s.queues.sessions--
-	}
-	s.queues = set
-	s.queues.sessions++
-	set.watchUser()
-}
-
-func (c *client) selectDB(args [][]byte) bool {
-	if c.pending > 0 {
-		return false
-	}
-	db, okay := integer(args[1])
-	switch {
-	case !okay:
-		return c.reply(appendError("ERR value is not an integer or out of range"))
-	case db < 0:
-		return c.reply(appendError("ERR DB index is out of range"))
-	}
-	key := c.queues.key
-	key.db = int(db)
-	return c.changeSession(key, []string{"SELECT", itoa(int(db))}, func() { confirm(c, ok) })
 }
 
 func (c *client) auth(args [][]byte) bool {
@@ -232,7 +206,7 @@ func (c *client) auth(args [][]byte) bool {
 // its own configuration itself; the master checks all others.
 func (c *client) login(user, pass string, proto int, then func()) bool {
 	key := c.queues.key
-	key.proto = proto
+	key.Proto = proto
 	loggedIn := func() {
 		c.access.admit()
 		c.generation = c.queues.loginGeneration()
@@ -257,53 +231,6 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 		ask = []string{"HELLO", itoa(proto), "AUTH", key.cred.UserName(), key.cred.Pass}
 	}
 	return c.changeSession(key, ask, loggedIn)
-}
-
-// changeProtocol switches the session to the protocol and credentials in key, which the master does
-// not have to verify. If the client has a dedicated connection, HELLO is sent on it; otherwise no node
-// is contacted.
-func (c *client) changeProtocol(key sessionKey, then func()) bool {
-	if c.dedicated != nil && key != c.queues.key {
-		return c.changeSession(key, []string{"HELLO", itoa(key.proto)}, then)
-	}
-	c.moveTo(c.loop.queueSetFor(key))
-	then()
-	return true
-}
-
-// changeSession sends the master the command "ask" (AUTH, HELLO or SELECT). If the master accepts it,
-// the session switches to the protocol, user and database in "key", and the callback runs. The command
-// normally goes over a shared connection that has the new settings. A client with its own connection
-// to the master uses that connection instead, so that WATCH and subscriptions are kept.
-func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
-	nq := c.dedicated
-	if nq == nil {
-		nq = bypassGate(c, c.loop.queueSetFor(key).anyMaster())
-		nq = nq.scriptWatch.bypass(nq)
-	}
-	c.suspend()
-	x := &extra{
-		showsNoData: true,
-		onFail: func() {
-			c.proceed()
-			c.muted() // the failed request counts as the one whose reply CLIENT REPLY SKIP suppresses
-		},
-		onReply: func(frame []byte) ([]byte, bool) {
-			c.proceed()
-			if frame[0] == '-' || c.closed {
-				return nil, c.muted()
-			}
-			if c.dedicated != nil {
-				c.dedicated.join(c.loop.queueSetFor(key))
-			}
-			c.moveTo(c.loop.queueSetFor(key))
-			then()
-			return nil, true
-		},
-	}
-	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.RepliesOff || c.SkipReplies > 0}
-	c.sendCheck(nq, e, ask)
-	return true
 }
 
 // confirm answers a request that has changed the session, unless CLIENT REPLY suppresses that.
@@ -361,7 +288,7 @@ func (c *client) hello(args [][]byte) bool {
 		return c.reply(appendError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"))
 	}
 	key := c.queues.key
-	key.proto = proto
+	key.Proto = proto
 	return c.changeProtocol(key, then)
 }
 

@@ -50,7 +50,7 @@ func (sh *shard) poolFor(key sessionKey) *queuePool { return sh.loop.queueSetFor
 
 // ownPool returns the node queues for this shard that authenticate as the proxy's own user.
 func (sh *shard) ownPool() *queuePool {
-	return sh.poolFor(sessionKey{proto: 2, cred: sh.loop.engine.own})
+	return sh.poolFor(sessionKey{Selection: defaults, cred: sh.loop.engine.own})
 }
 
 // pools iterates over the loop's queue pools to this shard.

@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/reload"
 )
 
 // streamLookup resolves each $ in a blocking XREAD to the stream's last ID. If the XREAD were resent
@@ -122,7 +123,7 @@ func (q *streamLookup) askAsOwnUser(sh *shard) bool {
 		return false
 	}
 	q.asOwnUser = true
-	q.ask(sh.poolFor(sessionKey{proto: 2, db: key.db, cred: l.engine.own, stripe: lookupStripe}).master)
+	q.ask(sh.poolFor(sessionKey{Selection: reload.Selection{Proto: 2, DB: key.DB}, cred: l.engine.own, stripe: lookupStripe}).master)
 	return true
 }
 

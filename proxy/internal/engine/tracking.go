@@ -11,8 +11,8 @@ import (
 	"holdfast/proxy/internal/reload"
 )
 
-// tracking is a client's CLIENT TRACKING state, which the proxy restores on each new connection. The client is told to
-// flush its cache once tracking is restored, and also after hold-timeout without a connection.
+// tracking is a client's CLIENT TRACKING state, which the proxy restores on each new connection. Outside a cluster, the
+// client is told to flush its cache once tracking is restored, and also after hold-timeout without a connection.
 type tracking struct {
 	request     []byte       // a CLIENT TRACKING ON with the current options and prefixes; nil if tracking is off
 	redirect    *redirection // the REDIRECT target of invalidations; nil if the client receives them itself

@@ -87,7 +87,7 @@ func parseRights(frame []byte) (a userRights, answered bool) {
 // rightsAsker returns the connections on which to run ACL GETUSER to look up the user of s. It prefers
 // connections logged in as the proxy's own user, and returns s if that user was denied the command.
 func (s *queueSet) rightsAsker() *queueSet {
-	if own := s.loop.queueSetFor(sessionKey{proto: 2, cred: s.loop.engine.own, stripe: s.key.queryStripe()}); !own.mayNotAsk() {
+	if own := s.loop.queueSetFor(sessionKey{Selection: defaults, cred: s.loop.engine.own, stripe: s.key.queryStripe()}); !own.mayNotAsk() {
 		return own
 	}
 	return s

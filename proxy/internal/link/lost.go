@@ -61,16 +61,16 @@ func (l *Lost) Decide(r Request, s *Suspicion) (o Outcome, why string) {
 		return Resend, ""
 	case !ran && r.Watched:
 		return WatchBroken, ""
-	case !ran, r.Local:
+	case !ran, r.Local: // no node has executed it
 		return Resend, ""
 	case l.Numbered() && l.ToMaster && (r.MayChange || r.Read && r.Followed):
-		l.asks = true
-	case r.MayChange:
+		l.asks = true // a Holdfast master can be asked, so the request becomes Pending
+	case r.MayChange: // nobody can tell, as with a plain Redis
 		return Unknown, BeforeReply(l.Addr)
 	case r.Read && r.Covered:
 		return Overwritten, BeforeReply(l.Addr)
 	}
-	return l.suspect(r, s)
+	return l.suspect(r, s) // always Pending for a master; a replica's read is resent, unless it is Suspected
 }
 
 // Question returns what the next connection's handshake has to ask its node, or nil. l may be nil.
@@ -125,7 +125,7 @@ func (p Report) overtaken(r Request) (reply []byte, seesWrite bool) {
 func (l *Lost) Resolve(r Request, s *Suspicion, p Report) (o Outcome, reply []byte, why string) {
 	o, reply = p.Lookup(r.Number)
 	stored, seesWrite := p.overtaken(r)
-	repeatable := !r.MayChange || o == Resend && LeavesTrace(r.Cmd, l.Hello)
+	repeatable := !r.MayChange || o == Resend && LeavesTrace(r.Cmd, l.Hello) // it is certain to have had no effect
 	switch suspicion := l.convict(r, s, p.RunID); {
 	case o == Executed:
 		return o, reply, ""
@@ -133,7 +133,7 @@ func (l *Lost) Resolve(r Request, s *Suspicion, p Report) (o Outcome, reply []by
 		return Overtaken, stored, ""
 	case o == ReplyTooLarge && !r.Read:
 		return o, nil, "the connection to " + l.Addr + " was lost"
-	case suspicion != "" && repeatable:
+	case suspicion != "" && repeatable: // it ran long on a master that died, or was in flight at two deaths
 		return Suspected, nil, suspicion
 	case seesWrite:
 		return Overwritten, nil, BeforeReply(l.Addr)

@@ -3,7 +3,7 @@
 // which may wrap, and are never 0.
 package login
 
-// refusedPause is how long a node that has refused a login is left alone, in ms.
+// refusedPause is how long MayTry is false after a refused login, in ms.
 const refusedPause = 1000
 
 // Status follows the login of one user across the connections of a node queue.

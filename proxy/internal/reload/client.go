@@ -28,14 +28,20 @@ type Client struct {
 	UserGeneration      uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
 }
 
-// Options are the settings of a client that only the proxy knows. The engine's session holds this very type, so a new
-// field needs no code to survive a reload. A release that lacks the field drops it.
+// Options are the settings of a client that only the proxy knows. The engine holds this very type, as it does Selection
+// and Flags, so a new field in them needs no code to survive a reload. A release that lacks the field drops it.
 type Options struct {
 	Name, LibName, LibVersion string
 	RepliesOff                bool // CLIENT REPLY OFF
 	NoEvict                   bool // CLIENT NO-EVICT: exempt from maxmemory-clients
 	SkipReplies               int  // replies still to suppress after CLIENT REPLY SKIP
 }
+
+// Selection holds the settings that a node has to know, and that clients can have in common on a shared connection.
+type Selection struct{ Proto, DB int }
+
+// Flags are the settings that a node keeps on a client's dedicated connection. All are off in the zero value.
+type Flags struct{ Monitoring, NoTouch bool }
 
 // Names lists channels, patterns and shard channels, in this order.
 type Names = [3][][]byte
@@ -55,7 +61,7 @@ type WriteTerms struct {
 
 // Key is what clients have in common that share connections: the RESP version, database and credentials.
 type Key struct {
-	Proto, DB      int
+	Selection
 	User, Password []byte
 	LogsIn         bool // the session's connections to the nodes authenticate as User
 	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process uses its own configured credentials instead
@@ -94,12 +100,12 @@ type Bookmark struct {
 
 // Subscriptions is the state that a connection has apart from its login and database.
 type Subscriptions struct {
-	Names               Names // the subscribed channels and patterns
-	Monitoring, NoTouch bool
-	FlushOwed           bool
-	TracksAll, Caching  bool
-	Tracking            []byte
-	HasTracker          bool // the client tracks keys in a cluster
+	Names Names // the subscribed channels and patterns
+	Flags
+	FlushOwed          bool
+	TracksAll, Caching bool
+	Tracking           []byte
+	HasTracker         bool // the client tracks keys in a cluster
 }
 
 // Connection describes an open connection to a node, whose file descriptor is attached to the message.
@@ -145,7 +151,7 @@ func (s *NodeQueue) connections() int {
 // IsEmpty reports whether the connection is an ordinary one again, as after CLIENT TRACKING OFF.
 func (s *Subscriptions) IsEmpty() bool {
 	hasNames := slices.ContainsFunc(s.Names[:], func(names [][]byte) bool { return len(names) > 0 })
-	return !hasNames && !s.Monitoring && !s.NoTouch && s.Tracking == nil
+	return !hasNames && s.Flags == Flags{} && s.Tracking == nil
 }
 
 func (s *Client) connections() int { return 1 + s.NodeQueue.connections() }
