@@ -79,7 +79,8 @@ func (m *Monitor) RefusedLogins(logins iter.Seq[nodeconn.Credentials]) map[nodec
 	if i < 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(m.tasks.Context(), probeTimeout)
+	deadline := time.Now().Add(probeTimeout)
+	ctx, cancel := context.WithDeadline(m.tasks.Context(), deadline)
 	defer cancel()
 	refused := map[nodeconn.Credentials]bool{}
 	for as := range logins {
@@ -89,7 +90,7 @@ func (m *Monitor) RefusedLogins(logins iter.Seq[nodeconn.Credentials]) map[nodec
 			_, err = link.Do(ctx, "ROLE")
 		}
 		link.Close()
-		refused[as] = nodeconn.RefusesLogin(err) || ctx.Err() != nil
+		refused[as] = nodeconn.RefusesLogin(err) || ctx.Err() != nil || time.Now().After(deadline) // a socket may time out before ctx.Err tells
 	}
 	return refused
 }
