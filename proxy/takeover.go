@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/netio/unixmsg"
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
@@ -143,7 +144,8 @@ func (p *Proxy) awaitReady() error {
 		if err == nil && need.Sentinel && len(p.cfg.Sentinels) > 0 && len(p.source.Connected()) == 0 {
 			err = errors.New("no sentinel reports the topology (the addresses of the master and replicas)" + p.source.ErrorSummary())
 		}
-		if err == nil {
+		// Without a proof this process counts as cut off, and would flush the caches of the clients that it takes over.
+		if err == nil && (late || p.source.Contact.Age(p.watch.Current(), time.Now()) < contact.Limit) {
 			return nil
 		}
 		if late {
