@@ -186,10 +186,20 @@ func TestReleaseGateWithOldLeader(t *testing.T) {
 	u.settle()
 	addr := u.State().Sentinels[0].Addr
 	u.upgraded[addr] = true
-	for again := true; again; again = u.Leader().Addr == addr {
+	restart := func() {
 		p := u.State().Sentinels[0]
 		u.signal(p, syscall.SIGTERM)
 		u.AwaitRestart(p)
 	}
-	testkit.AwaitReply(t, addr, "upgrade it to 0.3.0 or later", "SENTINEL SET mymaster feature-level 2")
+	restart()
+	harness.Await(t, 3*time.Minute, "the old leader is named", func() error {
+		if u.Leader().Addr == addr { // it can win any election, also one that a busy machine causes later
+			restart()
+		}
+		v, err := harness.Do(t, time.Minute, addr, "SENTINEL", "SET", "mymaster", "feature-level", "2")
+		if !strings.Contains(v.Text, "upgrade it to 0.3.0 or later") {
+			return fmt.Errorf("got %q (%v)", v.Text, err)
+		}
+		return nil
+	})
 }
