@@ -81,7 +81,19 @@ func (c *cluster) createNetwork() {
 		_, err := run("docker", "network", "create", "--internal", "--subnet", subnet, c.name)
 		return err
 	})
-	c.t.Cleanup(func() { c.docker("network", "rm", c.name) })
+	c.t.Cleanup(c.removeNetwork)
+}
+
+// removeNetwork accepts that Docker refuses to remove a network without containers. Docker 20.10 now and then
+// miscounts the endpoints of containers that join or leave at the same moment (moby/moby#43286).
+func (c *cluster) removeNetwork() {
+	_, err := run("docker", "network", "rm", c.name)
+	if err != nil && strings.Contains(err.Error(), "has active endpoints") &&
+		c.docker("network", "inspect", "--format={{len .Containers}}", c.name) == "0" {
+		c.t.Logf("the empty network can be removed only after a restart of Docker: %v", err)
+		return
+	}
+	must(c.t, err)
 }
 
 func (c *cluster) allocateIP() (ip netip.Addr) {

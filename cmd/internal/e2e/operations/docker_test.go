@@ -346,10 +346,34 @@ func (d *composition) remove() {
 		logs, _ := d.try(ctx, "logs", "--no-color", "--tail", "40")
 		d.t.Logf("the containers said:\n%s", logs)
 	}
-	if out, err := d.try(ctx, "down", "-v", "--remove-orphans", "-t", "2"); err != nil {
+	if out, err := d.try(ctx, "down", "-v", "--remove-orphans", "-t", "2"); d.networkIsStuck(ctx, out) {
+		d.t.Logf("the empty network can be removed only after a restart of Docker: %s", lastLine([]byte(out)))
+		d.removeVolumes(ctx)
+	} else if err != nil {
 		d.t.Errorf("compose down: %v\n%s", err, out)
 	}
 	exec.CommandContext(ctx, "docker", "rmi", "-f", d.image).Run() // not built if the test failed early
 	exec.CommandContext(ctx, "docker", "image", "prune", "-f", "--filter", "label="+d.label()).Run()
 	exec.CommandContext(ctx, "docker", "rmi", "-f", d.builder).Run()
+}
+
+// networkIsStuck reports whether Docker refused to remove the network although it has no containers. Docker 20.10
+// now and then miscounts the endpoints of containers that join or leave at the same moment (moby/moby#43286).
+func (d *composition) networkIsStuck(ctx context.Context, said string) bool {
+	if !strings.Contains(said, "has active endpoints") {
+		return false
+	}
+	out, err := exec.CommandContext(ctx, "docker", "network", "inspect", "-f", "{{len .Containers}}", d.image+"_default").Output()
+	return err == nil && lastLine(out) == "0"
+}
+
+// removeVolumes removes the named volumes, which compose leaves if it fails at the network.
+func (d *composition) removeVolumes(ctx context.Context) {
+	out, err := exec.CommandContext(ctx, "docker", "volume", "ls", "-q", "--filter", "label=com.docker.compose.project="+d.image).Output()
+	if volumes := strings.Fields(string(out)); len(volumes) > 0 {
+		out, err = exec.CommandContext(ctx, "docker", append([]string{"volume", "rm"}, volumes...)...).CombinedOutput()
+	}
+	if err != nil {
+		d.t.Errorf("removing the volumes: %v: %s", err, out)
+	}
 }
