@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/types"
+	"holdfast/backend/netio/bufpool"
 )
 
 // UseDisk replaces the disk under the append-only file. The node has not been started yet.
@@ -26,7 +27,8 @@ func (n *Node) LimitMemory(dir string, room int64) error {
 		err := os.WriteFile(filepath.Join(dir, "proc/meminfo"), []byte(text), 0o644)
 		return memory.NewGuard(memory.OpenSystem(dir), types.Occupied), err
 	}
-	// Remove the garbage of other tests. Pooled buffers survive the first collection.
+	// Garbage would become additional room later. What a sync.Pool holds survives the first collection.
+	bufpool.Drain()
 	runtime.GC()
 	runtime.GC()
 	const probe = 1 << 30

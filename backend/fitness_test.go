@@ -203,6 +203,9 @@ func (p *process) refusesProxy() {
 
 // A replica that has no memory for a unit stops before it.
 func TestReplicaWithoutMemoryForTheStream(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	m := newScriptedMaster(t, emptySnapshot)
 	r := beginWithin(t, 16*mb, t.TempDir(), "--replicaof", fmt.Sprint("127.0.0.1 ", m.port))
 	r.awaitReport("master_link_status:up")

@@ -2,42 +2,20 @@ package backend_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"strings"
 	"testing"
 
-	"holdfast/backend"
 	"holdfast/backend/netio/testkit"
-	"holdfast/conf"
 )
-
-// beginWithin starts a node whose machine has room for large requests of so many bytes. Its test
-// must not run in parallel, because all tests use the memory of one process.
-func beginWithin(t *testing.T, room int64, dir string, flags ...string) *process {
-	t.Helper()
-	settings, err := conf.New[conf.NodeConfig](append(flagsFor(t, dir), flags...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := backend.New(settings, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.LimitMemory(t.TempDir(), room); err != nil {
-		t.Fatal(err)
-	}
-	p := runNode(t, n, settings.Config())
-	p.data = p.dial(p.port)
-	return p
-}
-
-const mb = 1 << 20
 
 // A request that needs more memory than there is gets refused and changes nothing. Smaller requests
 // still work.
 func TestWhatTheMachineCannotHoldIsRefused(t *testing.T) {
 	testkit.Slow(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	p := beginWithin(t, 48*mb, t.TempDir())
 	p.must(fmt.Sprintf("SETRANGE large %d x", 20*mb))
 	p.must("SET small value")
@@ -90,6 +68,9 @@ func TestWhatTheMachineCannotHoldIsRefused(t *testing.T) {
 // errors. Nothing of the script stays in memory.
 func TestScriptsEndWhereMemoryDoes(t *testing.T) {
 	testkit.Slow(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	p := beginWithin(t, 48*mb, t.TempDir())
 	for name, source := range map[string]string{
 		"texts":       `local t = {} while true do pcall(function() t[#t + 1] = string.rep('x', 1e6) end) end`,
@@ -112,6 +93,9 @@ func TestScriptsEndWhereMemoryDoes(t *testing.T) {
 // The earlier writes of such a script stay, on replicas too, as after any other error.
 func TestScriptThatWroteBeforeItEnded(t *testing.T) {
 	testkit.Slow(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	m := beginWithin(t, 64*mb, t.TempDir())
 	r := begin(t, t.TempDir())
 	r.follows(m)
@@ -128,6 +112,9 @@ func TestScriptThatWroteBeforeItEnded(t *testing.T) {
 // A request that is too large gets its error once it has arrived completely. The requests around it
 // are executed.
 func TestRequestThatIsTooLargeIsPassedOver(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
 	p := beginWithin(t, 32*mb, t.TempDir())
 	w := p.wire()
 	const size = 16 * mb
@@ -161,6 +148,9 @@ func TestRequestThatIsTooLargeIsPassedOver(t *testing.T) {
 // is.
 func TestUnreadRepliesEndTheirClient(t *testing.T) {
 	testkit.Long(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	p := beginWithin(t, 32*mb, t.TempDir())
 	p.must(fmt.Sprintf("SETRANGE key %d x", 100<<10))
 	w := p.wire()
@@ -182,6 +172,9 @@ func TestUnreadRepliesEndTheirClient(t *testing.T) {
 // only that they were too long.
 func TestReplicaBuildsNoLongReplies(t *testing.T) {
 	testkit.Long(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	m := begin(t, t.TempDir())
 	r := beginWithin(t, 96*mb, t.TempDir())
 	r.follows(m)
@@ -204,6 +197,9 @@ func TestReplicaBuildsNoLongReplies(t *testing.T) {
 // data, logs the reason and continues serving.
 func TestResyncThatDoesNotFitLeavesTheReplicaItsData(t *testing.T) {
 	testkit.Slow(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	m := begin(t, t.TempDir())
 	m.must(fmt.Sprintf("SETRANGE large %d x", 64*mb))
 	r := beginWithin(t, 24*mb, t.TempDir())
@@ -222,22 +218,15 @@ func TestResyncThatDoesNotFitLeavesTheReplicaItsData(t *testing.T) {
 // without one.
 func TestStartThatDoesNotFitSaysSo(t *testing.T) {
 	testkit.Slow(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	dir := t.TempDir()
 	p := begin(t, dir)
 	p.must(fmt.Sprintf("SETRANGE large %d x", 64*mb))
 	p.must("SAVE")
 	p.stop()
-	settings, err := conf.New[conf.NodeConfig](flagsFor(t, dir)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := backend.New(settings, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.LimitMemory(t.TempDir(), 24*mb); err != nil {
-		t.Fatal(err)
-	}
+	n := newWithin(t, 24*mb, dir)
 	if err := n.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "needs more memory than there is") {
 		t.Errorf("it ended with %v", err)
 	}

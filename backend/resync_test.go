@@ -165,6 +165,9 @@ func withAndWithoutLog(t *testing.T, test func(t *testing.T, appendOnly string))
 // A replica whose data takes most of its memory gets through a full resync.
 func TestHalfFullReplicaRejoins(t *testing.T) {
 	testkit.Long(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	fill := func(p *process, mark string) {
 		for i := range 192 {
 			p.must(fmt.Sprintf("SETRANGE key%d %d %s", i, mb/2-100, mark))
@@ -392,6 +395,9 @@ func TestSealWhileLoadingFiles(t *testing.T) {
 // A restarted old master that is more than half full cuts its append-only file, and needs no full resync.
 func TestHalfFullOldMasterRewinds(t *testing.T) {
 	testkit.Long(t)
+	if ranInSubprocess(t) {
+		return
+	}
 	flags := []string{"--managed", "yes", "--appendonly", "yes"}
 	old, m := managedOn(t, aof.OS, t.TempDir(), flags...), managedOn(t, aof.OS, t.TempDir())
 	old.leadAlone(1)

@@ -14,6 +14,9 @@ func TestRetainedStreamYieldsToData(t *testing.T) {
 	testkit.Long(t)
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		t.Run(policy, func(t *testing.T) {
+			if ranInSubprocess(t) {
+				return
+			}
 			p := beginWithin(t, 96*mb, t.TempDir(), "--managed", "yes", "--maxmemory-policy", policy)
 			p.leadAlone(1)
 			p.group("ERR", "RETAIN g 1 absent:1")
@@ -26,12 +29,11 @@ func TestRetainedStreamYieldsToData(t *testing.T) {
 			if kept() < 25*mb {
 				t.Fatalf("%d bytes are kept", kept())
 			}
-			// Much data, little stream. The node has more room than it was given if an earlier test's memory is
-			// freed late, so the data grows until the stream yields.
+			// Much data, little stream. The data grows until the stream yields.
 			written := int64(1)
 			for ; written <= 300 || kept() >= 2*mb; written++ {
-				if written > 1200 {
-					t.Fatalf("%d bytes are kept beside 300 MB of data", kept())
+				if written > 96*4 {
+					t.Fatalf("%d bytes are kept beside data that fills the room", kept())
 				}
 				p.must(fmt.Sprintf("SETRANGE k%d %d x", written, mb/4-100))
 			}
