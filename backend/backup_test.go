@@ -458,6 +458,49 @@ func TestSnapshotsAreRepeatedAndPruned(t *testing.T) {
 	}
 }
 
+// A goroutine begins each term of the backup. The transaction keeps it out, so the flush falls between two terms.
+// A restore trusts both fields: it would otherwise take an older flush for the last one.
+func TestWritesBetweenTermsAreReported(t *testing.T) {
+	for _, endTerm := range []string{"DEBUG CHANGE-REPL-ID", "DEBUG POPULATE 1"} {
+		t.Run(endTerm, func(t *testing.T) {
+			v := newBackupDir(t)
+			p := begin(t, t.TempDir(), v.flags()...)
+			p.awaitBackup()
+			v.disconnect()
+			defer v.reconnect()
+			p.must("SET unstored 1") // the transaction's own writes reach the stream only after its INFO
+			for _, line := range []string{"MULTI", endTerm, "FLUSHALL", "INFO persistence"} {
+				p.must(line)
+			}
+			wantPendingFlush(t, p.must("EXEC").Elems[2].Text)
+			p.awaitInfo("holdfast_backup_state", "failing")
+			wantPendingFlush(t, p.must("INFO persistence").Text)
+		})
+	}
+}
+
+func TestSuccessorReportsAnInheritedFlush(t *testing.T) {
+	v := newBackupDir(t)
+	m, r := v.pair(v.flags(), v.flags())
+	v.disconnect()
+	m.must("FLUSHALL")
+	r.awaitCopyOf(m)
+	m.sealFor(2)
+	r.leadAlone(2)
+	r.awaitInfo("holdfast_backup_state", "failing")
+	wantPendingFlush(t, r.must("INFO persistence").Text)
+	v.reconnect()
+	r.awaitInfo("holdfast_backup_flush_pending", "0")
+}
+
+func wantPendingFlush(t *testing.T, info string) {
+	t.Helper()
+	f := resp.ParseInfo(info)
+	if age, pending := f["holdfast_backup_age_seconds"], f["holdfast_backup_flush_pending"]; age == "0" || pending != "1" {
+		t.Errorf("the store lacks a flush, but the age is %s and flush_pending is %s", age, pending)
+	}
+}
+
 func TestSilentStoreHoldsUpNothing(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

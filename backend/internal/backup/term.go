@@ -42,11 +42,11 @@ type term struct {
 	snapshots snapshotState
 }
 
-// newTerm begins a term. The engine lock is held.
+// newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
 	t := &term{Uploader: u, dir: u.directory(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
-	t.ctx, t.cancel = context.WithCancel(u.Tasks.Context())
+	t.segments.flush.offset = stamps.WriteEnd() // any write before the term may have been a flush
 	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() {
 		t.unprotected = time.Now()
 	}

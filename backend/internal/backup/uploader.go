@@ -71,6 +71,7 @@ func (u *Uploader) beginIfDue() {
 	adopted := u.Role.Managed && u.Role.ActedEpoch == 0 // sentinels have just taken the node over, and will end its role
 	if u.Role.Kind == role.Master && u.Role.Serving && !adopted && !u.Loading.Load() && !u.hasTerm() && !u.Tasks.Canceled() {
 		u.term = newTerm(u)
+		u.term.ctx, u.term.cancel = context.WithCancel(u.Tasks.Context())
 		u.Tasks.Go(u.term.run)
 	}
 }
@@ -127,8 +128,8 @@ func (u *Uploader) Info() info.Backup {
 	switch {
 	case u.hasTerm():
 		u.term.describe(&b)
-	case u.Role.Kind == role.Master:
-		b.State = info.BackupStarting
+	case u.Role.Kind == role.Master: // clients may write before Run begins the term
+		newTerm(u).describe(&b)
 	default:
 		b.State = info.BackupStandby
 	}

@@ -20,7 +20,7 @@ type Backup struct {
 	URL                        string // empty if the node makes no backup
 	State                      string
 	Oldest                     time.Time // of the oldest write that the store has not accepted; zero if there is none
-	FlushPending               bool      // a FLUSHALL or FLUSHDB is among those writes
+	FlushPending               bool      // a FLUSHALL or FLUSHDB may be among those writes
 	Interval, SnapshotInterval time.Duration
 
 	LastUpload, LastSnapshot, LastGap time.Time
