@@ -93,8 +93,9 @@ func (p *process) refusesRead(code string) {
 // awaitCopyOf waits until the node streams from m and has its data.
 func (p *process) awaitCopyOf(m *process) {
 	p.t.Helper()
+	written := m.offset() // equal data does not show that a write which changed nothing has arrived
 	testkit.Eventually(p.t, "the replica has its master's data", func() bool {
-		return p.info("master_link_status") == "up" && p.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text
+		return p.info("master_link_status") == "up" && p.offset() >= written && p.must("DEBUG DIGEST").Text == m.must("DEBUG DIGEST").Text
 	})
 	if text := p.must("INFO replication").Text; strings.Contains(text, "holdfast_problem") {
 		p.t.Errorf("a problem remains: %s", text)
