@@ -489,6 +489,9 @@ func TestSuccessorReportsAnInheritedFlush(t *testing.T) {
 	r.leadAlone(2)
 	r.awaitInfo("holdfast_backup_state", "failing")
 	wantPendingFlush(t, r.must("INFO persistence").Text)
+	if got := r.info("holdfast_backup_last_snapshot_time"); got != "0" {
+		t.Errorf("the successor has not listed the store, but reports a snapshot of %s", got)
+	}
 	v.reconnect()
 	r.awaitInfo("holdfast_backup_flush_pending", "0")
 }

@@ -69,7 +69,7 @@ func (n *backedUpNode) do(command string) string {
 	return strings.TrimSpace(cli.RawBetween(v, " "))
 }
 
-// write runs commands, and waits until the store has them.
+// write runs commands, and waits until the store and the append-only file have them.
 func (n *backedUpNode) write(commands ...string) {
 	for _, command := range commands {
 		n.do(command)
@@ -77,7 +77,8 @@ func (n *backedUpNode) write(commands ...string) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
 	noError(n.t, poll.Until(ctx, 10*time.Millisecond, func() error {
-		if info := resp.ParseInfo(n.do("INFO persistence")); info["holdfast_backup_state"] != "ok" || info.Int("holdfast_backup_age_seconds") > 0 {
+		info := resp.ParseInfo(n.do("INFO persistence"))
+		if info["holdfast_backup_state"] != "ok" || info.Int("holdfast_backup_age_seconds") > 0 || info.Int("aof_buffer_length") > 0 {
 			return fmt.Errorf("the backup is behind: %v", info)
 		}
 		return nil
@@ -178,12 +179,14 @@ func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
 	startBackedUpNode(t, store).write("SET old 1", "FLUSHALL")
 	group := wantBackup(t, "list "+store, `group (\w+)`)[1]
 	info := func(group, state string, age int) resp.Info {
-		return resp.Info{"holdfast_group": group, "holdfast_backup_state": state,
+		return resp.Info{"holdfast_group": group, "holdfast_backup_state": state, "holdfast_backup_last_snapshot_time": "1000000000",
 			"holdfast_backup_age_seconds": strconv.Itoa(age), "holdfast_backup_interval_seconds": "60"}
 	}
 	failing, lastFlush := info(group, "failing", 100), check.Target{LastFlush: true}
 	slow := info(group, "ok", 30)
 	slow["holdfast_backup_flush_pending"] = "1"
+	promoted := info(group, "failing", 0) // it has not listed the store, and only repeats the previous master's offset
+	promoted["holdfast_backup_last_snapshot_time"] = "0"
 	for name, tc := range map[string]struct {
 		first, later resp.Info
 		target       check.Target
@@ -198,6 +201,9 @@ func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
 		"catches up":       {failing, info(group, "ok", 0), lastFlush, true, ""},
 		"long interval":    {info(group, "ok", 30), info(group, "ok", 42), lastFlush, true, ""},
 		"slow flush":       {slow, slow, lastFlush, true, "refused"},
+		"new master":       {promoted, promoted, lastFlush, true, "refused"},
+		"lists the store":  {promoted, info(group, "ok", 0), lastFlush, true, ""},
+		"snapshots fail":   {info(group, "failing", 0), nil, lastFlush, true, ""},
 		"slow listing":     {info(group, "ok", 4), failing, lastFlush, true, "refused"},
 		"another group":    {info("other", "failing", 100), nil, lastFlush, true, ""},
 	} {

@@ -128,10 +128,12 @@ func (u *Uploader) Info() info.Backup {
 	switch {
 	case u.hasTerm():
 		u.term.describe(&b)
-	case u.Role.Kind == role.Master: // clients may write before Run begins the term
-		newTerm(u).describe(&b)
-	default:
+	case u.Role.Kind != role.Master:
 		b.State = info.BackupStandby
+	case u.store == nil || u.Loading.Load(): // a half-loaded stream would show stored writes as missing
+		b.State = info.BackupStarting
+	default: // clients may write before Run begins the term
+		newTerm(u).describe(&b)
 	}
 	return b
 }

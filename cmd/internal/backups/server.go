@@ -102,10 +102,10 @@ func (s *Source) awaitUploads(ctx context.Context, server Server, target check.T
 }
 
 // hasUploaded reports whether the store has accepted all writes that were older than minAge when the server
-// answered.
+// answered. A new master knows that only once it has found or stored a snapshot: the previous one may have left a gap.
 func hasUploaded(server resp.Info, minAge time.Duration) bool {
 	age := time.Duration(server.Int("holdfast_backup_age_seconds")) * time.Second // rounded up
-	return server["holdfast_backup_state"] != "" && (age == 0 || age <= minAge)
+	return server.Int("holdfast_backup_last_snapshot_time") > 0 && (age == 0 || age <= minAge)
 }
 
 // uploadLag says why the backup lacks writes that a target depends on, or returns "" if it lacks none.
@@ -116,6 +116,9 @@ func uploadLag(server resp.Info, target check.Target, minAge time.Duration) stri
 		return ""
 	}
 	lag := fmt.Sprintf("those of the last %v are not uploaded", time.Duration(age)*time.Second)
+	if server.Int("holdfast_backup_last_snapshot_time") == 0 {
+		lag = "its master has not yet found or stored a snapshot of its data"
+	}
 	if cause := server["holdfast_backup_error"]; cause != "" {
 		lag += " (" + cause + ")"
 	}
