@@ -1,7 +1,6 @@
 package client
 
 import (
-	"errors"
 	"net"
 	"os"
 
@@ -33,11 +32,9 @@ func (c *Conn) Ended() <-chan struct{} {
 	ended := make(chan struct{})
 	go func() { // this goroutine exits when the connection is closed
 		defer close(ended)
-		var b [1]byte
 		_ = raw.Read(func(fd uintptr) (done bool) {
-			n, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
-			waits := errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EINTR)
-			return !waits && n <= 0
+			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: peerClosed}}, 0) // peeking would miss an end behind unread bytes
+			return n > 0
 		})
 	}()
 	return ended
