@@ -16,6 +16,9 @@ const (
 	slowRetry  = time.Minute // for work that is as large as the data
 )
 
+// cancelWait is how long a canceled request may take to end.
+const cancelWait = time.Second
+
 // retry calls try until it succeeds, and keeps its last error in *report. It gives up when the term ends, since the
 // next master continues the backup, or when wanted returns false. wanted may be nil, and runs under the engine lock.
 func (t *term) retry(report *error, longest time.Duration, try func() error, wanted func() bool) (succeeded bool) {
@@ -50,8 +53,8 @@ func (t *term) report(last *error, err error) {
 	}
 }
 
-// request calls the store, which has its own timeouts. It returns when the term is canceled even if the call does
-// not, as on a file system whose server is gone. That call is left behind, so that the node can stop.
+// request calls the store, which has its own timeouts. It returns soon after the term is canceled even if the call
+// does not, as on a file system whose server is gone. That call is left behind, so that the node can stop.
 func (t *term) request(call func() error) error {
 	result := make(chan error, 1)
 	go func() { result <- call() }()
@@ -59,8 +62,12 @@ func (t *term) request(call func() error) error {
 	case err := <-result:
 		return err
 	case <-t.ctx.Done():
-		return t.ctx.Err()
 	}
+	select {
+	case <-result: // a working store is not written after the node has stopped
+	case <-time.After(cancelWait):
+	}
+	return t.ctx.Err()
 }
 
 func (t *term) list() (*archive.Catalog, error) {
