@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -218,6 +219,11 @@ func found(t *testing.T, n, acks int, flags ...string) []*process {
 		t.Fatal("the master does not serve though its holders are committed")
 	}
 	settle(t, m, all[1:]...)
+	for _, r := range all[1:] {
+		if slices.Contains(flags, "--appendonly") {
+			r.rewritten() // the test's first writes would otherwise be in the base file, and not in a restarted node's backlog
+		}
+	}
 	return all
 }
 

@@ -100,7 +100,9 @@ func TestReplaceSentinels(t *testing.T) {
 	c.refused(ask, "cannot reach a new sentinel at nowhere:1", "SENTINEL", "RAFT", "ADD", "s9", "nowhere:1")
 	c.refused(ask, "is "+dead+" already", "SENTINEL", "RAFT", "ADD", "s9", dead+":1")
 	c.stop(dead)
-	c.lists(ask, strings.Replace("s1 s1:1 follower yes, s2 s2:1 follower yes, s3 s3:1 follower yes", dead+":1 follower yes", dead+":1 follower no", 1))
+	oneSilent := strings.Replace("s1 s1:1 follower yes, s2 s2:1 follower yes, s3 s3:1 follower yes", dead+":1 follower yes", dead+":1 follower no", 1)
+	c.lists(ask, oneSilent)
+	c.lists(c.leader().id, oneSilent) // the leader decides, and a follower also lists as silent whom it has not heard of yet
 	c.refused(ask, "no majority would be left", "SENTINEL", "RAFT", "REMOVE", ask)
 
 	if err := c.newcomerAt("s4", "s4:1", ask); err != nil {
