@@ -26,6 +26,10 @@ type ProxyConfig struct {
 	ClusterSplit     bool     `conf:"cluster-split"`     // split MGET, MSET and similar commands by slot
 	ClusterRehearsal string   `conf:"cluster-rehearsal"` // off | count | refuse
 
+	// The address that moves between the machines of `holdfast serve`. It is not among BindAddrs.
+	FloatingAddress     string `conf:"floating-address"`      // as netip.Addr prints it; empty: none
+	FloatingAddressHook string `conf:"floating-address-hook"` // the path of a program
+
 	// What happens to a subscriber that may miss messages, unless the back end is a group.
 	SubscriberGaps string `conf:"subscriber-gaps"` // allow | close
 

@@ -14,6 +14,9 @@ var proxyTable = []Directive{
 	{Name: "cluster-split", Type: Bool, Default: "yes", In: Proxy, Doc: "split MGET, MSET, DEL, UNLINK, EXISTS and TOUCH by slot, which is not atomic. Otherwise their keys must share a slot"},
 	{Name: "cluster-rehearsal", Type: Enum, Default: "off", Enum: []string{"off", "count", "refuse"}, In: Proxy, Doc: "before a move to a cluster, what to do with requests that a cluster would refuse: count them, refuse them, or nothing (off)"},
 
+	{Name: "floating-address", Type: String, In: Proxy, Doc: "with holdfast serve: an unused IPv4 or IPv6 address, the same on every machine, that the group keeps on a machine whose proxy works"},
+	{Name: "floating-address-hook", Type: String, In: Proxy, Doc: "a program that moves floating-address through a cloud's API. Its arguments are take or release, and the address"},
+
 	{Name: "subscriber-gaps", Type: Enum, Default: "allow", Enum: []string{"allow", "close"}, In: Proxy, Flags: Mutable, Doc: "with a fixed master, Redis Sentinel or a cluster, what happens to a subscriber that may miss messages when its master changes: it stays connected (allow), or it is closed (close)"},
 
 	{Name: "read-policy", Type: Enum, Default: "prefer-replica", Enum: []string{"master", "prefer-replica", "replica", "nearest"}, In: Proxy, Flags: Mutable, Doc: "which nodes answer reads: master, replica, prefer-replica (the master only if no replica can), or nearest (the node that answers fastest). With cluster, the default is master"},

@@ -292,6 +292,7 @@ func (v validator) proxy(c *ProxyConfig) {
 	case dynamic && len(c.Replicas) > 0:
 		v.fault("replicas", "can only be used with master: with sentinels, replicas are discovered")
 	}
+	v.floatingAddress(c)
 	for _, entry := range c.ClusterAddressMap {
 		from, to, _ := strings.Cut(entry, "=")
 		if !(isHost(from) && isHost(to)) && !(isHostPort(from) && isHostPort(to)) {

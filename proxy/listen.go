@@ -3,6 +3,8 @@ package proxy
 import (
 	"crypto/tls"
 	"net"
+	"net/netip"
+	"slices"
 
 	"holdfast/backend/netio"
 	"holdfast/conf"
@@ -10,10 +12,8 @@ import (
 
 func listenAddrs(cfg *conf.ProxyConfig) []string {
 	var all []string
-	for _, bind := range cfg.BindAddrs() {
-		if bind.Optional && !canListen(bind.Join(0)) {
-			continue
-		}
+	binds := slices.DeleteFunc(cfg.BindAddrs(), func(b conf.BindAddr) bool { return b.Optional && !canListen(b.Join(0)) })
+	for _, bind := range withFloating(binds, cfg.FloatingAddress) {
 		if cfg.Port != 0 {
 			all = append(all, "tcp://"+bind.Join(cfg.Port))
 		}
@@ -25,6 +25,19 @@ func listenAddrs(cfg *conf.ProxyConfig) []string {
 		all = append(all, "unix://"+cfg.UnixSocket)
 	}
 	return all
+}
+
+// withFloating adds the floating address, if there is one, unless the wildcard of its family includes it.
+func withFloating(binds []conf.BindAddr, floating string) []conf.BindAddr {
+	addr, err := netip.ParseAddr(floating)
+	includes := func(b conf.BindAddr) bool {
+		host, _ := netip.ParseAddr(b.Host)
+		return host.IsUnspecified() && host.Is4() == addr.Is4()
+	}
+	if err != nil || slices.ContainsFunc(binds, includes) {
+		return binds
+	}
+	return append(binds, conf.BindAddr{Host: floating})
 }
 
 // canListen reports whether this machine has the address.
@@ -39,7 +52,7 @@ func canListen(addr string) bool {
 
 // loadTLS reads the certificates for the listener, and for connections to nodes and sentinels.
 func (p *Proxy) loadTLS() (err error) {
-	p.tls.Store(p.cfg.TLSNaming())
+	p.tls.Store(p.cfg.TLSNaming(p.cfg.FloatingAddress))
 	settings := p.tls.Load
 	if p.certificates.Group, err = netio.NewGroupTLS(settings, p.log); err != nil {
 		return err

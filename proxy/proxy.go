@@ -81,7 +81,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	p.memory = memlimit.Open()
 	p.server = netio.NewServer(netio.Options{
 		Addrs: listenAddrs(cfg), Loops: p.settings.Loops, Accept: func(c *netio.Conn) netio.Session { return p.engine.Accept(c) },
-		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS,
+		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS, FreeBind: cfg.FloatingAddress,
 	})
 	p.engine = engine.New(engine.Shared{
 		Config: cfg, Log: log, Settings: p.settings, Nodes: &p.nodes, Monitor: p.monitor, Server: p.server, Memory: p.memory,

@@ -47,6 +47,10 @@ func (in *Inherited) take(matches func(net.Addr) bool) net.Listener {
 
 // Listen is net.Listen for the TCP networks. It returns an inherited listener if one has the address.
 func (in *Inherited) Listen(network, at string) (net.Listener, error) {
+	return in.listen(net.ListenConfig{}, network, at)
+}
+
+func (in *Inherited) listen(cfg net.ListenConfig, network, at string) (net.Listener, error) {
 	want, err := resolver.Default.Resolve(context.Background(), network, at)
 	if err != nil {
 		return nil, err
@@ -58,21 +62,27 @@ func (in *Inherited) Listen(network, at string) (net.Listener, error) {
 	}); ln != nil {
 		return ln, nil
 	}
-	ln, err := net.Listen(network, want.String())
+	ln, err := cfg.Listen(context.Background(), network, want.String())
 	if errors.Is(err, syscall.EADDRINUSE) && len(in.unused) > 0 {
-		return in.listenBeside(network, want.String())
+		return in.listenBeside(cfg, network, want.String())
 	}
 	return ln, err
 }
 
 // listenBeside listens on an address that overlaps an inherited one, as 0.0.0.0 overlaps 127.0.0.1.
 // The kernel allows that while both sockets have SO_REUSEPORT.
-func (in *Inherited) listenBeside(network, at string) (net.Listener, error) {
+func (in *Inherited) listenBeside(plain net.ListenConfig, network, at string) (net.Listener, error) {
 	for _, ln := range in.unused {
 		reusePort(ln, 1)
 		defer reusePort(ln, 0)
 	}
-	cfg := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error { return setReusePort(raw, 1) }}
+	cfg := plain
+	cfg.Control = func(network, at string, raw syscall.RawConn) (err error) {
+		if plain.Control != nil {
+			err = plain.Control(network, at, raw)
+		}
+		return errors.Join(err, setReusePort(raw, 1))
+	}
 	ln, err := cfg.Listen(context.Background(), network, at)
 	if err == nil {
 		reusePort(ln, 0)

@@ -127,9 +127,12 @@ func (s *Server) open(addr string) (listener, error) {
 	scheme, at, _ := strings.Cut(addr, "://")
 	var ln net.Listener
 	var err error
-	switch {
+	switch host, _, _ := net.SplitHostPort(at); {
 	case scheme == "unix":
 		ln, err = s.inherited.listenUnix(at, s.opts.UnixPerm)
+	case host != "" && host == s.opts.FreeBind:
+		ln, err = s.inherited.listen(freeBinding(), networkOf(at), at)
+		err = Advised(err)
 	case len(s.inherited.unused) > 0:
 		ln, err = s.inherited.Listen(networkOf(at), at)
 		err = Advised(err)

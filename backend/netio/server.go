@@ -44,6 +44,9 @@ type Options struct {
 	KeepAlive time.Duration
 	// Log receives gnet's log messages; nil means slog.Default().
 	Log *slog.Logger
+
+	// FreeBind is an IP address in Addrs on which the server listens even while the machine does not have it.
+	FreeBind string
 }
 
 // Server runs event loops and accepts clients on them.

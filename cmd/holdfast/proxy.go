@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -57,6 +59,9 @@ func proxyCommand() *cobra.Command {
 		`Proxy accepts connections from Redis clients, sends writes to the master and reads
 to replicas, and holds requests during a failover.`,
 		func(settings *conf.Settings[conf.ProxyConfig], log *slog.Logger) (component, error) {
+			if settings.Config().FloatingAddress != "" && os.Getenv(serve.MachineEnv) == "" {
+				return nil, errors.New("floating-address works only under holdfast serve, which moves the address: set it there, or remove it")
+			}
 			if settings.Config().CPUScheduling == "batch" {
 				if err := netio.Batch(); err != nil { // not fatal: a container may forbid SCHED_BATCH, and the proxy is only slower without it
 					log.Warn(err.Error())

@@ -60,6 +60,7 @@ func (o *options) findSelf(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot list this machine's addresses: %w; name it with --address", err)
 	}
+	own = slices.DeleteFunc(own, func(a net.Addr) bool { n, ok := a.(*net.IPNet); return ok && n.IP.Equal(o.floating()) })
 	found := without(view.All(o.peers, func(host string) string {
 		if isOwn(ctx, host, own) {
 			return host

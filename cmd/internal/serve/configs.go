@@ -38,6 +38,9 @@ func (c *configs) checkExposure() error {
 			return errNoPassword
 		}
 	}
+	if len(c.proxy.Passwords) == 0 && c.proxy.FloatingAddress != "" {
+		return errNoPassword
+	}
 	if len(c.sentinel.Passwords) == 0 && !isLoopback(hostOf(c.sentinel.Raft.Listen)) {
 		return errNoPassword
 	}

@@ -45,7 +45,7 @@ func isMisplaced(key string) bool {
 
 // paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
 // read the proxy's configuration from other working directories.
-var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca"}
+var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca", hookKey}
 
 // add records a value. The values of a repeatable flag, such as --user, accumulate.
 func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag bool) {
@@ -59,7 +59,9 @@ func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag boo
 		o.overridden.Add(kind, d.Name, earlier)
 	}
 	o.settings = slices.DeleteFunc(o.settings, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == d.Name })
-	o.settings.Add(kind, d.Name, text)
+	if text != "" || d.Name != floatingKey && d.Name != hookKey { // 0.2.0 would refuse even an empty value
+		o.settings.Add(kind, d.Name, text)
+	}
 }
 
 var (

@@ -109,6 +109,9 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 	if p.options, err = parse(args); err != nil {
 		return p, err
 	}
+	if err := p.checkFloating(); err != nil {
+		return p, err
+	}
 	before, err := readRecord(p.dir)
 	if err != nil {
 		return p, err
@@ -226,8 +229,11 @@ func (m *machine) start(kind conf.Part) error {
 	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
 	m.locateAdmin(kind)
-	if kind == conf.Sentinel {
+	switch kind {
+	case conf.Sentinel:
 		cmd.Env = append(os.Environ(), m.plan.users.Env...)
+	case conf.Proxy:
+		cmd.Env = append(os.Environ(), MachineEnv+"="+m.plan.self)
 	}
 	return m.services[kind].Start(cmd)
 }

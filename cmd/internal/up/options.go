@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/supervise"
@@ -116,6 +117,8 @@ var reserved = map[string]string{
 func checkAllowed(t supervise.Target) error {
 	instead, ok := reserved[t.Key]
 	switch {
+	case strings.HasPrefix(t.Name, "floating-address"):
+		return fmt.Errorf("%s is for a group of several machines: use holdfast serve on each", t.Name)
 	case !ok:
 		return nil
 	case instead == "":
