@@ -18,6 +18,10 @@ type ProxyConfig struct {
 	Master       string   `conf:"master"` // host:port of a fixed master, for use without sentinels
 	Replicas     []string `conf:"replicas"`
 
+	// Join is a token, from this directive or JoinFile. It takes the place of Sentinels, Group and the proxy's logins.
+	Join     string `conf:"join"`
+	JoinFile string `conf:"join-file"`
+
 	// ClusterAddressMap has entries of the form ANNOUNCED=REACHABLE. Despite its name, it applies to every back end.
 	ClusterAddressMap []string `conf:"address-map"`
 

@@ -45,7 +45,7 @@ func secretInEnvironment(directive string) string {
 
 // namesSecret matches text that may contain the name of a Secret directive, even a misspelled one. Errors do not quote
 // what follows such a name.
-var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir`).MatchString
+var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir|join`).MatchString
 
 // withoutSecret makes a word of the configuration safe to quote in an error. For example,
 // "requirepass=x" becomes "requirepass=…", and a URL loses its login and its parameters, which can be keys.
@@ -86,6 +86,9 @@ var (
 func isPassword(key, value string) bool {
 	if strings.EqualFold(key, "user") {
 		return hasPasswordRule(value)
+	}
+	if strings.EqualFold(key, "join") { // a proxy's is a token, and a sentinel's an address
+		return strings.HasPrefix(value, "hf1_")
 	}
 	return value != "" && namesPassword(key)
 }

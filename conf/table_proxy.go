@@ -5,6 +5,8 @@ package conf
 var proxyTable = []Directive{
 	{Name: "sentinels", Type: Addrs, Min: 1, In: Proxy, Doc: "addresses (host:port) of all sentinels"},
 	{Name: "group", Type: String, In: Proxy, Doc: "name of the group, as the sentinels monitor it. Required with sentinels"},
+	{Name: "join", Type: String, In: Proxy, Flags: Secret, Doc: "a token from holdfast token create, instead of sentinels, group, password and tls-group-ca. consistency then defaults to fresh. Default: the environment variable HOLDFAST_JOIN"},
+	{Name: "join-file", Type: String, In: Proxy, Doc: "file that holds the token of join"},
 	{Name: "sentinel-kind", Type: Enum, Default: "auto", Enum: []string{"auto", "holdfast", "redis"}, In: Proxy, Doc: "which sentinels to follow: holdfast, redis (also Valkey's), or auto (either, but never back from Holdfast's to Redis's)"},
 	{Name: "master", Type: Addr, Min: 1, In: Proxy, Doc: "without sentinels: address of the master"},
 	{Name: "replicas", Type: Addrs, Min: 1, In: Proxy, Doc: "without sentinels: addresses of its replicas"},

@@ -8,12 +8,12 @@ var unused = []struct {
 	while map[string]string
 	why   string
 }{
-	{"group sentinel-kind sentinel-user sentinel-pass", map[string]string{"sentinels": ""}, "it applies only with sentinels"},
+	{"group sentinel-kind sentinel-user sentinel-pass", map[string]string{"sentinels": "", "join": ""}, "it applies only with sentinels"},
 	{"cluster-split", map[string]string{"cluster": "", "cluster-rehearsal": "off"}, "it applies only with cluster or cluster-rehearsal"},
-	{"cluster-rehearsal", map[string]string{"sentinels": "", "master": ""}, "the back end is a cluster already"},
+	{"cluster-rehearsal", map[string]string{"sentinels": "", "join": "", "master": ""}, "the back end is a cluster already"},
 	{"subscriber-gaps", map[string]string{"sentinel-kind": "holdfast", "master": "", "cluster": ""}, "a group's subscribers miss no messages"},
 	{"read-policy", map[string]string{"consistency": "strong"}, "with consistency strong, the master answers all reads"},
-	{"read-policy", map[string]string{"consistency": "fresh", "sentinels": ""}, "with consistency fresh and without sentinels, the master answers all reads"},
+	{"read-policy", map[string]string{"consistency": "fresh", "sentinels": "", "join": ""}, "with consistency fresh and without sentinels, the master answers all reads"},
 	{"client-rate-burst", map[string]string{"client-rate-limit": "0"}, "it applies only with client-rate-limit"},
 	{"unixsocketperm", map[string]string{"unixsocket": ""}, "it applies only with unixsocket"},
 	{"backup-credentials", map[string]string{"backup-url": ""}, "it applies only with backup-url"},

@@ -281,6 +281,8 @@ func (v validator) monitor(c *SentinelConfig, m *Monitor) {
 func (v validator) proxy(c *ProxyConfig) {
 	dynamic, static := len(c.Sentinels) > 0, c.Master != ""
 	switch {
+	case c.Join != "" || c.JoinFile != "":
+		v.join(c)
 	case len(c.Cluster) > 0:
 		v.cluster(c)
 	case dynamic && static:

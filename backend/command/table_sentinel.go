@@ -32,6 +32,7 @@ var sentinelCommands = []*Command{
 		ofSentinel("set", -5),
 		ofSentinel("simulate-failure", -3),
 		ofSentinel("slaves", 3),
+		ofSentinel("token", -4),
 	}},
 	{Name: "holdfast", Arity: -2, Flags: Admin, Cats: CatHoldfast | CatAdmin | CatDangerous, Subs: []*Command{
 		native("failovers", 3, 0),

@@ -6,7 +6,7 @@
 // the cross-certificate, so the holders of the file from before and after Rotate accept each other, and so do those
 // from before and after Retire. Those from before Rotate and after Retire do not.
 //
-// There is no revocation. Whoever can read the file can act as a component.
+// Whoever can read the file can act as a component. Only the certificates of tokens can be revoked, by the sentinels.
 package groupca
 
 import (

@@ -1,6 +1,7 @@
 package groupca
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -29,10 +30,15 @@ func IsComponent(cert *x509.Certificate) bool {
 
 // Verify checks that the chain that a peer presented is that of a component of the group.
 func (ca *CA) Verify(chain []*x509.Certificate, now time.Time) error {
+	return VerifyComponent(ca.trusted, chain, now)
+}
+
+// VerifyComponent is CA.Verify for those who have only the certificates of the trusted CAs.
+func VerifyComponent(trusted, chain []*x509.Certificate, now time.Time) error {
 	if len(chain) == 0 {
 		return errors.New("the peer presented no certificate")
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: ca.Pool(), Intermediates: pool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: pool(trusted), Intermediates: pool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	if err == nil && !IsComponent(chain[0]) {
 		return ErrNotComponent
 	}
@@ -63,21 +69,28 @@ func (ca *CA) Application(name string, lifetime time.Duration, now time.Time) (t
 }
 
 func (ca *CA) issue(template *x509.Certificate, lifetime time.Duration, now time.Time) (tls.Certificate, error) {
-	if err := ca.validAt(now); err != nil {
-		return tls.Certificate{}, err
-	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
+		return tls.Certificate{}, err
+	}
+	issued, err := ca.certify(template, key.Public(), lifetime, now)
+	issued.PrivateKey = key
+	return issued, err
+}
+
+// certify returns the chain for a public key.
+func (ca *CA) certify(template *x509.Certificate, public crypto.PublicKey, lifetime time.Duration, now time.Time) (tls.Certificate, error) {
+	if err := ca.validAt(now); err != nil {
 		return tls.Certificate{}, err
 	}
 	// A certificate has whole seconds. Rounding down would take most of a very short lifetime.
 	template.NotBefore, template.NotAfter = now.Add(-Backdate), now.Add(lifetime+time.Second-1)
 	template.KeyUsage, template.BasicConstraintsValid = x509.KeyUsageDigitalSignature, true
-	leaf, err := ca.sign(template, key.Public())
+	leaf, err := ca.sign(template, public)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	issued := tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}
+	issued := tls.Certificate{Certificate: [][]byte{leaf.Raw}, Leaf: leaf}
 	for _, c := range ca.cross {
 		if now.Before(c.NotAfter) {
 			issued.Certificate = append(issued.Certificate, c.Raw)

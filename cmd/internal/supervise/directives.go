@@ -61,13 +61,13 @@ func Route(key string, allow func(Target) error) (targets []Target, _ error) {
 	kinds, key := kindsOf(key)
 	for _, kind := range kinds {
 		t := Target{cmp.Or(conf.Lookup(kind, key), conf.Lookup(kind, MonitorPrefix+key)), kind, key, len(kinds) > 1}
-		if t.Directive == nil {
+		if t.Directive == nil || kind == conf.Proxy && t.Name == "join" && t.Shared { // the sentinel's join is meant
 			continue
 		}
 		if err := allow(t); err != nil {
 			return nil, err
 		}
-		if slices.Contains(derived, t.Name) {
+		if slices.Contains(derived, t.Name) || kind == conf.Proxy && strings.HasPrefix(t.Name, "join") {
 			return nil, ErrDerived
 		}
 		targets = append(targets, t)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/groupca"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/resp"
 )
@@ -20,6 +21,7 @@ type conn struct {
 	slot   *admission.Slot
 	id     int64
 	since  time.Time
+	bearer groupca.Bearer // set if the peer is a proxy that joined with a token; server.mu guards the change
 
 	in       resp.Requests
 	buf      []byte

@@ -49,6 +49,9 @@ var kinds = map[string]func() Command{
 	"leave":   func() Command { return new(Leave) },
 	"free":    func() Command { return new(Free) },
 	"remove":  func() Command { return new(Remove) },
+	"grant":   func() Command { return new(Grant) },
+	"redeem":  func() Command { return new(Redeem) },
+	"revoke":  func() Command { return new(Revoke) },
 }
 
 // KindOf returns a command's name in the log, which is the name of its type in lower case.

@@ -178,6 +178,10 @@ type Group struct {
 
 	Retired map[string]string `json:"retired,omitempty"` // node IDs of removed machines, by address; once forgotten, such a node is not added again
 
+	Tokens        map[string]Token `json:"tokens,omitempty"`         // by name; never changed in place
+	TokensVersion uint64           `json:"tokens_version,omitempty"` // rises with each change of TokenIDs
+	RevokedTokens []string         `json:"revoked_tokens,omitempty"` // the latest IDs, only to tell their proxies why they are refused
+
 	Reason  string `json:"reason,omitempty"` // what the group is waiting for, as text for operators
 	Version uint64 `json:"version"`          // version of the topology sent to proxies; incremented when the topology changes
 }

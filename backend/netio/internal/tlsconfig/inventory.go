@@ -84,6 +84,9 @@ func (v *Inventory) List() (all Certificates) {
 // name that lasts longer is its successor.
 func (g *Group) noteApplication(s tls.ConnectionState) error {
 	const maxNames = 1000
+	if err := refuseBearer(s); err != nil {
+		return err
+	}
 	g.noting.Lock()
 	defer g.noting.Unlock()
 	for _, chain := range s.VerifiedChains {

@@ -3,6 +3,7 @@
 package tlsconfig
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -21,7 +22,7 @@ func Server(settings func() *conf.TLS) (*tls.Config, error) {
 
 // buildServer leaves the certificate and the check for a CA to Group.complete if issued is set.
 func buildServer(t *conf.TLS, issued bool) (_ *tls.Config, trusted Certificates, err error) {
-	cfg := &tls.Config{SessionTicketsDisabled: !t.SessionCaching}
+	cfg := &tls.Config{SessionTicketsDisabled: !t.SessionCaching, VerifyConnection: refuseBearer}
 	if !issued {
 		cert, err := keyPair(t.CertFile, t.KeyFile, t.KeyFilePass)
 		if err != nil {
@@ -106,7 +107,7 @@ func signedBy(roots *x509.CertPool) func(tls.ConnectionState) error {
 			o.Intermediates.AddCert(c)
 		}
 		_, err := s.PeerCertificates[0].Verify(o)
-		return err
+		return cmp.Or(err, refuseBearer(s))
 	}
 }
 
