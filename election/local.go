@@ -75,6 +75,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 			snap.Groups[name] = api.Group{Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now)}
 			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
 			snap.Conditions = append(snap.Conditions, failover.SizeAdvice(g, len(state.Sentinels)).InGroup(name)...)
+			m.floating.describe(snap, state, g)
 		}
 	}
 	return snap

@@ -25,6 +25,7 @@ type monitored struct {
 	nodes     map[string]*node
 	answers   *failover.Answers // the nodes' replies, on which the raft leader bases failover decisions; nil on a follower
 	shortcuts shortcuts
+	floating  floatingAddress
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
 	strangers protocol.Strangers   // nodes of other groups found at this group's addresses
 }

@@ -19,6 +19,7 @@ import (
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/engine"
+	"holdfast/proxy/internal/floating"
 	"holdfast/proxy/internal/functions"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
@@ -42,6 +43,8 @@ type Proxy struct {
 	monitor  *monitor.Monitor
 	engine   *engine.Engine
 	report   *report.Report
+	floating *floating.Clients // nil without floating-address
+	keeper   *floating.Keeper  // nil without UseAddressAgent
 
 	server       *netio.Server
 	serverTLS    *tls.Config              // for the TLS listener; nil without one
@@ -78,14 +81,14 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
 		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates,
 	}
-	p.memory = memlimit.Open()
+	p.memory, p.floating = memlimit.Open(), floatingClients(cfg)
 	p.server = netio.NewServer(netio.Options{
 		Addrs: listenAddrs(cfg), Loops: p.settings.Loops, Accept: func(c *netio.Conn) netio.Session { return p.engine.Accept(c) },
 		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS, FreeBind: cfg.FloatingAddress,
 	})
 	p.engine = engine.New(engine.Shared{
 		Config: cfg, Log: log, Settings: p.settings, Nodes: &p.nodes, Monitor: p.monitor, Server: p.server, Memory: p.memory,
-		Tasks: p.tasks, Rehearsed: p.report.Rehearsed, Info: p.report.Info,
+		Tasks: p.tasks, Rehearsed: p.report.Rehearsed, Info: p.report.Info, Floating: p.floating,
 	})
 	p.report.Loops = p.engine
 	return p, nil
@@ -106,6 +109,9 @@ func (p *Proxy) Start() error {
 		return err
 	}
 	p.log.Info("proxy ready", "addr", strings.Join(listenAddrs(p.cfg), " "), "consistency", p.cfg.Consistency, "read-policy", p.cfg.ReadPolicy)
+	if p.keeper != nil {
+		p.keeper.Start()
+	}
 	p.takeClients()
 	return nil
 }
@@ -169,6 +175,9 @@ func (p *Proxy) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		p.linger()
+		if p.keeper != nil {
+			p.keeper.Leave()
+		}
 		p.engine.Drain()
 		return p.Close()
 	case <-p.replaced:

@@ -49,6 +49,9 @@ type Topology struct {
 	// unknown, as with sentinels of earlier releases.
 	LosslessFrom uint64 `json:"lossless_from,omitempty"`
 
+	// Floating names the holder of the floating address.
+	Floating Floating `json:"floating,omitzero"`
+
 	// RedisTerm is 0 unless a proxy has derived the topology from Redis Sentinel, in which case Epoch is 0.
 	// That proxy raises RedisTerm whenever the master is replaced or restarts.
 	RedisTerm uint32 `json:"redis_term,omitempty"`

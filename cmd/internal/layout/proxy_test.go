@@ -23,13 +23,14 @@ var proxyArrows = map[string][]string{
 	"nodeconn":      {"discovery"},
 	"settings":      {"nodeconn", "discovery"},
 	"monitor":       {"nodeconn", "discovery"},
+	"floating":      {"nodeconn"},
 	"functions":     {"nodeconn"},
 	"statuspage":    {"nodeconn"},
-	"report":        {"monitor", "statuspage", "nodeconn", "discovery"},
+	"report":        {"floating", "monitor", "statuspage", "nodeconn", "discovery"},
 	"reload":        {"statuspage", "discovery"},
 	"link":          {"reload"},
 	"subscriber":    {"link", "reload"},
-	"engine":        {"link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
+	"engine":        {"floating", "link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
 }
 
 func TestProxyPackagesPointInOneDirection(t *testing.T) {

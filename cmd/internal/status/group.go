@@ -149,4 +149,10 @@ func printSummary(w io.Writer, p *groupStatus) {
 	if waits != "" {
 		fmt.Fprintf(w, "  waits: %s\n", waits)
 	}
+	for _, s := range p.Sentinels {
+		if addr, holder := s.FloatingAddress(p.Name); holder != "" && holder == t.Floating.Holder {
+			fmt.Fprintf(w, "  floating address: %s, held by %s\n", addr, holder)
+			break
+		}
+	}
 }

@@ -28,6 +28,7 @@ import (
 	"holdfast/election/internal/history"
 	"holdfast/election/internal/localconf"
 	"holdfast/election/internal/scripts"
+	"holdfast/election/topology"
 )
 
 // Options holds what a Server shares with the rest of the sentinel. All of it is safe for concurrent use.
@@ -69,6 +70,8 @@ type Local interface {
 	Verdict(name string) health.Verdict
 	// WhyLeaderless explains why there has been no leader for some time, or returns "". It does not block.
 	WhyLeaderless() string
+	// Float records the heartbeat of a proxy with floating-address, and answers it.
+	Float(name string, r topology.FloatingReport) (topology.FloatingReply, error)
 	// DialPeer opens an authenticated connection to another sentinel of the same raft cluster.
 	DialPeer(ctx context.Context, addr string) (*client.Conn, error)
 	// SimulateFailure replaces the flags of SENTINEL SIMULATE-FAILURE.

@@ -33,6 +33,8 @@ func holdfast(c *conn, args [][]byte) {
 		c.verdict(string(args[1]), string(args[2]))
 	case sub == "OUTAGE" && len(args) == 3:
 		c.outage(string(args[1]), string(args[2]))
+	case sub == "FLOAT" && len(args) == 3:
+		c.float(string(args[1]), args[2])
 	case sub == "INTRODUCE":
 		c.introduce(args[1:])
 	case sub == "LEAD" && len(args) > 1:

@@ -136,6 +136,7 @@ func infoSentinel(c *conn) string {
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())
 	fmt.Fprintf(&b, "holdfast_unreached_sentinels:%s\r\n", keysWhere(snap.Peers, func(p Peer) bool { return p.Down || p.Refuses }))
 	b.WriteString(snap.Conditions.InfoLines())
+	b.WriteString(floatingInfo(snap, state))
 	for i, name := range state.Names() {
 		g := state.Groups[name]
 		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+

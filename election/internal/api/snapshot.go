@@ -50,6 +50,8 @@ type Group struct {
 	Nodes    map[string]Node // by address
 	WaitsFor string          // why the group has had no master for some time, or ""
 	Refused  []string        // one message for each node whose request to join was refused
+
+	AddressHeld bool // the committed holder of the floating address reports that it has it
 }
 
 // Node is the locally observed status of a master or a replica.

@@ -47,6 +47,7 @@ var kinds = map[string]func() Command{
 	"raise":   func() Command { return new(Raise) },
 	"move":    func() Command { return new(Move) },
 	"leave":   func() Command { return new(Leave) },
+	"float":   func() Command { return new(Float) },
 	"free":    func() Command { return new(Free) },
 	"remove":  func() Command { return new(Remove) },
 	"grant":   func() Command { return new(Grant) },

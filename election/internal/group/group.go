@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/election/topology"
 )
 
 // Phase is a group's position in the failover state machine.
@@ -171,6 +172,8 @@ type Group struct {
 	ZoneDegraded bool `json:"zone_degraded,omitempty"` // the master's zone alone can acknowledge a write, and +zone-degraded was published
 
 	LongestLease time.Duration `json:"longest_lease"` // longest time for which the sentinels may have allowed the current master to serve without hearing from them again
+
+	Floating topology.Floating `json:"floating,omitzero"`
 
 	Starts   []Start            `json:"starts"`
 	Nodes    map[string]Node    `json:"nodes"`    // every node ever seen, by address

@@ -19,6 +19,7 @@ func (g *Group) Topology() *topology.Topology {
 		Replicas:  []topology.Node{},
 		WriteAcks: g.Holders.N,
 		Degraded:  g.Degraded,
+		Floating:  g.Floating,
 	}
 	if t.Epoch > 0 { // omit the group ID until there has been a master: it may still change, which would raise the topology's Version here but not on older sentinels
 		t.GroupID = g.ID

@@ -22,6 +22,8 @@ func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
 	c.access.certificateLogin = certificateLogin(c)
 	l.memory.spend(clientOverhead + conn.TLSFootprint())
 	l.clients[c.id] = c
+	eng.floating.Add(conn)
+	c.leaving = eng.awaitsMove(c)
 	l.stats.Connections++
 	return c
 }

@@ -270,6 +270,7 @@ func (c *client) Closed(*netio.Conn, error) {
 	delete(c.loop.halfClosed, c)
 	c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 	c.loop.engine.clients.Add(-1)
+	c.loop.engine.floating.Remove(c.conn)
 	c.queues.key.tracker.close()
 	c.queues.sessions--
 	if c.router.isBusy() {

@@ -9,10 +9,17 @@ func (c *client) closeWhenAnswered() {
 // closeIfDone closes the connection if the client has all its replies and is either marked for closing
 // or has shut down its sending side.
 func (c *client) closeIfDone() {
-	if c.leaving && c.pending == 0 && !c.awaitsAnswer && c.completion == nil || c.halfClosed && c.hasAllReplies() {
+	if c.isDrained() || c.halfClosed && c.hasAllReplies() {
 		c.loop.fence.release(c)
-		c.conn.CloseAfterWrite()
+		if !c.loop.engine.awaitsMove(c) {
+			c.conn.CloseAfterWrite()
+		}
 	}
+}
+
+// isDrained reports whether no further request of the client will run, and those that did are answered.
+func (c *client) isDrained() bool {
+	return c.leaving && c.pending == 0 && !c.awaitsAnswer && c.completion == nil
 }
 
 // logOut closes a client whose credentials the master no longer accepts, so that it can reconnect and log

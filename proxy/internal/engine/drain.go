@@ -16,6 +16,9 @@ func (eng *Engine) Drain() {
 	if err := eng.server.Listen(nil); err != nil { // the server has already stopped
 		return
 	}
+	if eng.quiescing.Load() { // the address has moved
+		eng.CloseFloating()
+	}
 	enough := time.NewTimer(eng.cfg.DrainTimeout)
 	defer enough.Stop()
 	for eng.clients.Load() > 0 {
@@ -35,12 +38,17 @@ func (eng *Engine) Drain() {
 // closeAnswered closes every client after its last reply.
 func (l *loop) closeAnswered() {
 	for _, c := range l.clients {
-		if awaitsRound := c.stalled && c.reads.round.waitsFor == c.input.to; !c.leaving && !awaitsRound {
-			c.closeWhenAnswered()
-		}
-		if !c.closed {
-			c.unblocker.unblock(c.current)
-		}
+		drain(c)
+	}
+}
+
+// drain stops reading from c, and withdraws its blocked request. It must be repeated until c is drained.
+func drain(c *client) {
+	if awaitsRound := c.stalled && c.reads.round.waitsFor == c.input.to; !c.leaving && !awaitsRound {
+		c.closeWhenAnswered()
+	}
+	if !c.closed {
+		c.unblocker.unblock(c.current)
 	}
 }
 

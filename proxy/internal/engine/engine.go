@@ -11,6 +11,7 @@ import (
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/floating"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
@@ -30,9 +31,10 @@ type Shared struct {
 	Monitor   *monitor.Monitor
 	Server    *netio.Server // runs the event loops, and passes new connections to Accept
 	Memory    *memlimit.Limit
-	Tasks     *tasks.Group     // owns the goroutines that do blocking work for a client
-	Rehearsed *rehearsal.Tally // counts the requests that cluster-rehearsal finds
-	Info      func() string    // returns the text of INFO proxy without blocking
+	Tasks     *tasks.Group      // owns the goroutines that do blocking work for a client
+	Rehearsed *rehearsal.Tally  // counts the requests that cluster-rehearsal finds
+	Floating  *floating.Clients // nil without floating-address
+	Info      func() string     // returns the text of INFO proxy without blocking
 }
 
 // Engine holds what all event loops share. Its exported methods are safe for concurrent use.
@@ -47,6 +49,7 @@ type Engine struct {
 	memory    *memlimit.Limit
 	tasks     *tasks.Group
 	rehearsed *rehearsal.Tally
+	floating  *floating.Clients
 	info      func() string
 
 	policy   route.Policy
@@ -66,6 +69,7 @@ type Engine struct {
 	dedicated    atomic.Int64
 	nextID       atomic.Int64
 	lastActivity lastActivity
+	quiescing    atomic.Bool // see QuiesceFloating
 
 	masterOnly     masterOnly
 	newSubscribers atomic.Int32  // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
@@ -89,7 +93,7 @@ func New(s Shared) *Engine {
 	cfg := s.Config
 	eng := &Engine{
 		cfg: cfg, log: s.Log, settings: s.Settings, source: s.Nodes.Source, nodes: s.Nodes, monitor: s.Monitor,
-		server: s.Server, memory: s.Memory, tasks: s.Tasks, rehearsed: s.Rehearsed, info: s.Info,
+		server: s.Server, memory: s.Memory, tasks: s.Tasks, rehearsed: s.Rehearsed, info: s.Info, floating: s.Floating,
 		policy: s.Settings.Policy, sharded: len(cfg.Cluster) > 0, eventual: cfg.Consistency == "eventual", strong: cfg.Consistency == "strong",
 		own: s.Nodes.Own, clock: newClock(), directFanouts: make(chan struct{}, maxDirectFanouts), progress: map[string]*freshness.Progress{},
 	}

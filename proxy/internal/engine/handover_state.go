@@ -105,6 +105,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.wait.watchMasters()
 	eng.clients.Add(1)
 	l.clients[c.id] = c
+	eng.floating.Add(nc)
 	return c
 }
 

@@ -38,6 +38,12 @@ func (m *Monitor) confirmMaster(ctx context.Context) {
 	}
 }
 
+// Confirm returns nil if the master proves that it confirms writes. The proxy must have a topology.
+func (m *Monitor) Confirm(ctx context.Context) error {
+	t, changed := m.group.Next()
+	return m.askConfirmation(ctx, t.Master.Addr, m.nodes.Own, changed)
+}
+
 func isDenied(err error) bool { return nodeconn.HasCode(err, "NOAUTH", "WRONGPASS", "NOPERM") }
 
 // askConfirmation sends HOLDFAST HEAD on a link for strong reads, where only a master that has not been replaced

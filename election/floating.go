@@ -1,0 +1,89 @@
+package election
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/api"
+	"holdfast/election/internal/failover"
+	"holdfast/election/internal/floating"
+	"holdfast/election/internal/group"
+	"holdfast/election/topology"
+)
+
+// floatingAddress carries out the decisions of package floating for one group. Only the main loop accesses it. It needs
+// no timer: the address can move only to a proxy that reports, so the leader decides at each report.
+type floatingAddress struct {
+	machines   floating.Machines
+	clients    floating.Clients
+	committing bool
+	gate       string // why the leader could not raise the feature level; "" if it did not have to
+}
+
+var errOtherGroup = errors.New("ERR this sentinel monitors another group of that name")
+
+// Float implements api.Local.
+func (lc local) Float(name string, r topology.FloatingReport) (reply topology.FloatingReply, err error) {
+	err = api.ErrNoSuchMaster
+	lc.s.loop.look(func(l *loop) {
+		state := l.machine.State()
+		switch g, m := state.Groups[name], l.groups[name]; {
+		case g == nil || m == nil:
+		case g.ID != r.GroupID:
+			err = errOtherGroup
+		default:
+			reply, err = m.floating.hear(l, state, g, r, time.Now()), nil
+		}
+	})
+	return reply, err
+}
+
+func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r topology.FloatingReport, now time.Time) topology.FloatingReply {
+	if f.machines == nil {
+		f.machines, f.clients = floating.Machines{}, floating.Clients{}
+	}
+	v := f.view(state, g, now)
+	f.machines.Hear(r, v.Members, now)
+	reply := topology.FloatingReply{Floating: g.Floating, Leads: l.leads(), Listed: f.clients.Update(r, now)}
+	reply.Wake = f.clients.Take(r, now)
+	if reply.Leads {
+		f.move(l, state, g, v)
+		reply.Refusal = cmp.Or(v.Refusal(r.Machine), f.gate)
+	}
+	return reply
+}
+
+func (f *floatingAddress) view(state *group.State, g *group.Group, now time.Time) floating.View {
+	return floating.View{Floating: g.Floating, Machines: f.machines, Members: state.SentinelIDs(), DownAfter: g.Settings.DownAfter, Now: now}
+}
+
+// move commits the next holder, if there is one. The setting is an operator's request, so it raises the feature level.
+func (f *floatingAddress) move(l *loop, state *group.State, g *group.Group, v floating.View) {
+	next, answers := v.Choose(), l.groups[g.Name].answers
+	if f.gate = ""; next == nil || answers == nil || f.committing {
+		return
+	}
+	var c group.Command = next
+	if level := state.MissingLevel(g.Name, c); level > protocol.BaseLevel {
+		var err error
+		if c, err = failover.SetFeatureLevel(g, answers, level, v.Now); err != nil {
+			f.gate = strings.TrimPrefix(err.Error(), "ERR ")
+			return
+		}
+	}
+	f.committing = true
+	l.commit(g.Name, c, v.Now, func(error) { f.committing = false })
+}
+
+// describe adds the holder, and on the leader the conditions, to a snapshot that has the group.
+func (f *floatingAddress) describe(snap *api.Snapshot, state *group.State, g *group.Group) {
+	v, described := f.view(state, g, snap.At), snap.Groups[g.Name]
+	described.AddressHeld = v.IsHeld()
+	snap.Groups[g.Name] = described
+	if snap.Leads {
+		snap.Conditions = append(snap.Conditions, v.Conditions(f.gate).InGroup(g.Name)...)
+	}
+}

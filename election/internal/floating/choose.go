@@ -1,0 +1,113 @@
+package floating
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"holdfast/election/internal/group"
+	"holdfast/election/topology"
+)
+
+// Each move disconnects every client, so the address follows neither the master nor the raft leader, and never moves
+// back. The leader's rules:
+//
+//  1. The group's address is the committed one while a machine still has that setting. Otherwise it is the one that a
+//     majority of the machines has.
+//  2. A successor has that address and is able to take it, and no stranger answers for the address. Those that reach the
+//     master come first.
+//  3. The address moves if the holder stops, or has another setting now.
+//  4. It moves if the holder was silent for down-after-milliseconds, all of which the successor was heard. Silence of
+//     both says more about this sentinel than about the holder.
+//  5. It moves if for unfitLimit the holder could not serve, and the successor could.
+
+const unfitLimit = 3 * time.Second
+
+// Choose returns the command that moves the address, or nil if it stays.
+func (v View) Choose() *group.Float {
+	next := topology.Floating{Address: v.Address, Generation: v.Generation + 1}
+	for _, m := range v.successors() {
+		if why := v.whyMove(m); why != "" {
+			next.Address, next.Holder = m.Address, m.Machine
+			return &group.Float{Floating: next, Why: why}
+		}
+	}
+	if v.holderLeaves() {
+		return &group.Float{Floating: next, Why: "the holder stops, and no machine can take the address"}
+	}
+	return nil
+}
+
+func (v View) holderLeaves() bool {
+	holder := v.Machines[v.Holder]
+	return holder.Leaves && holder.isLive(v.Now)
+}
+
+// whyMove returns why the address should move to a successor, or "".
+func (v View) whyMove(to machine) string {
+	holder, age := v.Machines[v.Holder], v.Now.Sub
+	switch live := holder.isLive(v.Now); {
+	case v.Holder == "":
+		return "the address has no holder"
+	case v.holderLeaves():
+		return "the holder stops"
+	case live && holder.Address != v.Address:
+		return "the holder has another floating-address"
+	case min(age(holder.heard), to.heard.Sub(to.heardSince)) >= v.silenceLimit():
+		return "the holder is silent"
+	case live && !holder.isFit() && to.isFit() && min(age(holder.fitSince), age(to.fitSince)) >= unfitLimit:
+		return "the holder cannot serve"
+	}
+	return ""
+}
+
+// successors returns the machines that may get the address, the best first.
+func (v View) successors() []machine {
+	addr := v.groupAddress()
+	if v.stranger(addr) != "" {
+		return nil
+	}
+	var fit, others []machine
+	for _, m := range v.live() {
+		switch {
+		case m.Address != addr || !m.Able:
+		case m.ReachesMaster:
+			fit = append(fit, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	return append(fit, others...)
+}
+
+// groupAddress applies rule 1. The result is invalid if the group has no address.
+func (v View) groupAddress() (addr netip.Addr) {
+	votes := map[netip.Addr]int{}
+	for _, m := range v.live() {
+		if m.Address == v.Address {
+			return v.Address
+		}
+		if votes[m.Address]++; votes[m.Address] > len(v.Members)/2 {
+			addr = m.Address
+		}
+	}
+	return addr
+}
+
+// stranger returns a hardware address that answers for addr and is not the group's, or "".
+func (v View) stranger(addr netip.Addr) string {
+	var own []string
+	for id, m := range v.Machines {
+		if id == v.Holder || m.Obstacle == "" { // the obstacle may be that another program has given it the address
+			own = append(own, m.Hardware...)
+		}
+	}
+	for _, m := range v.live() {
+		for _, hardware := range m.Answering {
+			if m.Address == addr && !slices.Contains(own, hardware) {
+				return hardware
+			}
+		}
+	}
+	return ""
+}

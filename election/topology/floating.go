@@ -1,0 +1,57 @@
+package topology
+
+import (
+	"net/netip"
+	"time"
+)
+
+// Floating says which machine holds a group's floating address. It is zero in a group that has never had one.
+type Floating struct {
+	Address    netip.Addr `json:"address"`
+	Holder     string     `json:"holder"`     // raft ID of the machine; "" if the last holder has stopped without a successor
+	Generation uint64     `json:"generation"` // rises with every change
+}
+
+// FloatingClient is a TCP connection to the floating address.
+type FloatingClient struct {
+	From netip.AddrPort `json:"from"`
+	Port uint16         `json:"port"` // the proxy's
+}
+
+const (
+	// FloatingInterval is the longest pause between a reply to HOLDFAST FLOAT and the proxy's next report.
+	FloatingInterval = 100 * time.Millisecond
+	// FloatingBatch is the most clients that one report or reply lists.
+	FloatingBatch = 2000
+)
+
+// FloatingReport is the argument of HOLDFAST FLOAT, the heartbeat that each proxy with floating-address sends to
+// every sentinel.
+type FloatingReport struct {
+	GroupID string     `json:"group_id"`
+	Machine string     `json:"machine"` // raft ID
+	Address netip.Addr `json:"address"`
+
+	Able          bool     `json:"able,omitempty"`     // the machine could take the address now
+	Obstacle      string   `json:"obstacle,omitempty"` // why it could not, with the remedy; "" while the proxy starts or stops
+	ReachesMaster bool     `json:"reaches_master,omitempty"`
+	Leaves        bool     `json:"leaves,omitempty"`    // the proxy stops, and has answered its clients
+	Hardware      []string `json:"hardware,omitempty"`  // the machine's hardware addresses
+	Answering     []string `json:"answering,omitempty"` // other hardware addresses that answer for Address
+
+	Generation uint64 `json:"generation,omitempty"` // the last one in which the proxy has held the address
+	Holds      bool   `json:"holds,omitempty"`      // it still does
+
+	List   uint64           `json:"list"` // random name of the list of clients that Opened and Closed change
+	Opened []FloatingClient `json:"opened,omitempty"`
+	Closed []FloatingClient `json:"closed,omitempty"`
+}
+
+// FloatingReply is a sentinel's reply to a FloatingReport.
+type FloatingReply struct {
+	Floating
+	Leads   bool             `json:"leads,omitempty"`
+	Refusal string           `json:"refusal,omitempty"` // why the leader would not choose the sender, with the remedy
+	Listed  int              `json:"listed,omitempty"`  // the length of the sender's list
+	Wake    []FloatingClient `json:"wake,omitempty"`    // clients of former holders, for a sender that holds the address
+}

@@ -1,0 +1,10 @@
+// Package floating is the proxy's side of the floating address.
+//
+// The Keeper sends a heartbeat to every sentinel (heartbeat.go), with what it has found out about its machine and the
+// master (checks.go) and with the changes among the clients at the address (clients.go). From the replies,
+// topology.Tenure decides whether this proxy holds the address, and the Keeper has the privileged Agent add, renew or
+// remove it (keeper.go). The replies also list the clients of former holders, which the Agent wakes.
+//
+// Not guaranteed: a client that connects in the last milliseconds of its proxy's machine is on no list. If it then only
+// waits, nothing but its own timeout or TCP keepalive wakes it.
+package floating

@@ -1,0 +1,159 @@
+package floating
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/netio/pace"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/tasks"
+)
+
+// batchWait is the pause after a report that new clients have caused. The first client is reported at once, and a
+// stream of short connections costs little.
+const batchWait = 20 * time.Millisecond
+
+// heartbeat reports to one sentinel over one connection.
+type heartbeat struct {
+	*Keeper
+	conn   *client.Conn
+	urgent <-chan struct{}
+
+	feed       feed
+	list       uint64 // the name of the list that the sentinel keeps of the feed
+	listed     int    // the length that this list must have
+	generation uint64 // of that list
+	last       topology.FloatingReply
+}
+
+// startHeartbeats gives every known sentinel a goroutine, which ends when the proxy forgets that sentinel.
+func (k *Keeper) startHeartbeats() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, addr := range k.Nodes.Source.Sentinels() {
+		if k.heartbeats[addr] == nil {
+			urgent := make(chan struct{}, 1)
+			k.heartbeats[addr] = urgent
+			k.Tasks.Go(func(ctx context.Context) { k.reportTo(ctx, addr, urgent) })
+		}
+	}
+}
+
+func (k *Keeper) reportTo(ctx context.Context, addr string, urgent <-chan struct{}) {
+	defer k.update(func() { delete(k.heartbeats, addr); delete(k.unknownTo, addr) })
+	for ctx.Err() == nil && slices.Contains(k.Nodes.Source.Sentinels(), addr) {
+		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		conn, err := k.Nodes.Source.DialSentinel(limited, addr) // package discovery logs why a sentinel is unreachable
+		if cancel(); err == nil {
+			err = (&heartbeat{Keeper: k, conn: conn, urgent: urgent}).run(ctx, addr)
+			conn.Close()
+		}
+		if nodeconn.HasCode(err, "ERR unknown") {
+			k.update(func() { k.unknownTo[addr] = true })
+			sleep(ctx, callTimeout)
+		}
+		sleep(ctx, topology.FloatingInterval)
+	}
+}
+
+// run reports until an exchange fails.
+func (h *heartbeat) run(ctx context.Context, addr string) error {
+	connected := make(chan struct{}, 1)
+	h.feed.due = connected
+	defer h.Clients.unfollow(&h.feed)
+	if _, err := h.exchange(ctx); err != nil {
+		return err
+	}
+	h.update(func() { delete(h.unknownTo, addr) })
+	h.announce(ctx) // a partition may have healed, and its other side may have had a holder
+	tick := pace.NewTimer(topology.FloatingInterval)
+	defer tick.Stop()
+	for news, pause := connected, (<-chan time.Time)(nil); ; {
+		select {
+		case <-tick.C:
+			tick.Next()
+		case <-h.urgent:
+		case <-news:
+			news, pause = nil, time.After(batchWait)
+		case <-pause:
+			news = connected
+			continue
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		for more, err := true, error(nil); more; {
+			if more, err = h.exchange(ctx); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// exchange sends one report, and acts on its reply. It returns whether either side has more to tell.
+func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
+	r, t := h.report(), h.Group.Current()
+	if h.list == 0 || r.Generation != h.generation || r.Holds && h.last.Listed != h.listed {
+		h.list, h.listed, h.generation = rand.Uint64(), 0, r.Generation
+		h.Clients.follow(&h.feed)
+	}
+	r.GroupID, r.List = t.GroupID, h.list
+	more = h.Clients.take(&h.feed, &r)
+	h.listed += len(r.Opened) - len(r.Closed)
+	report, _ := json.Marshal(r) // no field can fail to marshal
+
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	asked := time.Now()
+	v, err := h.conn.Do(limited, "HOLDFAST", "FLOAT", t.Group, string(report))
+	var reply topology.FloatingReply
+	if err == nil {
+		err = json.Unmarshal([]byte(v.Text), &reply)
+	}
+	if err != nil {
+		return false, err
+	}
+	h.hear(reply, asked)
+	if len(reply.Wake) > 0 {
+		h.Tasks.Go(func(ctx context.Context) { h.wake(ctx, reply.Wake) }) // a slow agent must not silence the heartbeat
+	}
+	return more || len(reply.Wake) == topology.FloatingBatch, nil
+}
+
+func (h *heartbeat) hear(reply topology.FloatingReply, asked time.Time) {
+	h.mu.Lock()
+	h.tenure.Hear(reply, asked)
+	refused := reply.Leads && reply.Refusal != h.refusal
+	if refused {
+		h.refusal = reply.Refusal
+	}
+	h.mu.Unlock()
+	if refused && reply.Refusal != "" {
+		h.Log.Warn(cannotTake + reply.Refusal)
+	}
+	if reply.Floating != h.last.Floating || reply.Leads != h.last.Leads {
+		tasks.TrySend(h.due, struct{}{})
+	}
+	h.last = reply
+}
+
+func (k *Keeper) announce(ctx context.Context) {
+	if k.report().Holds {
+		ctx, cancel := context.WithTimeout(ctx, topology.FloatingInterval)
+		defer cancel()
+		_ = k.Agent.Announce(ctx, k.address) // checkMachine reports an agent that fails
+	}
+}
+
+func (k *Keeper) wake(ctx context.Context, former []topology.FloatingClient) {
+	ctx, cancel := context.WithTimeout(ctx, wokenFor)
+	defer cancel()
+	for port, clients := range k.Clients.inherit(former, time.Now()) {
+		for k.Agent.Wake(ctx, k.address, port, clients) != nil && k.report().Holds && sleep(ctx, renewEvery) {
+		}
+	}
+}
