@@ -19,7 +19,7 @@
 #   HOLDFAST_COMMIT                the commit that `holdfast version` reports
 #   HOLDFAST_BUILDER               the image to build with, instead of golang:1.26
 #
-# With HOLDFAST_CONSISTENCY=fresh, a read at one endpoint sees the writes at the other.
+# A read at one endpoint sees the writes at the other, unless HOLDFAST_CONSISTENCY=session.
 #
 # The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
 # It has timestamps for `holdfast backup restore`, unless HOLDFAST_AOF_TIMESTAMPS=no.
@@ -104,7 +104,7 @@ x-proxy: &proxy
     - --group
     - mymaster
     - --consistency
-    - ${HOLDFAST_CONSISTENCY:-session}
+    - ${HOLDFAST_CONSISTENCY:-fresh}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:6380"]
