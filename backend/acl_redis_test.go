@@ -79,7 +79,7 @@ func TestCategoriesAreRedis(t *testing.T) {
 	t.Parallel()
 	p := newACLPair(t)
 	for _, name := range command.CategoryNames() {
-		if name == "holdfast" {
+		if strings.HasPrefix(name, "holdfast") {
 			continue
 		}
 		members := func(c *client.Conn) []string {

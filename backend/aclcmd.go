@@ -92,7 +92,7 @@ func aclDelUser(s *session, x *commands.Ctx) {
 // killUser closes all connections of a deleted user.
 func (n *Node) killUser(caller *session, user *acl.User) {
 	n.Feeds.DropUser(user.Name())
-	n.clients.kill(caller, func(c *session) bool { return c.user == user })
+	n.clients.kill(caller, func(c *session) bool { return c.user == user || c.proxy.limited && c.proxy.user == user })
 }
 
 // nativeUser implements HOLDFAST USER, by which a proxy tells a user from a deleted one of the same name.
@@ -104,7 +104,7 @@ func aclGetUser(s *session, x *commands.Ctx) {
 		x.Null()
 		return
 	}
-	x.Out = acl.AppendUser(x.Out, x.Proto, user)
+	x.Out = acl.AppendUserFor(x.Out, x.Proto, user, s.user)
 }
 
 func aclList(text func(*acl.User) string) func(*session, *commands.Ctx) {
@@ -197,6 +197,10 @@ func aclSave(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.Config().ACLFile == "" {
 		x.Err(userconf.NoFile)
+		return
+	}
+	if err := n.features.AllowReleaseRules(n.users.File()); err != nil { // the replicas get the whole file
+		x.Err("ERR " + err.Error())
 		return
 	}
 	if err := groupsetup.UsersIn(n.Config()).Save(n.users); err != nil {

@@ -106,7 +106,11 @@ func clientReply(s *session, x *commands.Ctx) {
 func clientUnblock(s *session, x *commands.Ctx) {
 	asError := len(x.Args) == 4 && strings.EqualFold(string(x.Args[3]), "error")
 	id, ok := types.ParseInt(x.Args[2])
+	c := s.node.clients.all[id]
 	switch {
+	case s.user.OnlyProxy(unblockCommand) && (c == nil || !s.proxy.owns(c)): // before the syntax, by which a proxy tests its clients' rights
+		x.Err(notOwnLink)
+		return
 	case len(x.Args) > 4:
 		x.Err(errUnknownSub("CLIENT", clip(x.Args[1])))
 		return
@@ -117,7 +121,6 @@ func clientUnblock(s *session, x *commands.Ctx) {
 		x.Err(errNotInt)
 		return
 	}
-	c := s.node.clients.all[id]
 	if c == nil || c.waiting == nil || c.waiting.onTimeout == nil {
 		x.Int(0)
 		return

@@ -197,7 +197,7 @@ func (s *controlSession) holdfast(args []string) {
 	case name == "watch" && len(args) == 1:
 		s.watches = true
 		s.slot.Identify(admission.Proxy)
-		s.node.logins.note(s)
+		s.node.logins.note(s, neededByProxies)
 	case name == "by" && len(args) > 2:
 		s.holdfastBy(args)
 	case name == "hello" || name == "watch" || name == "by":
@@ -275,7 +275,7 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	}
 	switch r.Command {
 	case protocol.Probe:
-		n.logins.note(s)
+		n.logins.note(s, neededBySentinels)
 		if s.downAfter > 0 { // only now is the sender known to lead this node's sentinels
 			n.links.dead.SetLimit(s.downAfter)
 		}

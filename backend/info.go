@@ -26,7 +26,8 @@ type infoStats struct {
 	errors      []info.Error
 	latencies   []string // computed only when INFO latencystats is requested
 	keyspace    []info.Database
-	refusal     string      // why a master refuses writes; "" if it accepts them
+	refusal     string // why a master refuses writes; "" if it accepts them
+	proxyAdvice string
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -55,7 +56,7 @@ func (n *Node) collectStats() {
 	f := &infoStats{
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
-		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(),
+		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
 	}
 	for i := range n.Store.Databases() {
 		if db := n.Store.DB(i); db.Len() > 0 {

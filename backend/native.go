@@ -45,6 +45,7 @@ func nativeHello(s *session, x *commands.Ctx) {
 	if proxy {
 		class = admission.Proxy
 		s.native, s.strongReads = true, strong
+		s.proxy.identify(s.user)
 		// The proxy relies on the role in this reply, which may change before HOLDFAST LINK arrives.
 		s.linkEpoch = s.node.Stream.History().DataEpoch()
 		s.batch.framesFrom = len(x.Out) // the proxy expects status messages only after the reply to HELLO
@@ -69,6 +70,10 @@ func nativeEpoch(s *session, x *commands.Ctx) {
 // that entry and give its ID to another entry.
 func nativeLastID(s *session, x *commands.Ctx) {
 	key, keys := x.Args[2], &s.node.Unit.Keys
+	if !s.proxy.maySeeStream(s.user, key) {
+		x.Err("NOPERM User " + s.user.Name() + " may not read this stream")
+		return
+	}
 	x.Bulk(s.node.Store.DB(s.db).LastStreamID(key).Append(nil))
 	s.batch.waitsFor = max(s.batch.waitsFor, keys.Unconfirmed(keys.Of(s.db, key)))
 }

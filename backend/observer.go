@@ -29,6 +29,9 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	if warning, _ := n.Config().Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
+	if stats := n.infoStats.Load(); stats != nil && stats.proxyAdvice != "" {
+		cs.Noticef("proxy-user", "%s", stats.proxyAdvice)
+	}
 	n.ports.certificates().List().Report(cs.Noticef)
 	return cs
 }

@@ -67,6 +67,10 @@ func nativeLink(s *session, x *commands.Ctx) {
 		x.Err("ERR HOLDFAST LINK id [SHARED], after HOLDFAST HELLO 1 PROXY")
 		return
 	}
+	if !s.proxy.mayName(id) {
+		x.Err(notOwnLink)
+		return
+	}
 	if !shared && !s.slot.BecomeClient(n.Config().MaxClients) {
 		n.Counters.Rejected++
 		x.Err(admission.Full)
@@ -164,6 +168,10 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 	l, ok := protocol.ParseLinkPosArgs(x.Args[2:])
 	if !s.native || !ok {
 		x.Err("ERR HOLDFAST LINKPOS id after epoch offset run-id, after HOLDFAST HELLO 1 PROXY")
+		return
+	}
+	if !s.proxy.mayName(l.ID) {
+		x.Err(notOwnLink)
 		return
 	}
 	if other := n.links.conns[l.ID]; other != nil && other != s {
@@ -273,6 +281,9 @@ func (s *controlSession) watch(conn net.Conn) {
 		case <-ended:
 			return
 		case message := <-messages:
+			if message.Link != "" && (s.user.OnlyProxy(watchCommand) || !s.user.Check(watchCommand, nil).OK()) { // the latter after a deletion
+				message.Link = protocol.LinkAlias(message.Link)
+			}
 			s.out = message.AppendTo(s.out[:0])
 			_ = conn.SetWriteDeadline(time.Now().Add(controlWrite))
 			if _, err := conn.Write(s.out); err != nil {

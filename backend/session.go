@@ -55,6 +55,7 @@ type session struct {
 
 	keeper *replycache.Keeper // replies that a later write on this proxy connection may overtake; nil until HOLDFAST PIPELINES
 
+	proxy           proxyRights
 	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
 
 	multi    *transaction

@@ -46,7 +46,7 @@ func (s *session) logOut() {
 // a proxy's own HOLDFAST commands, because the permission for them was checked when the proxy
 // connected.
 func (n *Node) permits(s *session, x *commands.Ctx, h *handler, args [][]byte) bool {
-	if s.native && h.cmd.Cats&command.CatHoldfast != 0 {
+	if s.native && s.proxy.keeps(h.cmd) {
 		return true
 	}
 	d := s.user.Check(h.cmd, args)
@@ -92,6 +92,7 @@ func (n *Node) forbidsQueued(s *session, q queued) string {
 func (n *Node) rulesChanged(user *acl.User) {
 	for _, c := range n.clients.all {
 		c.parser.Unauthenticated = !c.authed && !n.users.Open()
+		c.proxy.narrow()
 	}
 	n.clients.kill(nil, func(c *session) bool { return c.user == user && c.hasForbiddenSubscription() })
 }
@@ -119,11 +120,11 @@ type componentLogin struct {
 	remedy string // the directives to update, for the error message
 }
 
-// The commands that the ACL must allow for sentinels and proxies (neededByComponents) and for replicas
-// (neededByNodes).
+// The commands that the ACL must allow for sentinels, proxies and replicas.
 var (
-	neededByComponents = commandsNamed("holdfast|hello", "holdfast|probe", "ping", "info")
-	neededByNodes      = commandsNamed("ping", "replconf", "psync")
+	neededBySentinels = commandsNamed("holdfast|hello", "holdfast|probe", "ping", "info")
+	neededByProxies   = commandsNamed("holdfast|hello", "holdfast|watch", "ping", "info")
+	neededByNodes     = commandsNamed("ping", "replconf", "psync")
 )
 
 func commandsNamed(names ...string) (all []*command.Command) {
@@ -144,13 +145,13 @@ type componentLogins struct {
 }
 
 // note records that the connection is that of a sentinel or proxy.
-func (p *componentLogins) note(s *controlSession) {
+func (p *componentLogins) note(s *controlSession, needs []*command.Command) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conns == nil {
 		p.conns = make(map[*controlSession]componentLogin)
 	}
-	p.conns[s] = componentLogin{s.login, "the sentinel or proxy at " + s.addr, neededByComponents,
+	p.conns[s] = componentLogin{s.login, "the sentinel or proxy at " + s.addr, needs,
 		"auth-pass, and auth-user if needed, of the sentinels (SENTINEL SET) and of the proxies"}
 }
 
@@ -224,6 +225,9 @@ func (n *Node) logInAgain(changes []conf.Pair) {
 func (n *Node) locksOutBySettings(changes []conf.Pair) error {
 	for _, p := range changes {
 		if strings.EqualFold(p.Name, "requirepass") {
+			if err := n.features.AllowReleaseRules(n.users.Default().Rules()); err != nil { // the replicas get all its rules
+				return err
+			}
 			return n.locksOut(func(next *acl.Users) error { next.SetPassword(p.Value); return nil })
 		}
 	}

@@ -69,6 +69,6 @@ var commonTable = []Directive{
 	{Name: "tls-group-lifetime", Type: Duration, Default: "2160h", Min: 1000, In: All, Flags: Steady, long: true, Doc: "validity of the certificate issued from tls-group-ca; it is renewed after a third of that"},
 	{Name: "tls-replication", Type: Bool, Default: "no", In: All, Flags: Mutable, Doc: "use TLS for connections to nodes, their control ports, and sentinels. All nodes, sentinels and proxies of a group need the same value"},
 
-	{Name: "sentinel-user", Type: String, In: Sentinel | Proxy, Doc: "ACL user for logging in to the sentinels. It needs +@holdfast +ping +sentinel|raft. Empty: the default user"},
+	{Name: "sentinel-user", Type: String, In: Sentinel | Proxy, Doc: "ACL user for logging in to the sentinels. A sentinel's needs +@holdfast +ping +sentinel|raft, and a proxy's +@holdfast-proxy. Empty: the default user"},
 	{Name: "sentinel-pass", Type: String, In: Sentinel | Proxy, Flags: Secret, Doc: "password for logging in to the sentinels"},
 }

@@ -29,7 +29,7 @@ var proxyTable = []Directive{
 	{Name: "hold-max-bytes", Type: Size, Default: "64mb", Min: 1 << 10, In: Proxy, Flags: Mutable, Doc: "maximum bytes of held requests, across all clients"},
 	{Name: "hold-max-commands", Type: Int, Default: "100000", Min: 1, Max: maxInt32, In: Proxy, Flags: Mutable, Doc: "maximum number of held requests, across all clients"},
 
-	{Name: "auth-user", Type: String, In: Proxy, Doc: "ACL user for the proxy's own requests to the nodes. It needs +@holdfast +role +info +ping +select +client|id +acl|getuser and, if the nodes are plain Redis, +publish +wait +client|unblock &*. Clients log in as themselves"},
+	{Name: "auth-user", Type: String, In: Proxy, Doc: "ACL user for the proxy's own requests to the nodes. It needs +@holdfast-proxy or, if the nodes are plain Redis, +role +info +ping +select +client|id +acl|getuser +publish +wait +client|unblock &*. Clients log in as themselves"},
 	{Name: "auth-pass", Type: String, In: Proxy, Flags: Secret, Doc: "password of auth-user"},
 	{Name: "shared-connections", Type: Int, Default: "1", Min: 1, Max: 64, In: Proxy, Doc: "how many connections the clients share, for each event loop and node"},
 	{Name: "dedicated-max", Type: Int, Default: "0", Max: 65_535, In: Proxy, Flags: Mutable, Doc: "maximum number of dedicated connections per event loop; 0: one for each client, up to the open-file limit"},

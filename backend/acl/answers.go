@@ -49,7 +49,7 @@ func Cat(args [][]byte, known []*command.Command) (names []string, err error) {
 		return nil, fmt.Errorf("ERR Unknown category '%.128s'", args[2])
 	}
 	for _, c := range known {
-		if c.Cats&category != 0 {
+		if c.In(category) {
 			names = append(names, c.Full)
 		}
 	}
@@ -117,7 +117,17 @@ func (l *Log) Answer(args [][]byte) (entries []Entry, reset bool, err error) {
 func (u *User) Line() string { return "user " + u.name + " " + u.Rules() }
 
 // AppendUser appends the reply to ACL GETUSER for a user.
-func AppendUser(b []byte, proto int, u *User) []byte {
+func AppendUser(b []byte, proto int, u *User) []byte { return appendUser(b, proto, u, u.Passwords()) }
+
+// AppendUserFor is like AppendUser, but lists no passwords if the one who asks may do so only as a proxy.
+func AppendUserFor(b []byte, proto int, u, asker *User) []byte {
+	if asker.OnlyProxy(command.Named("acl|getuser")) {
+		return appendUser(b, proto, u, nil)
+	}
+	return AppendUser(b, proto, u)
+}
+
+func appendUser(b []byte, proto int, u *User, passwords []string) []byte {
 	grants := u.Grants()
 	b = resp.AppendMap(b, proto, 6)
 	flags := u.Flags()
@@ -125,7 +135,6 @@ func AppendUser(b []byte, proto int, u *User) []byte {
 	for _, f := range flags {
 		b = resp.AppendBulkString(b, f)
 	}
-	passwords := u.Passwords()
 	b = resp.AppendArray(resp.AppendBulkString(b, "passwords"), len(passwords))
 	for _, p := range passwords {
 		b = resp.AppendBulkString(b, p)

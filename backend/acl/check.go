@@ -111,7 +111,7 @@ func (s *selector) mayRunAny(c *command.Command) bool {
 }
 
 func (s *selector) mayRun(c *command.Command, args [][]byte) bool {
-	if s.mayRunAny(c) {
+	if s.mayRunAny(c) || s.mayRunAsProxy(c, args) {
 		return true
 	}
 	if len(args) > 1 {

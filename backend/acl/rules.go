@@ -232,7 +232,11 @@ func (s *selector) allowCategory(name string, yes bool) error {
 		return errUnknown
 	}
 	command.Each(func(c *command.Command) {
-		if c.Cats&category != 0 {
+		switch {
+		case !c.In(category):
+		case category == command.CatProxy && yes:
+			s.asProxy.put(c.ID, true)
+		default:
 			s.allow(c, yes)
 		}
 	})

@@ -12,8 +12,9 @@ import (
 // the user allows all of it: the command, each of its keys, each of its channels.
 type selector struct {
 	commands    commandSet
-	future      bool     // the rules start from +@all instead of -@all
-	rules       []string // command rules that follow +@all or -@all, such as "+get" or "-@set", without duplicates
+	asProxy     commandSet // the commands that ProxyRule allows, in their limited forms
+	future      bool       // the rules start from +@all instead of -@all
+	rules       []string   // command rules that follow +@all or -@all, such as "+get" or "-@set", without duplicates
 	firstArgs   map[int][]string
 	keys        []keyPattern
 	channels    []string
@@ -45,12 +46,12 @@ func (k keyPattern) String() string {
 }
 
 func newSelector(openChannels bool) selector {
-	return selector{commands: newCommandSet(), allChannels: openChannels}
+	return selector{commands: newCommandSet(), asProxy: newCommandSet(), allChannels: openChannels}
 }
 
 func (s *selector) clone() selector {
 	c := *s
-	c.commands = slices.Clone(s.commands)
+	c.commands, c.asProxy = slices.Clone(s.commands), slices.Clone(s.asProxy)
 	c.rules = slices.Clone(s.rules)
 	c.keys = slices.Clone(s.keys)
 	c.channels = slices.Clone(s.channels)
@@ -68,15 +69,18 @@ func (s *selector) allowNone() { s.beginWith(false) }
 
 func (s *selector) beginWith(all bool) {
 	command.Each(func(c *command.Command) { s.commands.put(c.ID, all) })
+	clear(s.asProxy)
 	s.future, s.rules, s.firstArgs = all, nil, nil
 }
 
 // allow allows or forbids a command and its subcommands.
 func (s *selector) allow(c *command.Command, yes bool) {
 	s.commands.put(c.ID, yes)
+	s.asProxy.put(c.ID, false)
 	delete(s.firstArgs, c.ID)
 	for _, sub := range c.Subs {
 		s.commands.put(sub.ID, yes)
+		s.asProxy.put(sub.ID, false)
 	}
 }
 
@@ -96,6 +100,9 @@ func (s *selector) allowFirst(c *command.Command, word string) {
 func (s *selector) note(what string, yes bool) {
 	what = strings.ToLower(what)
 	s.rules = slices.DeleteFunc(s.rules, func(rule string) bool {
+		if yes && what == ProxyRule[1:] { // it gives back less than its opposite has taken
+			return rule == ProxyRule
+		}
 		rest, same := strings.CutPrefix(rule[1:], what)
 		return same && (rest == "" || rest[0] == '|')
 	})

@@ -41,7 +41,7 @@ func (f Flags) Names() []string { return names(uint32(f), flagNames, "") }
 // Categories are the ACL categories a command belongs to.
 type Categories uint32
 
-// The ACL categories of Redis 7.2, plus CatHoldfast for Holdfast's own commands.
+// The ACL categories of Redis 7.2, plus CatHoldfast for Holdfast's own commands and CatProxy for what a proxy needs.
 const (
 	CatKeyspace Categories = 1 << iota
 	CatRead
@@ -65,11 +65,12 @@ const (
 	CatTransaction
 	CatScripting
 	CatHoldfast
+	CatProxy // in no command's Cats, so that COMMAND INFO answers as Redis does; see Command.In
 )
 
 var categoryNames = []string{"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
 	"hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection",
-	"transaction", "scripting", "holdfast"}
+	"transaction", "scripting", "holdfast", "holdfast-proxy"}
 
 // Names returns the categories with their '@', as COMMAND INFO prints them.
 func (c Categories) Names() []string { return names(uint32(c), categoryNames, "@") }

@@ -33,6 +33,7 @@ var nativeCommands = []*Command{
 		native("features", 5, 0),
 		native("retain", -4, 0),
 		native("login", 3, Fast|AllowBusy),
+		native("tokens", -4, 0),
 	}},
 }
 

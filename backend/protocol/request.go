@@ -25,11 +25,12 @@ const (
 	Release   Command = "RELEASE"   // tells the node that the sentinels no longer monitor its group (CapRelease)
 	Resyncs   Command = "RESYNCS"   // tells the node how many of its replicas may be in a full resync at a time (CapResyncs)
 	Features  Command = "FEATURES"  // tells the node the feature level of its group (CapFieldExpiry)
+	Tokens    Command = "TOKENS"    // tells the node with which tokens proxies may connect (CapRelease030)
 	Retain    Command = "RETAIN"    // tells the node which part of the replication stream the group's nodes still need (CapProgress)
 )
 
 // Request is a request to a node's control port. All commands use Group, and all but Sentinels, Nodes,
-// Release, Resyncs and Features use Epoch. The comments on the other fields name the commands that use them.
+// Release, Resyncs, Features and Tokens use Epoch. The comments on the other fields name the commands that use them.
 type Request struct {
 	Command Command
 	Group   string // id of the group
@@ -69,6 +70,9 @@ type Request struct {
 	Limit int // for RESYNCS: the maximum number of concurrent full resyncs
 
 	Features GroupFeatures // for FEATURES
+
+	Tokens        []string // for TOKENS: the IDs of all valid tokens
+	TokensVersion uint64   // for TOKENS: rises with each change of the list
 
 	Needs []Need // for RETAIN: the offset from which each node would resume replication
 }
@@ -125,6 +129,8 @@ func (r *Request) Args(node HelloReply) []string {
 		args = append(args, strconv.Itoa(r.Limit))
 	case Features:
 		args = append(args, strconv.Itoa(int(r.Features.Level)), r.Features.Obstacle)
+	case Tokens:
+		args = append(append(args, decimal(r.TokensVersion)), r.Tokens...)
 	case Retain:
 		args = appendNeeds(append(args, decimal(r.Epoch)), r.Needs)
 	}
@@ -132,7 +138,7 @@ func (r *Request) Args(node HelloReply) []string {
 }
 
 // arity is the number of arguments after a request's name. A negative value is a minimum.
-var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Nodes: -2, Retain: -2, Release: 1, Resyncs: 2, Features: 3}
+var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Nodes: -2, Retain: -2, Release: 1, Resyncs: 2, Features: 3, Tokens: -2}
 
 // ParseRequest parses a sentinel's request to a node. args holds the arguments after HOLDFAST, without
 // the optional BY prefix that CutFounding removes. The text of a returned error is the reply to send.
@@ -188,6 +194,8 @@ func ParseRequest(args []string) (r Request, err error) {
 		r.Limit = int(number(args[1]))
 	case Features:
 		r.Features = GroupFeatures{Level: FeatureLevel(number(args[1])), Obstacle: args[2]}
+	case Tokens:
+		r.TokensVersion, r.Tokens = number(args[1]), args[2:]
 	case Retain:
 		r.Needs, err = parseNeeds(args[2:])
 		r.Epoch = number(args[1])

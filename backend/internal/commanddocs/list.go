@@ -1,7 +1,6 @@
 package commanddocs
 
 import (
-	"slices"
 	"strings"
 
 	"holdfast/backend/command"
@@ -42,7 +41,7 @@ func filter(kind, value string) func(*command.Command) bool {
 	case "module": // a node has no modules
 		return func(*command.Command) bool { return false }
 	case "aclcat":
-		return func(c *command.Command) bool { return slices.Contains(c.Cats.Names(), "@"+strings.ToLower(value)) }
+		return func(c *command.Command) bool { return c.In(command.Category(value)) }
 	case "pattern":
 		return func(c *command.Command) bool { return command.Match([]byte(value), []byte(c.Full), true) }
 	}

@@ -68,6 +68,7 @@ func (u *SentinelUsers) limited(line string, logins []string) string {
 		atSentinel := slices.Contains([]string{"sentinel", "holdfast", "acl", "client", "shutdown", "role"}, string(request[0])) && command.FindAtSentinel(request) == c
 		switch {
 		case !atSentinel || c.Subs != nil || c.Cats&command.CatAdmin == 0 || c.Has(command.NoAuth) || !users.Find(name).Check(c, request).OK():
+		case users.Find(name).OnlyProxy(c):
 		case slices.Contains(queries, c.Full):
 			rules += " +" + c.Full
 		default:

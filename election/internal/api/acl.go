@@ -117,7 +117,7 @@ func aclGetUser(c *conn, request [][]byte) {
 		c.out = resp.AppendNull(c.out, c.proto)
 		return
 	}
-	c.out = acl.AppendUser(c.out, c.proto, user)
+	c.out = acl.AppendUserFor(c.out, c.proto, user, c.user)
 }
 
 func aclList(text func(*acl.User) string) func(c *conn, _ [][]byte) {

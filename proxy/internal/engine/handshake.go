@@ -225,7 +225,7 @@ func (h *handshake) numberRequests(qc *queueConn) {
 	if qc.offersCursors() {
 		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
 	}
-	id, shared := link.NewID(), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
+	id, shared := link.NewID(qc.nodeQueue.loop.engine.own.LinkOwner()), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
 	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Text == admission.Full {
 			h.nodeFull = true

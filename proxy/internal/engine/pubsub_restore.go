@@ -100,7 +100,7 @@ func (nq *nodeQueue) restoreSubscriptions() {
 // subscriber's connection again, when the proxy is no longer delaying publishers for that subscriber.
 func (nq *nodeQueue) queueServingProbe() {
 	qc := nq.conn
-	probe := protocol.LinkPos{ID: link.NewID(), RunID: qc.hello.RunID}
+	probe := protocol.LinkPos{ID: link.NewID(qc.nodeQueue.loop.engine.own.LinkOwner()), RunID: qc.hello.RunID}
 	nq.fifo.push(ownEntry(1, func([]byte) {
 		if nq.conn == qc && nq.restorer.Serves(qc.master()) {
 			nq.closeSubscribers("the master refused a request and then served again")

@@ -17,8 +17,8 @@ import (
 // explicit IDs instead.
 //
 // The queries for the IDs are queued directly behind the client's unanswered writes, and so ahead of
-// later writes. They use HOLDFAST LASTID, which needs no permissions. A node without that command gets
-// XREVRANGE, first as the session's user and then, if that is denied, as the proxy's own user.
+// later writes. They use HOLDFAST LASTID, which a user who may XREAD can run. A node without that command
+// gets XREVRANGE, first as the session's user and then, if that is denied, as the proxy's own user.
 type streamLookup struct {
 	client    *client
 	began     uint32      // when the lookup started, in ms on the proxy's clock

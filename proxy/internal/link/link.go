@@ -56,7 +56,7 @@ func (l *Link) Unchanged(at protocol.Position) { l.unchangedAt = at }
 
 // NoteLong records a node's report of a long-running request, if it concerns this link. Number 0 withdraws it.
 func (l *Link) NoteLong(r protocol.LongRequest) {
-	if r.Link == l.id {
+	if r.Link == l.id || r.Link == protocol.LinkAlias(l.id) {
 		l.long = r.Number
 	}
 }
@@ -75,8 +75,8 @@ func (l *Link) Save(s *reload.Connection) {
 // even if several machines have the same address.
 var processID = randomHex(5)
 
-// NewID returns the ID for a new link.
-func NewID() string { return protocol.LinkID(processID, randomHex(10)) }
+// NewID returns the ID for a new link of the given protocol.LinkOwner.
+func NewID(owner string) string { return protocol.LinkID(processID, randomHex(8)+owner) }
 
 func randomHex(bytes int) string {
 	b := make([]byte, bytes)

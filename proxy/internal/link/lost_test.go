@@ -175,7 +175,7 @@ func TestReadThatMayHaveCrashedAReplica(t *testing.T) {
 
 func TestLink(t *testing.T) {
 	var plain Link
-	l, at := Open(NewID(), 8, protocol.Position{}), protocol.Position{Epoch: 2, Offset: 9}
+	l, at := Open(NewID(""), 8, protocol.Position{}), protocol.Position{Epoch: 2, Offset: 9}
 	if plain.Room(1e6) != math.MaxInt || l.Room(3) != 5 || l.Room(9) != 0 {
 		t.Errorf("room for %d, %d and %d requests", plain.Room(1e6), l.Room(3), l.Room(9))
 	}

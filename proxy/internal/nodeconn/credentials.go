@@ -44,6 +44,9 @@ var noPassword = rand.Text()
 // UserName returns the name under which the server knows the user.
 func (c Credentials) UserName() string { return cmp.Or(c.User, "default") }
 
+// LinkOwner returns the protocol.LinkOwner of a proxy whose own credentials these are.
+func (c Credentials) LinkOwner() string { return protocol.LinkOwner(c.UserName(), c.Pass) }
+
 // RefusesLogin reports whether err is a server's demand for other credentials.
 func RefusesLogin(err error) bool { return HasCode(err, "NOAUTH", "WRONGPASS") }
 
