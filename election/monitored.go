@@ -62,6 +62,7 @@ type node struct {
 func (l *loop) observe(state *group.State) {
 	if now := (observed{state, l.cfg, l.s.server.Timings()}); l.observed != now {
 		l.releaseRemoved(l.observed.state, state)
+		l.s.server.CloseRevoked()
 		l.observed = now
 		l.startProbes(state)
 		l.connectPeers(state)

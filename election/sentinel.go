@@ -154,7 +154,7 @@ func (s *Sentinel) start() error {
 func (s *Sentinel) listen() (*api.Server, error) {
 	return api.Listen(api.Options{
 		ID: s.id, RunID: s.runID, Started: s.started, Stopped: s.stopped, Log: s.log,
-		Settings: s.settings, File: s.file, TLS: s.tls.inward, GroupTLS: s.tls.group.Links(), Users: s.users, Discovery: s.discovery,
+		Settings: s.settings, File: s.file, TLS: s.tls.inward, GroupTLS: s.tls.group.LinksAndJoins(), CA: s.tls.group.CA, Users: s.users, Discovery: s.discovery,
 		Machine: s.machine, Events: s.events, Scripts: s.scripts, History: s.history,
 	})
 }

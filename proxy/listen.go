@@ -58,6 +58,9 @@ func (p *Proxy) loadTLS() (err error) {
 		return err
 	}
 	p.nodes.TLS = p.certificates.Group.Links()
+	if p.member != nil {
+		p.nodes.TLS = p.member.TLS()
+	}
 	if p.cfg.TLS.Port != 0 {
 		if p.serverTLS, err = p.certificates.Server(settings, false); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"holdfast/proxy/internal/engine"
 	"holdfast/proxy/internal/floating"
 	"holdfast/proxy/internal/functions"
+	"holdfast/proxy/internal/join"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/rehearsal"
@@ -46,6 +48,9 @@ type Proxy struct {
 	floating *floating.Clients // nil without floating-address
 	keeper   *floating.Keeper  // nil without UseAddressAgent
 
+	member   *join.Member // nil without a token
+	expelled chan error   // receives the revocation of the token
+
 	server       *netio.Server
 	serverTLS    *tls.Config              // for the TLS listener; nil without one
 	tls          atomic.Pointer[conf.TLS] // that of cfg, until RequireTLS
@@ -63,11 +68,17 @@ type Proxy struct {
 
 // New creates a proxy that does not listen yet. cfg must not change afterwards.
 func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
-	if cfg.Master == "" && len(cfg.Sentinels) == 0 && len(cfg.Cluster) == 0 {
+	if cfg.Master == "" && len(cfg.Sentinels) == 0 && len(cfg.Cluster) == 0 && cfg.Join == "" {
 		return nil, errors.New("a proxy needs either sentinels and group, or master, or cluster")
 	}
 	cfg, log = withLogins(*cfg), cmp.Or(log, slog.Default())
 	p = &Proxy{cfg: cfg, log: log, tasks: tasks.New(), established: make(chan struct{}), replaced: make(chan struct{})}
+	if cfg.Join != "" {
+		if p.member, err = join.Open(cfg, log); err != nil {
+			return nil, fmt.Errorf("cannot join the group: %w", err)
+		}
+		p.expelled = make(chan error, 1)
+	}
 	if p.settings, err = settings.New(cfg, log); err != nil {
 		return nil, err
 	}
@@ -127,6 +138,9 @@ func (p *Proxy) open() error {
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
 	p.tasks.Go(p.certificates.Watch)
+	if p.member != nil {
+		p.tasks.Go(func(ctx context.Context) { p.expelled <- p.member.Run(ctx) })
+	}
 	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
 	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })
 	if err := p.awaitReady(); err != nil {
@@ -156,7 +170,11 @@ func (p *Proxy) OnReady(f func()) { p.ready = f }
 
 // OnSentinels registers f to receive the current sentinels when the configured list is out of date. It
 // must be called before Run.
-func (p *Proxy) OnSentinels(f func(addrs []string)) { p.source.OnSentinels = f }
+func (p *Proxy) OnSentinels(f func(addrs []string)) {
+	if p.member == nil { // a member stores them with its certificate
+		p.source.OnSentinels = f
+	}
+}
 
 // Run starts the proxy, and serves until ctx is done or the proxy cannot continue.
 func (p *Proxy) Run(ctx context.Context) error {
@@ -183,6 +201,8 @@ func (p *Proxy) serve(ctx context.Context) error {
 	case <-p.replaced:
 		p.engine.Drain()
 		return p.Close()
+	case err := <-p.expelled:
+		return cmp.Or(err, p.Close())
 	case <-p.server.Done():
 		err := p.server.Wait()
 		p.Close()

@@ -134,7 +134,7 @@ func addSubcommands(root *cobra.Command) {
 	}
 	add("Run a group", upCommand(), serveCommand(), caCommand())
 	add("Inspect a group", statusCommand(), cliCommand(), healthCommand())
-	add("Change a group", reloadCommand(), removeCommand())
+	add("Change a group", reloadCommand(), removeCommand(), tokenCommand())
 	add("Back up and repair", backupCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())
 	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand())

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"holdfast/backend/acl/userconf"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -55,6 +56,9 @@ func checkSettings[C conf.Config](args []string) error {
 	}
 	if node, ok := any(settings.Config()).(*conf.NodeConfig); ok {
 		_, err = userconf.Source{Lines: node.Users}.Users(nil)
+	}
+	if proxy, ok := any(settings.Config()).(*conf.ProxyConfig); ok && proxy.Join != "" {
+		_, err = protocol.ParseJoinToken(proxy.Join)
 	}
 	return err
 }

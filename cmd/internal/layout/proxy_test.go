@@ -19,6 +19,7 @@ var proxyBase = []string{"address", "aggregate", "catalog", "cluster", "contact"
 // package proxy imports the engine or the report, so the request path cannot see the process around it.
 var proxyArrows = map[string][]string{
 	"redissentinel": nil,
+	"join":          nil,
 	"discovery":     {"redissentinel"},
 	"nodeconn":      {"discovery"},
 	"settings":      {"nodeconn", "discovery"},

@@ -17,6 +17,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/client"
+	"holdfast/backend/groupca"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
@@ -41,8 +42,9 @@ type Options struct {
 
 	Settings *conf.Settings[conf.SentinelConfig]
 	File     *localconf.File
-	TLS      *tls.Config // for tls-port
-	GroupTLS *tls.Config // for port; nil without tls-group-ca
+	TLS      *tls.Config        // for tls-port
+	GroupTLS *tls.Config        // for port; nil without tls-group-ca
+	CA       func() *groupca.CA // the CA in use, if there is GroupTLS
 	Users    *acl.Users
 
 	Machine *fsm.Machine

@@ -48,6 +48,10 @@ func (c *conn) dispatch(args [][]byte) {
 		return
 	}
 	c.server.counters.commands.Add(1)
+	if c.applicant != nil {
+		c.applicant.handle(stringsOf(args))
+		return
+	}
 	name := strings.ToUpper(string(args[0]))
 	if !c.screen(name, args) {
 		return

@@ -21,7 +21,9 @@ type conn struct {
 	slot   *admission.Slot
 	id     int64
 	since  time.Time
-	bearer groupca.Bearer // set if the peer is a proxy that joined with a token; server.mu guards the change
+
+	applicant *applicant     // set if the connection is only for joining with a token
+	bearer    groupca.Bearer // set if the peer is a proxy that joined with a token; server.mu guards the change
 
 	in       resp.Requests
 	buf      []byte
@@ -56,6 +58,9 @@ type conn struct {
 
 func (c *conn) serve() {
 	defer c.end()
+	if !c.identify() {
+		return
+	}
 	chunk := make([]byte, 4096)
 	for !c.closing {
 		c.in.Unauthenticated = !c.loggedIn() && !isIntroduction(c.buf)
@@ -107,6 +112,9 @@ func (c *conn) send(b []byte) bool {
 }
 
 func (c *conn) end() {
+	if c.applicant != nil {
+		c.applicant.expiry.Stop()
+	}
 	c.server.Events.Unsubscribe(c)
 	c.nc.Close()
 	if c.quit != nil {

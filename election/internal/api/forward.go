@@ -44,6 +44,8 @@ func (c *conn) lead(args [][]byte) {
 		c.leadMember(stringsOf(args))
 	case what == "OUTAGE" && len(args) == 5:
 		c.leadOutage(stringsOf(args[1:]))
+	case what == "TOKEN" && len(args) == 4:
+		c.replyStatus(c.server.leadToken(string(args[1]), string(args[2]), args[3]))
 	case what == "INTRODUCE" && len(args) > 2:
 		c.leadIntroduce(string(args[1]), stringsOf(args[2:]))
 	default:

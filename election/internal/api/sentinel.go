@@ -53,6 +53,9 @@ var subcommands = []struct {
 		"    Change a master's settings atomically on all sentinels. Scripts change on this sentinel only."}},
 	{"SIMULATE-FAILURE", 1, -1, simulateFailure, []string{"SIMULATE-FAILURE [CRASH-AFTER-ELECTION] [CRASH-AFTER-PROMOTION] [HELP]",
 		"    Make this sentinel crash in the next failover that it leads."}},
+	{"TOKEN", 2, 5, tokenCommand, []string{"TOKEN CREATE <master-name> <name> <milliseconds> [REUSABLE]", "    Return a new token, with which a proxy can join for that long (0: no limit).",
+		"TOKEN LIST <master-name>", "    Show the tokens.",
+		"TOKEN REVOKE <master-name> <name>", "    Delete a token, and disconnect its proxies."}},
 
 	// Valkey's names for the subcommands about masters.
 	{"GET-PRIMARY-ADDR-BY-NAME", 1, 1, getMasterAddr, nil},

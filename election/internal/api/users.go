@@ -59,6 +59,9 @@ func (c *conn) loggedIn() bool { return c.authed || c.server.Users.Open() }
 
 // permits reports whether the user may make a request, and refuses the request otherwise.
 func (c *conn) permits(cmd *command.Command, args [][]byte) bool {
+	if c.bearer.Token != "" {
+		return c.permitsBearer(cmd, args)
+	}
 	d := c.user.Check(cmd, args)
 	if d.OK() {
 		return true
