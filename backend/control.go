@@ -25,7 +25,7 @@ import (
 const (
 	controlIdle   = 10 * time.Minute // time after which an idle connection is closed
 	controlWrite  = 5 * time.Second
-	controlBuffer = 64 << 10 // maximum request size, in bytes
+	controlBuffer = 128 << 10 // maximum request size, in bytes; HOLDFAST TOKENS can be the largest
 )
 
 // listenControl opens the control port on every address on which the node serves clients.
@@ -72,7 +72,7 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 			return
 		}
 		if s.watches {
-			s.watch(conn)
+			s.watch(conn, "")
 			return
 		}
 		buf = buf[:copy(buf, buf[took:])]
@@ -283,6 +283,12 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		return nil
 	case protocol.Sentinels:
 		n.joiner.SetSentinels(r.Group, r.Name, r.Addrs)
+		if n.tokens.Founding() != order.Founding { // these sentinels could not revoke the tokens
+			learnTokens(n, member.TokenList{})
+		}
+		return s.ok(nil)
+	case protocol.Tokens:
+		learnTokens(n, member.TokenList{Founding: order.Founding, Version: r.TokensVersion, IDs: r.Tokens})
 		return s.ok(nil)
 	case protocol.Nodes:
 		n.joiner.SetNodes(r.Addrs)
@@ -294,6 +300,9 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		n.features.Learn(r.Features)
 		return s.ok(nil)
 	case protocol.Release:
+		if n.tokens.Founding() == order.Founding {
+			learnTokens(n, member.TokenList{})
+		}
 		return s.ok(n.roles.Release(order.Founding))
 	case protocol.Retain:
 		n.Stream.Backlog().Retain(r.Needs)

@@ -187,6 +187,11 @@ func (n *Node) accept(c *netio.Conn) netio.Session {
 		c.Write([]byte(protectedText))
 		return nil
 	}
+	rights := rightsOf(c.Bearer())
+	if isRevoked(n, rights.token) { // no error reply: the proxy must try again if this node has yet to learn of its token
+		n.Counters.Rejected++
+		return nil
+	}
 	if l := c.Loop(); l.OnTurnEnd == nil {
 		l.OnFlush = n.aof.Durable.CatchUp
 		l.OnTurnEnd = func() { loopState(l).endTurn(n, l) }
@@ -194,7 +199,7 @@ func (n *Node) accept(c *netio.Conn) netio.Session {
 	now := time.Now().UnixMilli()
 	s := &session{
 		node: n, conn: c, id: n.clients.nextID(), proto: 2, created: now, lastActive: now,
-		addr: c.RemoteAddr().String(), localAddr: c.LocalAddr().String(),
+		addr: c.RemoteAddr().String(), localAddr: c.LocalAddr().String(), proxy: rights,
 	}
 	s.slot = n.ports.slots.Admit(cfg.MaxClients, func() { c.Loop().Post(s.reject) })
 	s.logOut()

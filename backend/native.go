@@ -22,11 +22,12 @@ var nativeRows = []row{
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
 	{"holdfast|user", nativeUser},
-	{"holdfast|login", nativeLogin},
+	{"holdfast|login", notForTokens(nativeLogin)},
 	{"holdfast|cursors", nativeCursors},
 	{"holdfast|resume", nativeResume},
 	{"holdfast|replay", nativeReplay},
-	{"holdfast|dropdata", nativeDropData},
+	{"holdfast|dropdata", notForTokens(nativeDropData)},
+	{"holdfast|watch", nativeWatch},
 }
 
 // nativeHello implements HOLDFAST HELLO, which describes this node. The PROXY option marks the

@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/join"
+	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rename"
@@ -61,6 +62,7 @@ type Node struct {
 	identity      identity.Identity
 	alone         alone.Keeper
 	joiner        join.Joiner
+	tokens        member.Tokens
 	logins        componentLogins
 	upstream      upstream
 	features      *features.Gate
@@ -200,6 +202,9 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	n.tick()
 	n.commands.register()
 	n.joiner.Load(cfg.Dir)
+	if err := n.tokens.Load(cfg.Dir); err != nil {
+		log.Warn("Cannot read the file 'tokens' in dir: proxies that joined with a token are refused until the sentinels send the list again", "err", err)
+	}
 	if err := n.roles.Init(cfg); err != nil {
 		return nil, err
 	}

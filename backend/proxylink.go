@@ -264,8 +264,8 @@ const (
 )
 
 // watch implements HOLDFAST WATCH. It reports the current long-running request to a proxy: immediately, on
-// every change, and once a second. Input from the proxy is ignored.
-func (s *controlSession) watch(conn net.Conn) {
+// every change, and once a second. Input from the proxy is ignored. token is the proxy's, if it has one.
+func (s *controlSession) watch(conn net.Conn, token string) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -276,7 +276,7 @@ func (s *controlSession) watch(conn net.Conn) {
 
 	messages, cancel := s.node.links.long.Subscribe(func(stop <-chan struct{}) { observeLongRequests(s.node, stop) })
 	defer cancel()
-	for {
+	for !isRevoked(s.node, token) {
 		select {
 		case <-ended:
 			return

@@ -21,7 +21,9 @@ import (
 type proxyRights struct {
 	user    *acl.User // who has sent HOLDFAST HELLO 1 PROXY; nil on the connections of others
 	owner   string    // see protocol.LinkOwner
+	token   string    // ID of the token in the certificate, if any (tokens.go)
 	limited bool
+	watches bool // HOLDFAST WATCH has ended the requests
 }
 
 var (

@@ -28,9 +28,9 @@ type replicaHandshake struct {
 var replicationRows = []row{
 	{"replicaof", replicaOf},
 	{"slaveof", replicaOf},
-	{"replconf", replconf},
-	{"psync", psync},
-	{"sync", psync},
+	{"replconf", notForTokens(replconf)},
+	{"psync", notForTokens(psync)},
+	{"sync", notForTokens(psync)},
 	{"role", roleReply},
 	{"wait", wait},
 }

@@ -147,6 +147,9 @@ func (s *session) Data(_ *netio.Conn, in []byte) int {
 	case s.replica.detached:
 		s.handOver(in[took:])
 		return len(in)
+	case s.proxy.watches:
+		detachWatcher(s)
+		return len(in)
 	case closing:
 		s.closeAfterReplies()
 		return len(in)

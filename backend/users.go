@@ -21,6 +21,9 @@ import (
 func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 	n := s.node
 	user := n.users.Login(name, password)
+	if isTokenLogin(s, name, password) {
+		user = tokenUser
+	}
 	if user == nil {
 		n.denials.addLogin(s, x.Args[0], name)
 		x.Err(wrongPass)

@@ -30,6 +30,7 @@ func (m *monitored) announceAddrs(state *group.State, g *group.Group, now time.T
 	for _, w := range m.nodes {
 		w.sentinelList.send(w, protocol.CapSentinels, sentinels, now)
 		w.nodeList.send(w, protocol.CapNodes, withRedirects(nodes, g, w), now)
+		w.tokenList.send(w, g, now)
 		if g.Serving() {
 			w.resyncLimit.send(w, protocol.CapResyncs, resyncs, now)
 		}
@@ -67,4 +68,25 @@ func (t announcementToken) answered(err error) {
 	if err == nil {
 		t.of.accepted = t.version
 	}
+}
+
+// tokensEvery is how often a node gets an unchanged list of tokens. That corrects whatever a deposed leader has sent.
+const tokensEvery = time.Second
+
+// tokenAnnouncement tracks the delivery of the proxies' tokens to one node.
+type tokenAnnouncement struct {
+	announcement
+	version uint64
+	runID   string
+}
+
+// send tells a node the valid tokens: at once after a change or the node's restart, and then regularly.
+func (a *tokenAnnouncement) send(to *node, g *group.Group, now time.Time) {
+	if g.TokensVersion == 0 || !to.connected || to.hello == nil ||
+		a.version == g.TokensVersion && a.runID == to.hello.RunID && now.Sub(a.sentAt) < tokensEvery {
+		return
+	}
+	*a = tokenAnnouncement{version: g.TokensVersion, runID: to.hello.RunID}
+	list := protocol.Request{Command: protocol.Tokens, Group: g.ID, Founding: g.Founding, Tokens: g.TokenIDs(), TokensVersion: g.TokensVersion}
+	a.announcement.send(to, protocol.CapRelease030, list, now)
 }

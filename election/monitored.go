@@ -50,6 +50,7 @@ type node struct {
 	location     group.Location // the recorded location that this sentinel last followed
 
 	sentinelList, nodeList, resyncLimit announcement
+	tokenList                           tokenAnnouncement
 
 	info     map[string]string // the fields of infoText; replaced, never modified
 	infoText string            // the last INFO reply

@@ -37,7 +37,7 @@ func (l *netListener) accept() {
 		case l.scheme == "tls":
 			s.acceptTLS(conn, s.opts.TLS())
 		case l.scheme == "group":
-			s.acceptTLS(conn, s.opts.Group.Links())
+			s.acceptTLS(conn, s.opts.Group.LinksAndTokens())
 		default: // waiting for the loop here would admit only one client in each of its iterations
 			arriving <- struct{}{}
 			l.accepting.Go(func() {

@@ -33,7 +33,7 @@ type Options struct {
 	UnixPerm fs.FileMode
 	// TLS returns the configuration for each client of a tls:// address. A nil result rejects the client.
 	TLS func() *tls.Config
-	// Group secures the group:// addresses, which are for components.
+	// Group secures the group:// addresses, which are for components and for proxies with a token (see Conn.Bearer).
 	Group *GroupTLS
 	// Loops is the number of event loops, at least 1.
 	Loops int

@@ -13,15 +13,15 @@ import (
 )
 
 // ResetGroup makes a stopped node forget its group. It clears the group's ID, the ID of the sentinels' raft log and the
-// sentinels' addresses in dir. It keeps p.Epoch, the highest epoch that the node has accepted, so that no future master
-// reuses an epoch number that occurs in the data.
+// sentinels' addresses and tokens in dir. It keeps p.Epoch, the highest epoch that the node has accepted, so that no
+// future master reuses an epoch number that occurs in the data.
 func ResetGroup(dir string, p Promise) error {
 	name := filepath.Join(dir, PromiseFile)
 	old, err := os.Stat(name)
 	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(filepath.Join(dir, SentinelsFile)); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Join(dir, SentinelsFile)), os.RemoveAll(filepath.Join(dir, TokensFile))); err != nil {
 		return err
 	}
 	next := Promise{Epoch: p.Epoch, Former: strings.Join(p.ids(), " ")}

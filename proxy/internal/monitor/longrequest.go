@@ -26,6 +26,9 @@ type LongRequest struct {
 // addr, for as long as the node is in the group. It does nothing if the node is already watched.
 func (m *Monitor) WatchLongRequests(addr string, controlPort int) {
 	control := m.source.ControlAddr(addr, controlPort)
+	if m.cfg.AuthUser == protocol.TokenUser { // the control port refuses a token's certificate
+		control = addr
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.watched[addr] == control {
