@@ -13,6 +13,7 @@ import (
 	"holdfast/conf"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/roster"
 )
 
 // set is a gated entry. Its name makes the log store it as the group.Set that it embeds.
@@ -78,16 +79,16 @@ func TestGateForgetsTheLastReport(t *testing.T) {
 	ids := slices.Collect(maps.Keys(c.sentinels))
 	stopped := ids[0]
 	c.stop(stopped)
-	last := api.Report{ID: stopped, Version: conf.Version, Level: group.KnownLevel, Proxies: map[string]map[string]string{"mymaster": {"proxy p:1": "0.2.0"}}}
+	last := api.Report{ID: stopped, Version: conf.Version, Level: group.KnownLevel, Proxies: map[string]roster.Report{"mymaster": {Live: roster.List{{Addr: "p:1", Version: "0.2.0", Unnamed: true}}}}}
 	testkit.Within(t, testkit.Timeout, "the leader has the last report", func() error {
-		_, err := leader{c.leader().loop}.Report(last)
+		_, _, err := leader{c.leader().loop}.Report(last)
 		return err
 	})
 	testkit.Eventually(t, "the report expires", func() (expired bool) {
 		c.leader().loop.do(func(l *loop) {
 			want := map[string]string{"sentinel " + stopped: "", "sentinel " + ids[1]: conf.Version, "sentinel " + ids[2]: conf.Version}
 			delete(want, "sentinel "+l.id)
-			expired = maps.Equal(l.versions("mymaster", time.Now()), want)
+			expired = maps.Equal(l.versions(l.s.group(), time.Now()), want)
 		})
 		return expired
 	})

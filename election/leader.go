@@ -12,6 +12,7 @@ import (
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/roster"
 )
 
 // leader implements api.Leader, the operations that only the raft leader performs. Its methods run on
@@ -192,8 +193,8 @@ func (ld leader) Reset(matches func(name string) bool) (groups int, err error) {
 }
 
 // reset proposes a group.Forget raft entry for each group whose name matches, which asks the sentinels
-// to forget the group's nodes, as SENTINEL RESET does. It returns the number of matching groups, and
-// calls done when all proposals have finished.
+// to forget the group's nodes, as SENTINEL RESET does, and forgets the proxies that are gone. It returns the
+// number of matching groups, and calls done when all proposals have finished.
 func (l *loop) reset(matches func(name string) bool, done func(error)) int {
 	state, matched := l.machine.State(), []*group.Group{}
 	for _, name := range state.Names() {
@@ -206,6 +207,10 @@ func (l *loop) reset(matches func(name string) bool, done func(error)) int {
 		done(nil)
 	}
 	for _, g := range matched {
+		if m := l.groups[g.Name]; m != nil {
+			l.listProxies(state, g, m, time.Now())
+			m.proxies.Reset()
+		}
 		l.commit(g.Name, &group.Forget{Addrs: g.Addrs()}, time.Now(), func(err error) {
 			failed = errors.Join(failed, err)
 			if left--; left == 0 {
@@ -234,7 +239,7 @@ func (l *loop) hasDisconnectedReplica(matches func(name string) bool) bool {
 
 // Report implements api.Leader: it stores another sentinel's status report. The main loop reevaluates
 // the groups at once only if the report differs from that sentinel's previous one.
-func (ld leader) Report(r api.Report) (members []api.Member, err error) {
+func (ld leader) Report(r api.Report) (members []api.Member, proxies map[string]roster.Copy, err error) {
 	err = consensus.ErrNotLeader
 	ld.loop.look(func(l *loop) {
 		if !l.leads() {
@@ -243,9 +248,9 @@ func (ld leader) Report(r api.Report) (members []api.Member, err error) {
 		now := time.Now()
 		l.due = l.due || !reflect.DeepEqual(r, l.reports[r.ID].Report)
 		l.reports[r.ID] = report{Report: r, at: now}
-		members, err = l.memberStatus(now), nil
+		members, proxies, err = l.memberStatus(now), l.answerProxies(r.Proxies), nil
 	})
-	return members, err
+	return members, proxies, err
 }
 
 // ReportOutage implements api.Leader. It records, as input for failover decisions, that a proxy cannot
@@ -257,7 +262,7 @@ func (ld leader) ReportOutage(name string, o protocol.Outage, sentinel string, p
 		case m == nil:
 			err = api.ErrNoSuchMaster
 		case m.answers != nil:
-			m.answers.OutageReported(o, sentinel, proxies, time.Now())
+			m.answers.OutageReported(o, sentinel, max(proxies, m.proxies.Votes()), time.Now())
 			err = nil
 		}
 	})

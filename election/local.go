@@ -72,8 +72,10 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 	state := l.machine.State()
 	for _, name := range groups {
 		if g, m := state.Groups[name], l.groups[name]; g != nil && m != nil {
-			snap.Groups[name] = api.Group{Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now)}
+			proxies := l.proxiesOf(g, now)
+			snap.Groups[name] = api.Group{Proxies: proxies, Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now)}
 			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
+			snap.Conditions = append(snap.Conditions, l.proxyConditions(name, proxies)...)
 			snap.Conditions = append(snap.Conditions, failover.SizeAdvice(g, len(state.Sentinels)).InGroup(name)...)
 			m.floating.describe(snap, state, g)
 		}

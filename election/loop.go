@@ -212,6 +212,7 @@ func (l *loop) turn(now time.Time) {
 	l.handOver(state, now)
 	for _, name := range state.Names() {
 		g, m := state.Groups[name], l.groups[name]
+		l.listProxies(state, g, m, now)
 		a := l.updateAnswers(g, m, now)
 		a.Restored = l.restored.doubts(g)
 		m.probeNodes(g, l.term)
@@ -305,7 +306,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 	}
 	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
-	m.answers.Versions = l.versions(g.Name, now)
+	m.answers.Versions = l.versions(g, now)
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {
 		m.answers.Heard(id, r.Tilt, r.at)

@@ -16,6 +16,7 @@ import (
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/probe"
+	"holdfast/election/internal/roster"
 )
 
 // monitored holds this sentinel's observations of one group (a master and its replicas). Only the main
@@ -28,6 +29,8 @@ type monitored struct {
 	floating  floatingAddress
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
 	strangers protocol.Strangers   // nodes of other groups found at this group's addresses
+	proxies   roster.Roster
+	enrolling bool // a change of proxies is being committed
 }
 
 // node holds this sentinel's probe of one data node, and what the probe has observed.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/localconf"
+	"holdfast/election/internal/roster"
 )
 
 // report holds the latest status report (which masters are down, which nodes are reachable) that a
@@ -165,22 +165,28 @@ func (l *loop) report(state *group.State, now time.Time) {
 func (l *loop) ownReport(state *group.State, now time.Time) report {
 	me := l.self()
 	r := api.Report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel,
-		Version: conf.Version, Proxies: map[string]map[string]string{}}
+		Version: conf.Version, Proxies: map[string]roster.Report{}}
 	for name, g := range state.Groups {
 		r.Verdicts[name] = l.verdict(g, now)
 		r.Reached[name] = l.groups[name].reached()
-		r.Proxies[name] = l.s.server.OtherProxies(name)
+		r.Proxies[name] = l.groups[name].proxies.Report(l.s.server.LiveProxies(name), l.raft.Term())
 	}
 	return report{Report: r}
 }
 
-// versions returns the value of failover.Answers.Versions for the named group.
-func (l *loop) versions(name string, now time.Time) map[string]string {
-	versions := l.s.server.OtherProxies(name)
+// versions returns the value of failover.Answers.Versions for g.
+func (l *loop) versions(g *group.Group, now time.Time) map[string]string {
+	versions := map[string]string{}
+	for version, addrs := range l.proxiesOf(g, now).ByVersion(conf.Version) {
+		for _, addr := range addrs {
+			if version != conf.Version {
+				versions["proxy "+addr] = version
+			}
+		}
+	}
 	for _, m := range slices.Concat(l.members.voters, l.members.joining) {
 		if r := l.reports[m.ID]; now.Sub(r.at) < reportFresh {
 			versions["sentinel "+m.ID] = cmp.Or(r.Version, failover.UnnamedVersion)
-			maps.Copy(versions, r.Proxies[name])
 		} else if m.ID != l.id {
 			versions["sentinel "+m.ID] = ""
 		}
@@ -198,6 +204,7 @@ func (l *loop) sendReport(p *peer, r report, now time.Time) {
 		if err == nil {
 			p.reported = r
 			l.members.setContacts(v, time.Now())
+			l.followProxies(api.ParseCopies(v), time.Now())
 		}
 		p.heard(v, err)
 	})

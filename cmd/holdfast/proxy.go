@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -71,6 +74,11 @@ to replicas, and holds requests during a failover.`,
 			if err == nil {
 				saving := new(conf.Retrier)
 				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
+				if machine := os.Getenv(serve.MachineEnv); machine != "" { // its supervisor knows the sentinels
+					p.SetMachine(machine)
+				} else {
+					p.StoreSentinels(learnedFile(settings.Config(), settings.File()))
+				}
 			}
 			if err != nil || !successor.Started() {
 				return proxyComponent{p, log, settings}, err
@@ -83,11 +91,22 @@ to replicas, and holds requests during a failover.`,
 		})
 }
 
+// learnedFile returns where a proxy with the given configuration file stores the sentinels that it learns, or "".
+func learnedFile(cfg *conf.ProxyConfig, file string) string {
+	switch {
+	case cfg.Dir != "": // proxies may share it
+		return filepath.Join(cfg.Dir, fmt.Sprintf("proxy-%d.sentinels", cmp.Or(cfg.Port, cfg.TLS.Port)))
+	case file != "" && file != conf.Stdin:
+		return file + ".sentinels"
+	}
+	return ""
+}
+
 // saveSentinels writes the current list of sentinels to the proxy's configuration file. Otherwise the file
 // might list only removed sentinels at the next start.
 func saveSentinels(saving *conf.Retrier, file string, addrs []string, log *slog.Logger) {
 	if file == "" || file == conf.Stdin {
-		log.Warn("The list of sentinels has changed. This proxy has no configuration file: start it with the new list of sentinels next time", "sentinels", strings.Join(addrs, " "))
+		log.Warn("The list of sentinels has changed. This proxy has no configuration file: unless dir is set, start it with the new list of sentinels next time", "sentinels", strings.Join(addrs, " "))
 		return
 	}
 	change := conf.Change{Key: "sentinels", Text: strings.Join(addrs, " ")}

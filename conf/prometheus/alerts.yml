@@ -9,8 +9,11 @@ groups:
   - name: holdfast
     rules:
       # ---- Clients are affected ----
+      # The sentinels also know of proxies whose targets have vanished.
       - alert: HoldfastNoProxy
-        expr: max(up{job="holdfast-proxy"} or holdfast_component_up{component="proxy"} or up{job="holdfast-machine"} == 0) == 0
+        expr: >-
+          max(up{job="holdfast-proxy"} or holdfast_component_up{component="proxy"} or up{job="holdfast-machine"} == 0) == 0
+          or on () max by (group) (holdfast_sentinel_proxy_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
         for: 10s
         labels: {severity: critical}
         annotations:
@@ -140,6 +143,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} of group {{ $labels.group }} is down, or does not follow the master.
+          manual: docs/operations.md#alerts
+
+      # A proxy in a container that was replaced is forgotten before this fires.
+      - alert: HoldfastProxyGone
+        expr: max by (group, proxy) (holdfast_sentinel_proxy_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Proxy {{ $labels.proxy }} of group {{ $labels.group }} is gone; start it, or forget it with SENTINEL RESET.
           manual: docs/operations.md#alerts
 
       - alert: HoldfastPartDown

@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -77,7 +78,7 @@ func (p plan) checkReload(ctx context.Context, running plan) error {
 	return checkReach(p.tls, otherFile || p.tls > running.tls, p.probe(ctx, members), len(members))
 }
 
-// tightenTLS makes a machine strict that is optional only for the sake of members without TLS, once none is left.
+// tightenTLS makes a machine strict that is optional only for the sake of machines and proxies without TLS, once none is left.
 // It applies no edit of the user's that waits for a reload.
 func (m *machine) tightenTLS(ctx context.Context) error {
 	p := m.applied
@@ -86,6 +87,11 @@ func (m *machine) tightenTLS(ctx context.Context) error {
 	}
 	if slices.ContainsFunc(p.probe(ctx, storedMembers(p.dir)), func(member peer) bool { return !member.answered() }) {
 		return nil
+	}
+	if own := view.AskSentinel(m.loggedIn(ctx), p.addr(p.self, sentinelPort)); own.Err != nil {
+		return own.Err
+	} else if why := own.Condition(protocol.KindProxyPlain); why != "" {
+		return errors.New(why)
 	}
 	cfg, err := p.check(nil)
 	if err != nil {

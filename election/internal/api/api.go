@@ -28,6 +28,7 @@ import (
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/history"
 	"holdfast/election/internal/localconf"
+	"holdfast/election/internal/roster"
 	"holdfast/election/internal/scripts"
 	"holdfast/election/topology"
 )
@@ -95,7 +96,7 @@ type Leader interface {
 	Failover(name string, force bool) error
 	// SetFeatureLevel changes a group's feature level, if its members and its data allow that.
 	SetFeatureLevel(name string, level protocol.FeatureLevel) error
-	// Reset forgets the nodes that are down in the matching groups, and returns how many groups match.
+	// Reset forgets the nodes and proxies that are down in the matching groups, and returns how many groups match.
 	Reset(matches func(name string) bool) (groups int, err error)
 	// Introduce handles a data node's request to join a group: it adds the node, or records the node's
 	// new address.
@@ -111,10 +112,10 @@ type Leader interface {
 	// group. proof is a hash of member and that group's ID, which shows that the caller knows the ID.
 	IsMember(member, name, proof string) (bool, error)
 
-	// Report records a follower's report and returns the status of all members.
-	Report(r Report) ([]Member, error)
+	// Report records a follower's report and returns the status of all members, and the proxies by group.
+	Report(r Report) ([]Member, map[string]roster.Copy, error)
 	// ReportOutage records that a proxy cannot use the master. sentinel is the ID of the sentinel that
-	// forwarded the report, and proxies is the number of proxies that watch the group.
+	// forwarded the report, and proxies is the number of votes of the proxies that it hears.
 	ReportOutage(name string, o protocol.Outage, sentinel string, proxies int) error
 }
 

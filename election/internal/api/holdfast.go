@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
+	"holdfast/election/internal/roster"
 )
 
 // watchInterval is how often HOLDFAST WATCH resends an unchanged topology.
@@ -23,8 +24,8 @@ func holdfast(c *conn, args [][]byte) {
 	switch sub := strings.ToUpper(string(args[0])); {
 	case sub == "HELLO" && len(args) >= 2:
 		c.nativeHello(stringsOf(args[1:]))
-	case sub == "WATCH" && (len(args) == 2 || len(args) == 4):
-		c.watch(string(args[1]), c.watcher(stringsOf(args[2:])))
+	case sub == "WATCH" && (len(args) == 2 || len(args) == 4 || len(args) == 5):
+		c.watch(string(args[1]), stringsOf(args[2:]))
 	case sub == "FAILOVERS" && len(args) == 2:
 		c.failovers(string(args[1]))
 	case sub == "REPORT" && len(args) == 2:
@@ -71,21 +72,27 @@ func (c *conn) nativeHello(args []string) {
 
 // watch streams a group's topology until the client disconnects. The connection accepts no further
 // commands.
-func (c *conn) watch(name string, from proxy) {
+func (c *conn) watch(name string, description []string) {
 	s := c.server
 	if !s.Machine.HasGroup(name) && !s.configured(name) {
 		c.fail("ERR No such master with that name")
+		return
+	}
+	p, err := c.identify(description)
+	if err != nil {
+		c.fail(err.Error())
 		return
 	}
 	c.closing = true
 	if !c.flush() {
 		return
 	}
-	c.server.watchers.add(name, c, from)
-	defer c.server.watchers.remove(name, c)
+	from := &watcher{Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
+	s.watchers.set(name, from, true)
+	defer s.watchers.set(name, from, false)
 	gone := make(chan struct{})
 	c.feeding.Add(1)
-	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(io.Discard, c.nc) }()
+	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(from, c.nc) }()
 	defer c.feeding.Wait()
 	defer c.nc.Close()
 	w := s.Machine.Watch(name)
@@ -114,7 +121,7 @@ func (c *conn) watch(name string, from proxy) {
 		case <-changed:
 		case <-again.C:
 			again.Next()
-			s.watchers.add(name, c, from.unlessSilent(c.tcp))
+			s.watchers.set(name, from, t == nil || from.tick(c.tcp))
 		case <-gone:
 			return
 		case <-s.Stopped:
@@ -158,20 +165,20 @@ type Report struct {
 	Reached  map[string][]string       `json:"reached"`  // sorted addresses of the nodes that the sender can reach, by group
 	Level    int                       `json:"level"`    // newest raft log format that the sender supports; 0 for earlier releases
 
-	Version string                       `json:"version,omitempty"` // the sender's version of Holdfast; empty up to 0.2.0
-	Proxies map[string]map[string]string `json:"proxies,omitempty"` // Server.OtherProxies, by group
+	Version string                   `json:"version,omitempty"` // the sender's version of Holdfast; empty up to 0.2.0
+	Proxies map[string]roster.Report `json:"proxies,omitempty"` // by group
 }
 
 // report handles HOLDFAST REPORT, with which a follower sends its view of the nodes to the raft
 // leader. The reply lists the ID of each raft member and the milliseconds since the leader's last
-// contact with it.
+// contact with it, and then the lists of proxies if the report has such.
 func (c *conn) report(b []byte) {
 	var r Report
 	if err := json.Unmarshal(b, &r); err != nil || r.ID == "" {
 		c.fail("ERR invalid sentinel report")
 		return
 	}
-	members, err := c.server.Leader.Report(r)
+	members, proxies, err := c.server.Leader.Report(r)
 	if err != nil {
 		c.fail(notLeader)
 		return
@@ -186,7 +193,19 @@ func (c *conn) report(b []byte) {
 			contacts = append(contacts, m.ID, strconv.FormatInt(time.Since(m.LastContact).Milliseconds(), 10))
 		}
 	}
+	if len(proxies) > 0 {
+		text, _ := json.Marshal(proxies) // no field can fail to marshal
+		contacts = append(contacts, string(text))
+	}
 	c.bulks(contacts)
+}
+
+// ParseCopies returns the lists of proxies that follow the pairs in the reply to HOLDFAST REPORT, by group.
+func ParseCopies(reply resp.Value) (copies map[string]roster.Copy) {
+	if n := len(reply.Elems); n%2 == 0 || json.Unmarshal([]byte(reply.Elems[n-1].Text), &copies) != nil {
+		return nil
+	}
+	return copies
 }
 
 // Replies to HOLDFAST VERDICT.

@@ -130,7 +130,7 @@ func infoSentinel(c *conn) string {
 		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s,slaves=%d,sentinels=%d\r\n",
 			i, name, masterStatus(snap, g), addr, len(g.Nodes)-1, len(state.Sentinels))
 		outside = append(outside, snap.Groups[name].Refused...)
-		proxies = append(proxies, s.watchers.describe(name)...)
+		proxies = append(proxies, snap.Groups[name].Proxies.InfoLines(name, conf.Version)...)
 	}
 	fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())

@@ -7,6 +7,7 @@ import (
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
+	"holdfast/election/internal/roster"
 )
 
 // Snapshot is a copy of one sentinel's observations. Unlike the committed state, it differs between sentinels.
@@ -52,6 +53,8 @@ type Group struct {
 	Refused  []string        // one message for each node whose request to join was refused
 
 	AddressHeld bool // the committed holder of the floating address reports that it has it
+
+	Proxies roster.List
 }
 
 // Node is the locally observed status of a master or a replica.

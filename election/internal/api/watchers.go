@@ -1,132 +1,153 @@
 package api
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
 	"fmt"
-	"maps"
+	"go/version"
 	"net"
 	"regexp"
-	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
-	"holdfast/conf"
+	"holdfast/election/internal/group"
+	"holdfast/election/internal/roster"
 )
 
-// watchers holds, for each group, the connections that subscribe to its topology with HOLDFAST WATCH. Every proxy
-// of the group keeps such a connection to every sentinel.
+// watchers holds, for each group, the HOLDFAST WATCH connections of live proxies. Every proxy of the group keeps such
+// a connection to every sentinel.
 type watchers struct {
 	mu      sync.Mutex
-	byGroup map[string]map[*conn]proxy
+	byGroup map[string]map[*watcher]bool
+	lists   map[string]roster.List // caches the result of Server.LiveProxies
 }
 
-// proxy describes the sender of HOLDFAST WATCH. It is zero for a tool, such as `holdfast status`.
-type proxy struct {
-	version string
-	addr    string // host:port; only the host if the proxy has not named itself
+// watcher is the sender of HOLDFAST WATCH.
+type watcher struct {
+	group.Proxy              // zero for a tool, such as `holdfast status`
+	unanswered  atomic.Int32 // intervals since the proxy last wrote
+	outageAt    time.Time    // when it last reported an outage; watchers.mu guards it
 }
 
-// infoWord matches what may stand in a list of INFO without changing its structure.
-var infoWord = regexp.MustCompile(`^[\w.:%+\[\]-]{1,100}$`)
+var (
+	infoWord = regexp.MustCompile(`^[\w.:%+\[\]-]{1,100}$`) // may stand in a list of INFO without changing its structure
+	proxyID  = regexp.MustCompile(`^\w{1,40}$`)             // differs from the IDs of tokens, and from those that identify makes
+)
 
-// watcher identifies the sender by the arguments after the group's name in HOLDFAST WATCH.
-func (c *conn) watcher(args []string) proxy {
+// maxDescription limits the JSON of a protocol.ProxyMember.
+const maxDescription = 1200
+
+// identify describes the sender of HOLDFAST WATCH by the arguments after the group's name.
+func (c *conn) identify(args []string) (group.Proxy, error) {
+	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.Secured(c.nc)}
+	named := len(args) >= 2 && infoWord.MatchString(args[0]) && infoWord.MatchString(args[1])
+	if named {
+		p.Version, p.Addr = args[0], args[1]
+	}
 	switch {
-	case len(args) == 2 && infoWord.MatchString(args[0]) && infoWord.MatchString(args[1]):
-		return proxy{version: args[0], addr: args[1]}
-	case len(args) == 0 && c.knowsVersions:
-		return proxy{}
+	case len(args) == 3:
+		if len(args[2]) > maxDescription || json.Unmarshal([]byte(args[2]), &p.ProxyMember) != nil || !proxyID.MatchString(p.ID) {
+			return p, errors.New("ERR invalid description of a proxy: expected a short JSON object whose id is one word")
+		}
+	case len(args) == 0 && c.knowsVersions, c.bearer.Token != "":
+		return group.Proxy{}, nil
+	case named:
+		p.ID, p.Unnamed = p.Addr+" from "+c.remoteHost(), true
+	default:
+		p.ID, p.Unnamed = fmt.Sprint("connection ", c.id), true
 	}
-	host, _, err := net.SplitHostPort(c.nc.RemoteAddr().String())
-	if err != nil { // a Unix socket
-		host = "localhost"
-	}
-	return proxy{version: protocol.SilentVersion, addr: host}
+	return p, nil
 }
 
-// maxSilence is how long a proxy's host may leave the topology unacknowledged before INFO omits the proxy. The
-// connection of a host that has lost power stays open for many minutes.
-const maxSilence = 3 * watchInterval
-
-// unlessSilent returns p, or the zero proxy if the host at the other end of socket has stopped acknowledging.
-func (p proxy) unlessSilent(socket *net.TCPConn) proxy {
-	if socket == nil {
+// asBearer replaces what a token's proxy could use to pose as another one, or as an old one.
+func (c *conn) asBearer(p group.Proxy, g *group.Group) group.Proxy {
+	if c.bearer.Token == "" || p.ID == "" {
 		return p
 	}
-	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // it fails only if the connection has ended
-			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-			if err == nil && info.Retransmits > 0 && time.Duration(info.Last_ack_recv)*time.Millisecond > maxSilence {
-				p = proxy{}
-			}
-		})
+	_, port, _ := net.SplitHostPort(p.Addr)
+	p.ID, p.Token, p.Addr, p.Machine = c.bearerID(), c.bearer.Token, net.JoinHostPort(c.remoteHost(), port), ""
+	p.Sidecar = p.Sidecar || g.HasToken(p.Token) && g.Tokens[protocol.TokenName(p.Token)].Reusable
+	if version.Compare("go"+p.Version, "go"+protocol.CapRelease030) < 0 {
+		p.Version = protocol.CapRelease030
 	}
 	return p
 }
 
-// add records a connection, or replaces its description.
-func (w *watchers) add(group string, c *conn, p proxy) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.byGroup == nil {
-		w.byGroup = map[string]map[*conn]proxy{}
-	}
-	if w.byGroup[group] == nil {
-		w.byGroup[group] = map[*conn]proxy{}
-	}
-	w.byGroup[group][c] = p
+// bearerID returns the lasting ID of a token's proxy. It follows from the proxy's key, which must not be shown.
+func (c *conn) bearerID() string {
+	return fmt.Sprintf("%s/%.8x", c.bearer.Token, sha256.Sum256([]byte(c.bearer.Key)))
 }
 
-func (w *watchers) remove(group string, c *conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if delete(w.byGroup[group], c); len(w.byGroup[group]) == 0 {
-		delete(w.byGroup, group)
+func (c *conn) remoteHost() string {
+	host, _, _ := net.SplitHostPort(c.nc.RemoteAddr().String())
+	return cmp.Or(host, "localhost") // a Unix socket has none
+}
+
+// Write takes whatever the proxy sends as a sign of life.
+func (w *watcher) Write(b []byte) (int, error) {
+	w.unanswered.Store(0)
+	return len(b), nil
+}
+
+// maxSilence is for how many of watchInterval a live proxy may leave the topology unanswered. The connection of a host
+// that has lost power stays open for many minutes.
+const maxSilence = 3
+
+// tick counts an interval, and reports whether the proxy is live. Up to 0.2.0 only its host's kernel answers.
+func (w *watcher) tick(socket *net.TCPConn) (live bool) {
+	if !w.Unnamed {
+		return w.unanswered.Add(1) <= maxSilence
+	}
+	if live = true; socket == nil {
+		return live
+	}
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { // it fails only if the connection has ended
+			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+			live = err != nil || info.Retransmits == 0 || time.Duration(info.Last_ack_recv)*time.Millisecond <= maxSilence*watchInterval
+		})
+	}
+	return live
+}
+
+// set adds or removes a connection. It ignores tools.
+func (ws *watchers) set(name string, w *watcher, live bool) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if w.ID == "" || ws.byGroup[name][w] == live {
+		return
+	}
+	if ws.byGroup == nil {
+		ws.byGroup, ws.lists = map[string]map[*watcher]bool{}, map[string]roster.List{}
+	}
+	if ws.byGroup[name] == nil {
+		ws.byGroup[name] = map[*watcher]bool{}
+	}
+	if delete(ws.lists, name); live {
+		ws.byGroup[name][w] = true
+	} else if delete(ws.byGroup[name], w); len(ws.byGroup[name]) == 0 {
+		delete(ws.byGroup, name)
 	}
 }
 
-func (w *watchers) count(group string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.byGroup[group])
-}
-
-// OtherProxies returns the versions of the group's proxies that run another one than this sentinel, by
-// "proxy host:port".
-func (s *Server) OtherProxies(group string) map[string]string {
-	versions := map[string]string{}
-	s.watchers.mu.Lock()
-	defer s.watchers.mu.Unlock()
-	for _, p := range s.watchers.byGroup[group] {
-		if p.version != "" && p.version != conf.Version {
-			versions["proxy "+p.addr] = p.version
+// LiveProxies returns the proxies of the named group that this sentinel hears.
+func (s *Server) LiveProxies(name string) roster.List {
+	ws := &s.watchers
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if ws.lists[name] == nil && ws.byGroup[name] != nil {
+		var all roster.List
+		for w := range ws.byGroup[name] {
+			all = append(all, w.Proxy)
 		}
+		ws.lists[name] = roster.Bounded(all)
 	}
-	return versions
-}
-
-// maxNamedProxies limits the addresses in a line of INFO. Every proxy may poll that line, so without a limit the
-// traffic would grow with the square of their number.
-const maxNamedProxies = 16
-
-// describe returns a line of INFO for each version that proxies of the group run. It counts addresses and not
-// connections, because a proxy may know this sentinel under two names.
-func (w *watchers) describe(group string) (lines []string) {
-	byVersion := map[string][]string{}
-	w.mu.Lock()
-	for _, p := range w.byGroup[group] {
-		if p.version != "" {
-			byVersion[p.version] = append(byVersion[p.version], p.addr)
-		}
-	}
-	w.mu.Unlock()
-	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
-		addrs := slices.Compact(slices.Sorted(slices.Values(byVersion[version])))
-		named := strings.Join(addrs[:min(len(addrs), maxNamedProxies)], " ")
-		lines = append(lines, fmt.Sprintf("name=%s,version=%s,count=%d,addrs=%s", group, version, len(addrs), named))
-	}
-	return lines
+	return ws.lists[name]
 }

@@ -6,6 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"holdfast/backend/groupca"
+	"holdfast/backend/protocol"
 )
 
 type connFrom struct {
@@ -15,28 +19,89 @@ type connFrom struct {
 
 func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.ip), Port: 40000} }
 
-func TestProxiesAreListedByVersion(t *testing.T) {
-	var w watchers
-	watch := func(group, ip string, declares bool, args ...string) *conn {
-		c := &conn{nc: connFrom{ip: ip}, knowsVersions: declares}
-		w.add(group, c, c.watcher(args))
-		return c
+func connect(s *Server, ip string, declares bool) *conn {
+	return &conn{server: s, id: s.nextID.Add(1), nc: connFrom{ip: ip}, knowsVersions: declares}
+}
+
+func watch(t *testing.T, c *conn, group string, args ...string) *watcher {
+	p, err := c.identify(args)
+	if err != nil {
+		t.Fatal(err)
 	}
-	watch("g", "10.0.0.1", true, "0.2.0", "10.0.0.1:6380")
-	watch("g", "10.0.0.1", true, "0.2.0", "10.0.0.1:6380") // under another name of the sentinel
-	watch("g", "fd00::2", true, "0.2.0", "[fd00::2]:6380")
-	watch("g", "10.0.0.3", false)                           // an old proxy
-	watch("g", "10.0.0.4", true)                            // a tool
-	watch("g", "10.0.0.5", true, "0.2.0", "a\r\nrun_id:no") // must not reach INFO
-	w.remove("g", watch("g", "10.0.0.6", false))
+	w := &watcher{Proxy: c.asBearer(p, nil)}
+	c.server.watchers.set(group, w, true)
+	return w
+}
+
+func TestProxiesAreListedByVersion(t *testing.T) {
+	s := new(Server)
+	watch(t, connect(s, "10.0.0.1", true), "g", "0.2.0", "10.0.0.1:6380")
+	watch(t, connect(s, "10.0.0.1", true), "g", "0.2.0", "10.0.0.1:6380") // under another name of the sentinel
+	watch(t, connect(s, "fd00::2", true), "g", "0.2.0", "[fd00::2]:6380")
+	watch(t, connect(s, "10.0.0.3", false), "g")                           // an old proxy
+	watch(t, connect(s, "10.0.0.4", true), "g")                            // a tool
+	watch(t, connect(s, "10.0.0.5", true), "g", "0.2.0", "a\r\nrun_id:no") // must not reach INFO
+	s.watchers.set("g", watch(t, connect(s, "10.0.0.6", false), "g"), false)
 	want := []string{"name=g,version=0.1.0,count=2,addrs=10.0.0.3 10.0.0.5", "name=g,version=0.2.0,count=2,addrs=10.0.0.1:6380 [fd00::2]:6380"}
 	for i := range 100 {
-		watch("many", fmt.Sprint("10.0.1.", i), false)
+		watch(t, connect(s, fmt.Sprint("10.0.1.", i), false), "many")
 	}
-	if got := w.describe("g"); !slices.Equal(got, want) {
+	if got := s.LiveProxies("g").InfoLines("g", "0.3.0"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := w.describe("many")[0]; !strings.Contains(got, "count=100,") || len(strings.Fields(got)) != maxNamedProxies {
+	if got := s.LiveProxies("many").InfoLines("many", "0.3.0")[0]; !strings.Contains(got, "count=100,") || len(strings.Fields(got)) != 16 {
 		t.Errorf("100 proxies are listed as %q", got)
+	}
+	for _, bad := range []string{"", "{}", `{"id":"app.1/a"}`, `{"id":"a","zone":"` + strings.Repeat("z", maxDescription) + `"}`} {
+		if _, err := connect(s, "10.0.0.7", true).identify([]string{"0.3.0", "a:1", bad}); err == nil {
+			t.Errorf("the description %q is accepted", bad)
+		}
+	}
+}
+
+func TestTokenHasOneVote(t *testing.T) {
+	s := new(Server)
+	const description = `{"id":"a","machine":"10.0.0.1"}`
+	member := watch(t, connect(s, "10.0.0.1", true), "g", "0.3.0", "10.0.0.1:6380", description)
+	bearer := func(key string) *conn {
+		c := connect(s, "10.0.0.9", false)
+		c.bearer = groupca.Bearer{Token: "app.1", Key: key}
+		return c
+	}
+	for _, key := range []string{"x", "x", "y", "z"} {
+		watch(t, bearer(key), "g")
+		if w := watch(t, bearer(key), "g", "0.1.0", member.Addr, description); w.ID == member.ID || w.Addr != "10.0.0.9:6380" || w.Machine != "" || w.Version != "0.3.0" {
+			t.Errorf("a token's proxy is listed as %+v", w.Proxy)
+		}
+	}
+	if live := s.LiveProxies("g"); len(live) != 4 || live.Votes() != 2 {
+		t.Errorf("%d votes of %+v", live.Votes(), live)
+	}
+	now := time.Now()
+	for i, report := range []struct {
+		key    string
+		after  time.Duration
+		counts bool
+	}{{"x", 0, false}, {"x", 0, false}, {"y", 0, true}, {"not watching", 0, false}, {"z", 0, true}, {"z", agreeWithin, false}} {
+		o := protocol.Outage{Witness: fmt.Sprint(i), Via: fmt.Sprint(i)}
+		if got := bearer(report.key).vote("g", &o, now.Add(report.after)); got != report.counts || o.Witness != "token app.1" || o.Via != "" {
+			t.Errorf("report %d: counts is %v, as %+v", i, got, o)
+		}
+	}
+}
+
+// A proxy that knows a sentinel under two names reports twice. It is as many witnesses as it has votes.
+func TestWitnessesMatchVotes(t *testing.T) {
+	for _, args := range [][]string{nil, {"0.2.0", "10.0.0.1:6380"}, {"0.3.0", "10.0.0.1:6380", `{"id":"a"}`}} {
+		s, witnesses := new(Server), map[string]bool{}
+		for _, via := range []string{"name:26379", "10.0.0.2:26379"} {
+			c, o := connect(s, "10.0.0.1", args != nil), protocol.Outage{Witness: "p", Via: via}
+			if watch(t, c, "g", args...); c.vote("g", &o, time.Now()) {
+				witnesses[o.Witness+o.Via] = true
+			}
+		}
+		if votes := s.LiveProxies("g").Votes(); votes != len(witnesses) {
+			t.Errorf("%q: %d votes, and the witnesses %v", args, votes, witnesses)
+		}
 	}
 }

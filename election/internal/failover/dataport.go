@@ -53,12 +53,12 @@ func (a *Answers) PortChecked(c CheckPort, outage *protocol.Outage, now time.Tim
 type proxyOutage struct {
 	protocol.Outage
 	sentinel string
-	proxies  int // number of proxies that watch the group through the forwarding sentinel
+	proxies  int // number of live proxies
 	at       time.Time
 }
 
-// OutageReported records that a proxy gets no replies from the master. proxies is the number of proxies
-// connected to the forwarding sentinel.
+// OutageReported records that a proxy gets no replies from the master. proxies is the number of live
+// proxies, in which those of one token count once.
 func (a *Answers) OutageReported(o protocol.Outage, sentinel string, proxies int, now time.Time) {
 	w := &a.progress
 	o.Connects = o.Connects && !o.DropsLarge // a master that answers small packets is not slow

@@ -35,6 +35,7 @@ var kinds = map[string]func() Command{
 	"set":     func() Command { return new(Set) },
 	"see":     func() Command { return new(See) },
 	"forget":  func() Command { return new(Forget) },
+	"enroll":  func() Command { return new(Enroll) },
 	"judge":   func() Command { return new(Judge) },
 	"explain": func() Command { return new(Explain) },
 	"belong":  func() Command { return new(Belong) },

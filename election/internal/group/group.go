@@ -175,6 +175,8 @@ type Group struct {
 
 	Floating topology.Floating `json:"floating,omitzero"`
 
+	Proxies map[string]Proxy `json:"proxies,omitempty"` // by ID; never changed in place
+
 	Starts   []Start            `json:"starts"`
 	Nodes    map[string]Node    `json:"nodes"`    // every node ever seen, by address
 	Verdicts map[string]Verdict `json:"verdicts"` // each sentinel's opinion on whether Master is down, by sentinel ID

@@ -38,6 +38,7 @@ var (
 	nodeUpDesc      = desc("node_up", "1 if the node is the master or replicates from it, according to the committed state.", "group", "node")
 	nodeAnswersDesc = desc("node_answers", "1 while the node responds to this sentinel.", "group", "node")
 	nodeMasterDesc  = desc("node_master", "1 for the node that is the master.", "group", "node")
+	proxyUpDesc     = desc("proxy_up", "1 for a proxy that the sentinels hear, 0 for one that is gone.", "group", "proxy")
 
 	failoversDesc    = desc("failovers_total", "Completed failovers, by cause.", "group", "cause")
 	lastFailoverDesc = desc("last_failover_timestamp_seconds", "Unix time at which the last failover with this cause ended, or 0.", "group", "cause")
@@ -87,6 +88,13 @@ func (s *Source) Write(m admin.Metrics) {
 	for name, g := range state.Groups {
 		writeGroup(m, g)
 		s.writeHistory(m, name)
+		up := map[string]bool{} // proxies behind NAT may share an address
+		for _, p := range snap.Groups[name].Proxies {
+			up[p.Addr] = up[p.Addr] || !p.Gone()
+		}
+		for addr, is := range up {
+			m.Flag(proxyUpDesc, is, name, addr)
+		}
 		for addr, n := range snap.Groups[name].Nodes {
 			m.Flag(nodeAnswersDesc, !n.Down, name, addr)
 		}

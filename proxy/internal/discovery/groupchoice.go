@@ -27,12 +27,15 @@ import (
 //     not used: they may be just what a client gave to SENTINEL MONITOR, and would get passwords.
 //  6. The proxy may follow Redis Sentinel until a group is chosen, but never afterwards. A provisional
 //     choice must have a node in common with the group that Redis Sentinel reports.
+//  7. If the wait ends without a choice, the proxy returns to the group that it served before its restart, once a
+//     stored sentinel reports that group and knows a leader.
 type groupChoice struct {
 	configured []string
 	addresses  address.Map
 	watch      *topology.Watch
 	redis      *redissentinel.Follower
 	stranded   evidence
+	recalledID string // the group of the stored sentinels; set before the first report
 
 	mu        sync.Mutex
 	reports   map[string]*topology.Topology // latest topology from each reachable configured sentinel
@@ -56,6 +59,9 @@ func (g *groupChoice) hear(addr string, t *topology.Topology) error {
 		g.choose()
 	}
 	switch {
+	case g.chosen == nil && g.waited && t.GroupID != "" && t.GroupID == g.recalledID && t.Leaderless == "" && !g.redis.Contradicts(t):
+		g.confirmed = true
+		g.publish(t)
 	case g.chosen == nil && t.Epoch == 0:
 		g.redis.OfferIfIdle(withoutNodes(*t)) // published only so that clients are told why there is no master yet
 	case g.chosen == nil:

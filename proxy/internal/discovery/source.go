@@ -36,6 +36,10 @@ type Map struct {
 type Source struct {
 	// OnSentinels, if set before Run, receives the current sentinels when the configured list is out of date.
 	OnSentinels func(addrs []string)
+	// File, if set before Run, stores the learned sentinels.
+	File string
+	// Member describes this proxy to the sentinels. It must not change once Run is called.
+	Member protocol.ProxyMember
 	// Contact tells whether the topology can be trusted. It is nil unless reads are fresh or strong, behind sentinels.
 	Contact *contact.Tracker
 
@@ -52,7 +56,7 @@ type Source struct {
 	history   failoverCache
 	disowned  evidence // that Redis Sentinels have left the proxy stranded
 	roles     *roleChecks
-	watchers  sync.WaitGroup // one goroutine per sentinel
+	watchers  sync.WaitGroup // one goroutine per sentinel, and keepLearned
 
 	mu         sync.Mutex
 	failures   map[string]string // last connection error by address; "" if connected
@@ -69,6 +73,9 @@ func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *
 		failures: map[string]string{}, leaderless: map[string]string{}, roles: newRoleChecks(),
 	}
 	s.sentinels.configure(cfg.Sentinels)
+	if len(cfg.Sentinels) > 0 {
+		s.Member = memberOf(cfg)
+	}
 	if len(cfg.Sentinels) > 0 && (cfg.Consistency == "fresh" || cfg.Consistency == "strong") {
 		s.Contact = contact.New(watch, len(s.group.configured), time.Now())
 	}
@@ -91,6 +98,10 @@ func (s *Source) Run(ctx context.Context, publish func(Map)) {
 	}
 	defer s.roles.stop()
 	defer s.watchers.Wait()
+	if s.File != "" && len(s.cfg.Sentinels) > 0 && s.cfg.SentinelKind != "redis" {
+		stored := s.recall()
+		s.watchers.Go(func() { s.keepLearned(ctx, stored) })
+	}
 	defer time.AfterFunc(MajorityWait, s.group.endWait).Stop()
 	for _, addr := range s.sentinels.addrs() {
 		s.watchers.Go(func() { s.watchSentinel(ctx, addr) })
@@ -241,11 +252,8 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 	if c.Broken() != nil { // ignore an error reply: the user's ACL may allow only HOLDFAST WATCH
 		return err
 	}
-	watch := protocol.WatchGroupArgs(s.cfg.Group)
-	if slices.Contains(strings.Fields(hello.Pairs()["capa"].Text), protocol.CapVersions) {
-		watch = append(watch, conf.Version, ownAddr(s.cfg, c.LocalHost()))
-	}
-	c.Send(watch...)
+	capabilities := strings.Fields(hello.Pairs()["capa"].Text)
+	c.Send(s.watchArgs(capabilities, c.LocalHost())...)
 	began := time.Now()
 	for previous := began; ; {
 		v, err := c.Receive(ctx)
@@ -266,6 +274,9 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		}
 		if err := s.noteStranger(addr, s.group.hear(addr, t)); err != nil {
 			return err
+		}
+		if slices.Contains(capabilities, protocol.CapRelease030) {
+			c.Tell("PING")
 		}
 		if s.SetError(addr, "") {
 			s.log.Info("connected to sentinel", "sentinel", addr)

@@ -36,7 +36,7 @@ type masterReach struct {
 // reports outages to the sentinels. It runs until ctx is done.
 func (m *Monitor) watchReach(ctx context.Context) {
 	host, _ := os.Hostname()
-	r := masterReach{m: m, name: fmt.Sprintf("%s:%d pid %d", host, m.cfg.Port, os.Getpid())}
+	r := masterReach{m: m, name: fmt.Sprintf("%s:%d id %s", host, m.cfg.Port, m.source.Member.ID)}
 	defer r.reports.Wait()
 	for {
 		period := reachInterval

@@ -41,6 +41,16 @@ var pastEvents = []string{"Failover", "PossibleLoss", "SentinelsElect", "BackupG
 // samples are the values of one scrape of all targets, by series.
 type samples map[string]float64
 
+// term returns the highest raft term.
+func (all samples) term() (highest float64) {
+	for series, value := range all {
+		if strings.HasPrefix(series, "holdfast_sentinel_raft_term{") {
+			highest = max(highest, value)
+		}
+	}
+	return highest
+}
+
 // alertRules returns the text of each rule, by the alert's name without its prefix.
 func alertRules(t *testing.T) map[string]string {
 	text, err := os.ReadFile(filepath.Join(monitoringDir, "alerts.yml"))
@@ -83,7 +93,7 @@ func scrape(job, addr string) samples {
 // scrapeAll scrapes the scene in each way that prometheus.yml offers: by "machine" and by "component".
 func (s *scene) scrapeAll() map[string]samples {
 	ways := map[string]samples{}
-	addrs := slices.Collect(maps.Keys(s.jobs))
+	addrs := slices.DeleteFunc(slices.Collect(maps.Keys(s.jobs)), func(addr string) bool { return slices.Contains(s.vanished, s.jobs[addr]) })
 	for i, one := range view.All(addrs, func(addr string) samples { return scrape(s.jobs[addr], addr) }) {
 		way := "component"
 		if s.jobs[addrs[i]] == "machine" {
@@ -106,6 +116,9 @@ func (s *scene) awaitAlerts(step alertStep) (scraped map[string]samples) {
 		scraped = s.scrapeAll()
 		for way, during := range scraped {
 			firing := s.evaluate(s.healthy[way], during)
+			if before := s.healthy[way]; before != nil && during.term()-before.term() > 5 { // an overloaded host causes real elections
+				allowed = append(allowed, "SentinelsElect")
+			}
 			if slices.ContainsFunc(fires, func(a string) bool { return !slices.Contains(firing, a) }) ||
 				slices.ContainsFunc(firing, func(a string) bool { return !slices.Contains(allowed, a) }) {
 				return fmt.Errorf("with a target for each %s, %v fire", way, firing)

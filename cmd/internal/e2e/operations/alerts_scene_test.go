@@ -35,6 +35,8 @@ type scene struct {
 	healthy map[string]samples // the result of scrapeAll before the first step
 	past    []string           // the pastEvents so far
 	lasts   time.Duration      // how long the current condition lasts; default: usualCondition
+
+	vanished []string // the jobs whose targets Prometheus does not know during the current condition
 }
 
 func (s *scene) must(err error) {

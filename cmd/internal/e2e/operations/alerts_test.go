@@ -45,12 +45,13 @@ var alertStories = []alertStory{
 		{"only a replica has backup-url", "BackupStopped", "", func(s *scene) {
 			s.replicas()[0].restart("--backup-url", "file://"+s.t.TempDir())
 		}},
-		{"a proxy hangs", "PartDown", "BackupStopped", func(s *scene) {
+		{"a proxy hangs", "ProxyGone PartDown", "BackupStopped", func(s *scene) {
 			s.machines[1].signal("proxy", syscall.SIGSTOP)
 			s.await("its machine still reports the others", func() bool { return s.machines[1].metric("holdfast_component_up") == 2 })
 		}},
-		{"all proxies are dead", "NoProxy PartDown", "", func(s *scene) { s.crash("proxy", s.machines...) }},
-		{"two sentinels are dead", "SentinelsWithoutMajority NoProxy PartDown", "", func(s *scene) { s.crash("sentinel", s.machines[:2]...) }},
+		{"all proxies are dead", "NoProxy ProxyGone PartDown", "", func(s *scene) { s.crash("proxy", s.machines...) }},
+		{"their targets have vanished", "NoProxy ProxyGone", "", func(s *scene) { s.vanished = []string{"proxy", "machine"} }},
+		{"two sentinels are dead", "SentinelsWithoutMajority NoProxy PartDown", "ProxyGone", func(s *scene) { s.crash("sentinel", s.machines[:2]...) }},
 	}},
 	{"nodes", func(s *scene) { s.serve(3) }, []alertStep{
 		{"a replica hangs", "ReplicaLags NodeDown NotWhole PartDown", "NoFailover", func(s *scene) {
@@ -76,11 +77,11 @@ var alertStories = []alertStory{
 				s.killLeader()
 			}
 		}},
-		{"the master's machine is lost", "Failover PossibleLoss NoFailover NodeDown NotWhole PartDown", "", func(s *scene) {
+		{"the master's machine is lost", "Failover PossibleLoss NoFailover NodeDown NotWhole PartDown", "ProxyGone", func(s *scene) {
 			s.detectFailures()
 			s.master().lose()
 		}},
-		{"two machines are lost", "SentinelsWithoutMajority NoFailover NotWhole PartDown", "NodeDown NotServing", func(s *scene) { s.replicas()[0].lose() }},
+		{"two machines are lost", "SentinelsWithoutMajority NoFailover NotWhole PartDown", "NodeDown NotServing ProxyGone", func(s *scene) { s.replicas()[0].lose() }},
 		{"all machines are lost", "NoProxy SentinelsWithoutMajority PartDown", "", func(s *scene) { s.machines[0].lose() }},
 	}},
 	{"one machine", func(s *scene) {
@@ -161,7 +162,7 @@ func TestAlertsFire(t *testing.T) {
 			story.start(s)
 			s.healthy = s.awaitAlerts(alertStep{name: "all is well"})
 			for _, step := range story.steps {
-				s.lasts = 0
+				s.lasts, s.vanished = 0, nil
 				step.cause(s)
 				s.awaitAlerts(step)
 			}

@@ -1,0 +1,96 @@
+package operations
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A proxy that is gone is named until it returns, its machine is removed, or an operator resets the list.
+func TestGoneProxiesAreNamed(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	s := &scene{t: t}
+	s.serve(3)
+	own, lost := s.master(), s.replicas()[0]
+	ask := func(args ...string) {
+		s.await(fmt.Sprint(args), func() bool {
+			_, err := harness.Do(t, time.Minute, own.addr("sentinel"), args...)
+			return err == nil
+		})
+	}
+	awaitList := func(listed, up int) {
+		t.Helper()
+		for _, m := range s.machines {
+			s.await(fmt.Sprintf("%s lists %d proxies, and hears %d", m.host, listed, up), func() bool {
+				const name = "holdfast_sentinel_proxy_up"
+				return strings.Count(fmt.Sprint(scrape("sentinel", m.at(9141))), name) == listed && m.metric(name) == float64(up)
+			})
+		}
+	}
+	extra := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+lost.addr("sentinel"), "group mymaster")
+	extra.Start(t)
+	awaitList(4, 4)
+	harness.Await(t, 20*time.Second, "the proxy stores the other sentinels", func() error {
+		return harness.CheckContains(filepath.Join(extra.Dir(), extra.Name+".sentinels"), own.addr("sentinel"))
+	})
+	extra.Kill()
+
+	s.crash("proxy", lost)
+	gone := "proxy " + lost.addr("proxy") + " .gone since"
+	s.killLeader()
+	own.awaitStatus("whole: yes", `notice \(proxy-gone\).*`+gone+".*SENTINEL RESET mymaster")
+	s.await("the status page names it", func() bool {
+		reply, err := http.Get("http://" + own.at(9121) + "/live.json")
+		s.must(err)
+		defer reply.Body.Close()
+		page, _ := io.ReadAll(reply.Body)
+		return strings.Contains(string(page), lost.addr("proxy")+" (gone since")
+	})
+	if v, err := harness.Do(t, time.Minute, own.addr("sentinel"), "SENTINEL", "MASTER", "mymaster"); v.Pairs()["feature-level"].Text != "0" {
+		t.Fatalf("the feature level is %q; %v", v.Pairs()["feature-level"].Text, err)
+	}
+
+	ask("SENTINEL", "SET", "mymaster", "feature-level", "2")
+	s.await("most sentinels have the records on disk", func() bool {
+		stored := 0
+		for _, m := range s.machines {
+			if log, _ := os.ReadFile(filepath.Join(m.dir, "data", "sentinel", "raft.db")); strings.Contains(string(log), "gone_at") {
+				stored++
+			}
+		}
+		return stored > 1
+	})
+	for _, m := range s.machines {
+		m.signal("sentinel", syscall.SIGKILL)
+	}
+	own.awaitStatus("whole: yes", gone)
+
+	lost.lose()
+	extra.Start(t)
+	s.await("the proxy serves without its configured sentinel", func() bool {
+		_, err := harness.Do(t, time.Minute, harness.Local(extra.Port), "SET", "key", "value")
+		return err == nil
+	})
+	awaitList(4, 3)
+	ask("SENTINEL", "RAFT", "REMOVE", lost.host)
+	awaitList(3, 3)
+
+	extra.Kill()
+	s.detectFailures() // SENTINEL RESET waits until the lost node is marked down
+	s.await("the proxy is forgotten", func() bool {
+		ask("SENTINEL", "RESET", "mymaster")
+		return own.metric("holdfast_sentinel_proxy_up") == 2
+	})
+	awaitList(2, 2)
+}

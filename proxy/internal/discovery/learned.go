@@ -1,0 +1,66 @@
+package discovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"holdfast/backend/netio/pace"
+	"holdfast/conf"
+)
+
+// learned is the content of Source.File. With it, a restarted proxy finds its group although no configured sentinel is
+// left. OnSentinels is not enough: it waits until one has been removed, and cannot change a flag.
+type learned struct {
+	Group     string   `json:"group"`
+	GroupID   string   `json:"group_id"`
+	Sentinels []string `json:"sentinels"` // the configured ones too
+}
+
+// recall follows the stored sentinels, unless the operator has since configured another group or another sentinel.
+func (s *Source) recall() (stored learned) {
+	text, err := os.ReadFile(s.File)
+	if err == nil {
+		err = json.Unmarshal(text, &stored)
+	}
+	isNew := func(addr string) bool { return !slices.Contains(stored.Sentinels, addr) }
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("cannot read the stored sentinels, so the proxy starts with the configured ones; delete the file if this repeats", "file", s.File, "err", err)
+	} else if stored.Group == s.cfg.Group && !slices.ContainsFunc(s.cfg.Sentinels, isNew) {
+		s.sentinels.inherit(stored.Sentinels)
+		s.group.recalledID = stored.GroupID
+	}
+	return stored
+}
+
+// keepLearned writes each change to the file until ctx is done, so that a slow disk delays no topology. It creates no
+// file while the configuration has all sentinels.
+func (s *Source) keepLearned(ctx context.Context, stored learned) {
+	for warned := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pace.Until(time.Second)):
+		}
+		group, addrs := s.group.known(), s.sentinels.addrs()
+		if !group.Confirmed || stored.Sentinels == nil && slices.Equal(addrs, group.Sentinels) ||
+			stored.GroupID == group.Topology.GroupID && slices.Equal(addrs, stored.Sentinels) {
+			continue
+		}
+		next := learned{s.cfg.Group, group.Topology.GroupID, addrs}
+		text, _ := json.Marshal(next) // no field can fail to marshal
+		err := cmp.Or(os.MkdirAll(filepath.Dir(s.File), 0o700), conf.WriteAtomic(s.File, text, 0o600))
+		if err == nil {
+			stored = next
+		} else if !warned {
+			s.log.Info("cannot store the learned sentinels, so a configured one must answer after a restart; to change that, set dir to a writable directory", "err", err)
+		}
+		warned = err != nil
+	}
+}

@@ -1,0 +1,51 @@
+package discovery
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"holdfast/conf"
+	"holdfast/election/topology"
+)
+
+func TestStoredSentinels(t *testing.T) {
+	const stored = `{"group":"g","group_id":"ours","sentinels":["a:1","b:1"]}`
+	for name, c := range map[string]struct {
+		file, group, configured, id, leaderless string
+		serves                                  bool
+	}{
+		"the same group":          {stored, "g", "a:1", "ours", "", true},
+		"a stranger":              {stored, "g", "a:1", "theirs", "", false},
+		"no leader":               {stored, "g", "a:1", "ours", "alone", false},
+		"other sentinels are set": {stored, "g", "c:1", "ours", "", false},
+		"another group is set":    {stored, "h", "a:1", "ours", "", false},
+		"the file is cut":         {stored[:20], "g", "a:1", "ours", "", false},
+	} {
+		s := New(&conf.ProxyConfig{Group: c.group, Sentinels: []string{c.configured}}, nil, slog.New(slog.DiscardHandler), new(topology.Watch))
+		s.File = filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(s.File, []byte(c.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.recall()
+		for _, want := range []bool{false, c.serves} { // the configured sentinels come first
+			err := s.group.hear("b:1", &topology.Topology{Group: c.group, GroupID: c.id, Epoch: 1, Leaderless: c.leaderless})
+			if got := s.watch.Current() != nil; got != want || err != nil {
+				t.Errorf("%s: serves is %v; %v", name, got, err)
+			}
+			s.group.endWait()
+		}
+	}
+}
+
+func TestMemberID(t *testing.T) {
+	id := func(bind string, port int) string {
+		cfg := new(conf.ProxyConfig)
+		cfg.Bind, cfg.Port = []string{bind}, port
+		return memberOf(cfg).ID
+	}
+	if first := id("::1", 1); first != id("::1", 1) || first == id("::1", 2) || first == id("127.0.0.1", 1) {
+		t.Error("the ID does not follow from where the proxy listens")
+	}
+}
