@@ -37,7 +37,7 @@ var commonTable = []Directive{
 	{Name: "daemonize", Type: Bool, Default: "no", In: All, Doc: "run in the background"},
 	{Name: "supervised", Type: Enum, Default: "no", Enum: []string{"upstart", "systemd", "auto", "no"}, In: All, Doc: "whether to notify systemd when the component is ready and when it stops: systemd, auto (if systemd expects it), or no. upstart has no effect"},
 	{Name: "dir", Type: String, Default: ".", In: Node | Sentinel, Flags: Mutable | Protected, Doc: "directory for all files that the program writes. It is created with permissions 0700 if it is missing"},
-	{Name: "dir", Type: String, In: Proxy, Doc: "directory in which a proxy with join keeps its key and certificate; empty: the working directory"},
+	{Name: "dir", Type: String, In: Proxy, Doc: "directory for learned sentinels (empty: beside the configuration file), and for the key of join (empty: the working directory)"},
 
 	{Name: "event-loops", Type: Int, Default: "0", Max: 256, In: Node | Proxy, Flags: Steady, Doc: "threads that serve connections; 0: a quarter of the cores in a node, at most 4, and half of them in a proxy"},
 	{Name: "adaptive-scheduling", Type: Bool, Default: "yes", In: Node, Flags: Steady, Doc: "while many commands arrive at a time, let the kernel schedule the node as a proxy with cpu-scheduling batch, which saves CPU time"},

@@ -78,6 +78,9 @@ func (p plan) checkReload(ctx context.Context, running plan) error {
 	return checkReach(p.tls, otherFile || p.tls > running.tls, p.probe(ctx, members), len(members))
 }
 
+// reconnectWait is how long the proxies get to return to a sentinel that has restarted without their list.
+const reconnectWait = 2 * time.Second
+
 // tightenTLS makes a machine strict that is optional only for the sake of machines and proxies without TLS, once none is left.
 // It applies no edit of the user's that waits for a reload.
 func (m *machine) tightenTLS(ctx context.Context) error {
@@ -92,6 +95,8 @@ func (m *machine) tightenTLS(ctx context.Context) error {
 		return own.Err
 	} else if why := own.Condition(protocol.KindProxyPlain); why != "" {
 		return errors.New(why)
+	} else if own.Leader == "" || own.Uptime() < reconnectWait {
+		return nil
 	}
 	cfg, err := p.check(nil)
 	if err != nil {

@@ -94,3 +94,24 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 	})
 	awaitList(2, 2)
 }
+
+// A machine that gets the group's TLS takes plain connections for as long as a proxy needs them.
+func TestSwitchToTLSWaitsForProxies(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	s, ca := &scene{t: t}, filepath.Join(t.TempDir(), "ca.pem")
+	harness.Execute(t, time.Minute, "ca", "create", ca)
+	s.serve(1)
+	m, dir, port := s.machines[0], t.TempDir(), freeport.Port(t)
+	directives := []string{"sentinels " + m.addr("sentinel"), "group mymaster"}
+	plain := harness.NewService(t, "proxy", dir, port, directives...)
+	plain.Start(t)
+	s.await("the proxy is listed", func() bool { return m.metric("holdfast_sentinel_proxy_up") == 2 })
+	m.restart("--tls-group-ca", ca)
+	needed := "still needed by proxy " + harness.Local(port) + ";"
+	s.await("the machine says what it waits for", func() bool { return strings.Contains(m.out.String(), needed) })
+	m.awaitStatus("tls-optional", needed)
+	plain.Kill()
+	harness.NewService(t, "proxy", dir, port, append(directives, "tls-group-ca "+ca)...).Start(t)
+	s.await("the machine is strict", func() bool { return strings.Contains(m.out.String(), "no longer take plain connections") })
+}

@@ -1,6 +1,15 @@
 package view
 
-import "holdfast/backend/protocol"
+import (
+	"time"
+
+	"holdfast/backend/protocol"
+)
+
+// Uptime returns for how many whole seconds the sentinel has run.
+func (s Sentinel) Uptime() time.Duration {
+	return time.Duration(s.info.Int("uptime_in_seconds")) * time.Second
+}
 
 // Condition returns the text of the sentinel's problem or notice of the given kind, or "".
 func (s Sentinel) Condition(kind string) string {
