@@ -78,7 +78,7 @@ func (c *conn) watch(name string, description []string) {
 		c.fail("ERR No such master with that name")
 		return
 	}
-	p, err := c.identify(description)
+	p, err := c.describeWatcher(description)
 	if err != nil {
 		c.fail(err.Error())
 		return

@@ -38,14 +38,14 @@ type watcher struct {
 
 var (
 	infoWord = regexp.MustCompile(`^[\w.:%+\[\]-]{1,100}$`) // may stand in a list of INFO without changing its structure
-	proxyID  = regexp.MustCompile(`^\w{1,40}$`)             // differs from the IDs of tokens, and from those that identify makes
+	proxyID  = regexp.MustCompile(`^\w{1,40}$`)             // differs from the IDs of tokens, and from those that describeWatcher makes
 )
 
 // maxDescription limits the JSON of a protocol.ProxyMember.
 const maxDescription = 1200
 
-// identify describes the sender of HOLDFAST WATCH by the arguments after the group's name.
-func (c *conn) identify(args []string) (group.Proxy, error) {
+// describeWatcher describes the sender of HOLDFAST WATCH by the arguments after the group's name.
+func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
 	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.Secured(c.nc)}
 	named := len(args) >= 2 && infoWord.MatchString(args[0]) && infoWord.MatchString(args[1])
 	if named {

@@ -24,7 +24,7 @@ func connect(s *Server, ip string, declares bool) *conn {
 }
 
 func watch(t *testing.T, c *conn, group string, args ...string) *watcher {
-	p, err := c.identify(args)
+	p, err := c.describeWatcher(args)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestProxiesAreListedByVersion(t *testing.T) {
 		t.Errorf("100 proxies are listed as %q", got)
 	}
 	for _, bad := range []string{"", "{}", `{"id":"app.1/a"}`, `{"id":"a","zone":"` + strings.Repeat("z", maxDescription) + `"}`} {
-		if _, err := connect(s, "10.0.0.7", true).identify([]string{"0.3.0", "a:1", bad}); err == nil {
+		if _, err := connect(s, "10.0.0.7", true).describeWatcher([]string{"0.3.0", "a:1", bad}); err == nil {
 			t.Errorf("the description %q is accepted", bad)
 		}
 	}
