@@ -137,7 +137,7 @@ func addSubcommands(root *cobra.Command) {
 	add("Change a group", reloadCommand(), removeCommand(), tokenCommand())
 	add("Back up and repair", backupCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())
-	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand())
+	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand(), addressAgentCommand())
 	const about = "About this program"
 	add(about, versionCommand(), manCommand())
 	root.SetHelpCommandGroupID(about)

@@ -34,6 +34,8 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
   --password-file FILE  password for all ports; default: the environment variable HOLDFAST_PASSWORD
   --tls-group-ca FILE   TLS between all components, and for clients at port 6381; the
                         file is from holdfast ca create, the same on every machine
+  --floating-address IP one address for clients, which survives the loss of any machine;
+                        unused, in the machines' subnet, the same on every machine
   --address HOST        this machine, and the only address to listen on; default: find
                         it among the peers, and listen on all addresses
   --dir data            directory for all files

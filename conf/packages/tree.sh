@@ -19,6 +19,7 @@ install --mode=0640 --target-directory="$tree/etc/holdfast" conf/*.toml
 share=$tree/usr/share
 install -D --mode=0644 --target-directory="$share/holdfast/prometheus" conf/prometheus/{prometheus,alerts}.yml conf/prometheus/dashboard.json
 install -D --mode=0644 --target-directory="$share/holdfast/keepalived" conf/keepalived/keepalived.conf
+install -D --mode=0644 --target-directory="$share/holdfast/systemd" conf/systemd/floating-address.conf
 mkdir -p "$share"/{man/man1,bash-completion/completions,zsh/{site-functions,vendor-completions},fish/vendor_completions.d,doc/holdfast}
 "$program" man "$share/man/man1"
 gzip --no-name --best "$share"/man/man1/*
@@ -37,7 +38,7 @@ licenses() {
   go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/holdfast | sort -u |
     while read -r module dir; do
       printf '\n\n==== %s\n\n' "$module"
-      texts=("$dir"/{LICENSE,LICENCE,COPYING,NOTICE}*)
+      texts=("$dir"/{LICENSE,license,LICENCE,COPYING,NOTICE}*)
       cat "${texts[@]:?$module has no license}"
     done
   printf '\n\n==== Go\n\n'

@@ -29,16 +29,33 @@ type Process struct {
 // Start starts cmd so that it ends with this process. The child gets a process group of its
 // own: Ctrl-C at the terminal reaches only this process, which then stops its children in the
 // order it wants.
-func Start(cmd *exec.Cmd) (*Process, error) { return start(cmd, syscall.SIGKILL, 0) }
+func Start(cmd *exec.Cmd) (*Process, error) { return Inheriting.Start(cmd) }
+
+// Spawner starts children from one thread, whose capabilities they inherit.
+type Spawner struct {
+	prepare func() // runs on the thread before the first start
+	once    sync.Once
+	work    chan func()
+}
+
+var (
+	// Inheriting starts children with the privileges of this process.
+	Inheriting = &Spawner{prepare: func() {}}
+	// Unprivileged starts children without CAP_NET_ADMIN and CAP_NET_RAW.
+	Unprivileged = &Spawner{prepare: dropNetworkCapabilities}
+)
+
+// Start is like the function Start.
+func (s *Spawner) Start(cmd *exec.Cmd) (*Process, error) { return s.start(cmd, syscall.SIGKILL, 0) }
 
 // StartService is Start for a child that has to stop cleanly: it gets SIGTERM when this process dies.
 //
 // slack sets the child's timer slack: how late its threads may wake from a sleep. A larger value lets
 // the kernel wake them less often, above all the Go runtime's monitor thread, which sleeps for 20 µs
 // at a time.
-func StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
+func (s *Spawner) StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
 	cmd.Env = append(cmd.Environ(), serviceMark+"=1")
-	return start(cmd, syscall.SIGTERM, slack)
+	return s.start(cmd, syscall.SIGTERM, slack)
 }
 
 // serviceMark is set in the environment of a child of StartService.
@@ -49,13 +66,13 @@ const serviceMark = "HOLDFAST_CHILD"
 // thread of the dying parent.
 func IsService() bool { return os.Getenv(serviceMark) != "" }
 
-func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*Process, error) {
+func (s *Spawner) start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*Process, error) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = new(syscall.SysProcAttr)
 	}
 	cmd.SysProcAttr.Pdeathsig = onParentDeath
 	cmd.SysProcAttr.Setpgid = true
-	err := onSpawner(func() error {
+	err := s.onThread(func() error {
 		// The child inherits the timer slack; 0 selects the default. It is only a hint, so errors are ignored.
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
 		return cmd.Start()
@@ -71,27 +88,23 @@ func start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*P
 	return p, nil
 }
 
-// onSpawner runs f on a thread that lives as long as the process. The kernel sends the parent-death signal
+// onThread runs f on a thread that lives as long as the process. The kernel sends the parent-death signal
 // when the *thread* that started a child ends, and the runtime may end any thread but one that is locked
 // permanently.
-func onSpawner(f func() error) error {
-	spawner.once.Do(func() {
-		spawner.work = make(chan func())
+func (s *Spawner) onThread(f func() error) error {
+	s.once.Do(func() {
+		s.work = make(chan func())
 		go func() {
 			runtime.LockOSThread()
-			for f := range spawner.work {
+			s.prepare()
+			for f := range s.work {
 				f()
 			}
 		}()
 	})
 	result := make(chan error, 1)
-	spawner.work <- func() { result <- f() }
+	s.work <- func() { result <- f() }
 	return <-result
-}
-
-var spawner struct {
-	once sync.Once
-	work chan func()
 }
 
 // Done is closed when the child has ended.

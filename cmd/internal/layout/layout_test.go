@@ -119,6 +119,8 @@ var directions = []struct {
 // owners maps a library to the only package that may import it.
 var owners = map[string]string{
 	"github.com/hashicorp/raft": "election/internal/consensus",
+	"github.com/mdlayher":       "cmd/internal/addressagent",
+	"github.com/vishvananda":    "cmd/internal/addressagent",
 	"github.com/minio":          "backend/internal/objectstore",
 }
 

@@ -40,6 +40,9 @@ func (m *machine) supervise(ctx context.Context, cfg *configs, s start) error {
 		}
 		tasks.Go(func() { m.keepRunning(ctx, kind, end) })
 	}
+	if _, err := m.agent.start(cfg.proxy, m.command, m.out); err != nil {
+		return err
+	}
 	keep(conf.Sentinel)
 	tasks.Go(func() { m.watchClaims(ctx, end) })
 	tasks.Go(func() { m.reportIsolation(ctx) })
@@ -74,7 +77,8 @@ func (m *machine) keepRunning(ctx context.Context, kind conf.Part, end func(erro
 		}
 		return m.start(kind)
 	}
-	service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Exited: exited, Start: start})
+	urgent := func() bool { return kind == conf.Proxy && m.agent.runs() } // a silent proxy loses the floating address
+	service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Urgent: urgent, Exited: exited, Start: start})
 }
 
 // start says what configure has found.

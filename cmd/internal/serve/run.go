@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cmd/internal/addressagent"
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/exporter"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
@@ -43,6 +45,7 @@ type machine struct {
 	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
 	exporter exporter.Exporter
+	agent    agent
 
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
@@ -70,6 +73,8 @@ func runOnce(ctx context.Context, args []string, program string, out *os.File, l
 	for _, kind := range kinds {
 		m.services[kind] = supervise.NewService(kind.String(), kind, out)
 	}
+	m.agent.socket = addressagent.NewSocketName()
+	defer m.agent.stop() // a reload may have started it during the stop
 	defer m.exporter.Listen("")
 	defer m.serveReloads(ctx)()
 	err := m.run(ctx)
@@ -225,17 +230,25 @@ func (m *machine) loggedIn(ctx context.Context) context.Context {
 	return view.WithAccess(ctx, *m.access.Load())
 }
 
-func (m *machine) start(kind conf.Part) error {
-	cmd := exec.Command(m.program, kind.String(), File(m.plan.dir, kind))
+func (m *machine) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(m.program, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
+	return cmd
+}
+
+func (m *machine) start(kind conf.Part) error {
+	cmd, spawner := m.command(kind.String(), File(m.plan.dir, kind)), child.Unprivileged
 	m.locateAdmin(kind)
 	switch kind {
 	case conf.Sentinel:
 		cmd.Env = append(os.Environ(), m.plan.users.Env...)
+		if !m.agent.runs() && hasScripts(m.plan.dir) { // they may move an address themselves
+			spawner = child.Inheriting
+		}
 	case conf.Proxy:
-		cmd.Env = append(os.Environ(), MachineEnv+"="+m.plan.self)
+		cmd.Env = append(os.Environ(), MachineEnv+"="+m.plan.self, addressagent.SocketEnv+"="+m.agent.socket)
 	}
-	return m.services[kind].Start(cmd)
+	return m.services[kind].StartWith(spawner, cmd)
 }
 
 // announce prints the addresses for users once the group has a master and this machine's node has its role.
@@ -283,4 +296,5 @@ func (m *machine) stopComponents() {
 	for _, kind := range slices.Backward(kinds) {
 		m.services[kind].Stop(stopWait)
 	}
+	m.agent.stop() // it waits for its hook, which must not delay the others
 }

@@ -18,6 +18,8 @@ const (
 	SaveWait = 30 * time.Minute
 	// saveNotice is how long a node may take to exit before the user is told why.
 	saveNotice = 10 * time.Second
+	// steadyAfter is how long a process must have run for its exit not to count as a failed start.
+	steadyAfter = 3 * time.Second
 )
 
 // Service is one component and its current process. Its methods are safe for concurrent use.
@@ -34,12 +36,15 @@ func NewService(name string, kind conf.Part, out io.Writer) *Service {
 }
 
 // Start starts cmd as the service's process.
-func (s *Service) Start(cmd *exec.Cmd) error {
+func (s *Service) Start(cmd *exec.Cmd) error { return s.StartWith(child.Inheriting, cmd) }
+
+// StartWith is Start with the privileges that spawner gives.
+func (s *Service) StartWith(spawner *child.Spawner, cmd *exec.Cmd) error {
 	var slack time.Duration
 	if s.kind == conf.Sentinel { // a sentinel is not latency sensitive, so its timers may fire slightly late
 		slack = time.Millisecond
 	}
-	p, err := child.StartService(cmd, slack)
+	p, err := spawner.StartService(cmd, slack)
 	if err != nil {
 		return fmt.Errorf("starting %s: %w", s.name, err)
 	}
@@ -61,6 +66,7 @@ func (s *Service) PID() int {
 // Restart tells KeepRunning what to do when the process exits.
 type Restart struct {
 	After  time.Duration // delay before the next start; 0: never start again
+	Urgent func() bool   // if it returns true, a process that has run for a while is restarted without delay; may be nil
 	Exited func()        // called after each exit; it may cancel the context to prevent the restart
 	Start  func() error  // starts the next process through Service.Start
 }
@@ -69,7 +75,7 @@ type Restart struct {
 // have been started.
 func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 	for {
-		p := s.Current()
+		p, since := s.Current(), time.Now()
 		select {
 		case <-ctx.Done():
 			return
@@ -82,8 +88,12 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			s.say("ended (%s); it is not started again", HowEnded(p))
 			return
 		}
-		s.say("ended (%s); starting it again in %v", HowEnded(p), r.After)
-		if !poll.Sleep(ctx, r.After) {
+		delay := r.After
+		if r.Urgent != nil && time.Since(since) > steadyAfter && r.Urgent() {
+			delay = 0
+		}
+		s.say("ended (%s); starting it again in %v", HowEnded(p), delay)
+		if !poll.Sleep(ctx, delay) {
 			return
 		}
 		if err := r.Start(); err != nil {

@@ -1,0 +1,225 @@
+// Package addressagent is the only child of `holdfast serve` with CAP_NET_ADMIN and CAP_NET_RAW. It puts the floating
+// address on an interface, announces it, and wakes the clients of its former holder.
+//
+// It decides nothing, and has no credentials and no port. The machine's proxy tells it what to do through a Client,
+// but only the supervisor chooses the address and the hook. The address has a short lifetime, so the kernel removes
+// it if the proxy or the agent stops working.
+package addressagent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cmd/internal/child"
+)
+
+// Command is the subcommand of holdfast that runs the agent. Its arguments are the address and the hook, and its
+// descriptor 3 is the socket from Listen.
+const Command = "address-agent"
+
+var errNoCapabilities = errors.New("holdfast serve needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW: under systemd, copy " +
+	"/usr/share/holdfast/systemd/floating-address.conf to /etc/systemd/system/holdfast.service.d/, run systemctl daemon-reload, and restart it")
+
+type agent struct {
+	addr  netip.Addr
+	hook  *hook
+	log   *slog.Logger
+	tasks sync.WaitGroup
+
+	mu      sync.Mutex
+	expires time.Time // when the last renewal runs out; zero if the address is not held
+	tenure  *tenure   // nil until this process is asked to hold the address
+	stopped bool
+}
+
+// tenure is the work that ends when the machine gives up the address.
+type tenure struct {
+	ctx       context.Context
+	end       context.CancelFunc
+	taken     <-chan struct{} // closed when packets for the address arrive here
+	announcer *announcer
+	waking    atomic.Int64 // the number of clients that are being woken
+}
+
+// Run serves the calls at ln until ctx is done and the address is not held. When the supervisor dies, all its
+// children are told to stop at once, and the proxy still needs the agent to hand the address over.
+func Run(ctx context.Context, ln net.Listener, addr netip.Addr, hookPath string, log *slog.Logger) {
+	a := &agent{addr: addr, hook: newHook(hookPath, addr, log), log: log}
+	if held, _ := holds(addr); held { // by the previous agent
+		a.expires = time.Now().Add(lifetime)
+	}
+	a.tasks.Go(func() { a.accept(ln) })
+	for a.expire() || ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+	ln.Close()
+	a.mu.Lock()
+	a.stopped = true
+	_ = a.release() // a last call may have come in between
+	a.mu.Unlock()
+	a.tasks.Wait()
+	a.hook.wait()
+}
+
+// expire gives up an address that is no longer renewed, and reports whether it is still held.
+func (a *agent) expire() (held bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.expires.IsZero() && time.Now().After(a.expires) {
+		a.log.Warn("This machine gives up the floating address, because its proxy has not renewed it", "address", a.addr)
+		_ = a.release() // the kernel removes it too
+	}
+	return !a.expires.IsZero()
+}
+
+func (a *agent) accept(ln net.Listener) {
+	for {
+		switch conn, err := ln.Accept(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // out of descriptors
+			time.Sleep(100 * time.Millisecond)
+		default:
+			a.tasks.Go(func() { a.serve(conn) })
+		}
+	}
+}
+
+func (a *agent) serve(conn net.Conn) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(callTimeout))
+	var req request
+	if checkPeer(conn) != nil || json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req) != nil {
+		return
+	}
+	var r reply
+	var err error
+	switch {
+	case req.Addr != a.addr:
+		err = fmt.Errorf("holdfast serve was started with floating-address %s, not %s: restart it", a.addr, req.Addr)
+	case req.Call == "check":
+		r.Own, r.Answering, err = a.check()
+	case req.Call == "holds":
+		r.Holds, err = holds(a.addr)
+	default:
+		err = a.act(req, conn)
+	}
+	if err != nil {
+		r.Error = err.Error()
+	}
+	_ = json.NewEncoder(conn).Encode(r) // the caller may have left
+}
+
+// place returns where the address belongs, or why this machine cannot hold it.
+func (a *agent) place() (place, error) {
+	if !child.CanManageNetwork() {
+		return place{}, errNoCapabilities
+	}
+	return locate(a.addr, a.hook.path != "")
+}
+
+func (a *agent) check() (own, answering []string, _ error) {
+	own, unlisted := hardwareAddrs()
+	at, err := a.place()
+	if err = cmp.Or(err, unlisted); err != nil {
+		return own, nil, err
+	}
+	if a.hook.path != "" { // a cloud answers every probe
+		return own, nil, a.hook.check()
+	}
+	answering, err = probe(at, own)
+	return own, answering, err
+}
+
+// act carries out the calls that change something, one at a time.
+func (a *agent) act(req request, caller io.Writer) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	// A caller that has left may have decided otherwise since. The write then fails, and JSON ignores the space.
+	if _, err := io.WriteString(caller, " "); err != nil {
+		return err
+	}
+	switch {
+	case req.Call == "release":
+		return a.release()
+	case a.stopped:
+		return errors.New("the address agent is stopping")
+	case req.Call == "hold":
+		return a.hold()
+	case a.tenure == nil:
+		return fmt.Errorf("this machine does not hold %s", a.addr)
+	case req.Call == "announce":
+		a.tenure.announcer.restart()
+		return nil
+	case req.Call == "wake":
+		return a.wake(a.tenure, req.Port, req.Clients)
+	}
+	return fmt.Errorf("the address agent does not know the call %q: restart holdfast serve", req.Call)
+}
+
+func (a *agent) hold() error {
+	at, err := a.place()
+	if err != nil {
+		return err
+	}
+	if err := at.renew(); err != nil {
+		return err
+	}
+	a.expires = time.Now().Add(lifetime)
+	if a.tenure != nil && at.held {
+		return nil
+	}
+	if a.tenure != nil { // the address had vanished, perhaps with its interface
+		a.tenure.end()
+	}
+	ctx, end := context.WithCancel(context.Background())
+	t := &tenure{ctx: ctx, end: end, announcer: newAnnouncer(at, a.log), taken: a.hook.take(ctx)}
+	a.tenure = t
+	a.tasks.Go(func() { t.announcer.run(ctx) })
+	return nil
+}
+
+func (a *agent) release() error {
+	if a.expires.IsZero() {
+		return nil
+	}
+	if a.tenure != nil {
+		a.tenure.end()
+	}
+	a.tenure, a.expires = nil, time.Time{}
+	defer a.hook.release()
+	at, err := locate(a.addr, true)
+	if !at.held {
+		return err
+	}
+	return at.remove()
+}
+
+func (a *agent) wake(t *tenure, port uint16, clients []netip.AddrPort) error {
+	n := int64(len(clients))
+	if t.waking.Load()+n > maxWaking {
+		return fmt.Errorf("more than %d clients wait to be woken", maxWaking)
+	}
+	t.waking.Add(n)
+	a.tasks.Go(func() {
+		defer t.waking.Add(-n)
+		select {
+		case <-t.ctx.Done():
+		case <-t.taken:
+			if err := wake(t.ctx, netip.AddrPortFrom(a.addr, port), clients); err != nil && t.ctx.Err() == nil {
+				a.log.Warn("Cannot wake all clients of the floating address's former holder", "error", err.Error())
+			}
+		}
+	})
+	return nil
+}

@@ -1,0 +1,133 @@
+package addressagent
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// lifetime is how long the kernel keeps the address after a renewal. It also tells the agent's address from one that
+// somebody else has configured.
+const lifetime = 3 * time.Second
+
+// loopbackIndex is the same in every network namespace.
+const loopbackIndex = 1
+
+// place is the floating address and its interface.
+type place struct {
+	addr  netip.Addr
+	index int  // of the interface; 0 if no subnet contains addr
+	held  bool // an agent has put addr there
+}
+
+// choose finds the place of addr, given the addresses of the machine: where it is held, or else the interface with
+// the smallest subnet that contains it.
+func choose(addr netip.Addr, all []netlink.Addr) (place, error) {
+	at, subnet := place{addr: addr}, netip.Prefix{}
+	for _, a := range all {
+		bits, _ := a.Mask.Size()
+		switch p := netip.PrefixFrom(fromIP(a.IP), bits); {
+		case p.Addr() == addr && p.IsSingleIP() && uint32(a.ValidLft) <= uint32(lifetime/time.Second):
+			at.index, at.held = a.LinkIndex, true
+		case p.Addr() == addr:
+			return place{}, fmt.Errorf("%s is configured permanently on this machine: remove it from the network's configuration or from keepalived, or choose an unused address", addr)
+		case !at.held && p.Contains(addr) && bits > subnet.Bits():
+			at.index, subnet = a.LinkIndex, p.Masked()
+		}
+	}
+	reserved := addr == subnet.Addr() || addr.Is4() && !subnet.Contains(addr.Next())
+	if !at.held && subnet.IsValid() && subnet.Bits() < addr.BitLen()-1 && reserved {
+		return place{}, fmt.Errorf("%s is the network or broadcast address of %s: choose another unused address in that subnet", addr, subnet)
+	}
+	return at, nil
+}
+
+// locate is choose for this machine. If routed is set, addr need not be in one of its subnets.
+func locate(addr netip.Addr, routed bool) (place, error) {
+	all, err := addresses()
+	if err != nil {
+		return place{}, err
+	}
+	at, err := choose(addr, all)
+	if err != nil || at.index != 0 {
+		return at, err
+	}
+	if !routed {
+		return at, fmt.Errorf("%s is in no subnet of this machine: choose an unused address in the machines' subnet, or set floating-address-hook if an API routes it", addr)
+	}
+	at.index = loopbackIndex
+	if routes, _ := netlink.RouteGet(addr.AsSlice()); len(routes) > 0 {
+		at.index = routes[0].LinkIndex
+	}
+	return at, nil
+}
+
+func holds(addr netip.Addr) (bool, error) {
+	all, err := addresses()
+	at, _ := choose(addr, all)
+	return at.held, err
+}
+
+func addresses() ([]netlink.Addr, error) {
+	return dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+}
+
+// hardwareAddrs returns those of all interfaces, because Linux answers for an address on any of them. It leaves out
+// the ports that lead to containers, which can be hundreds.
+func hardwareAddrs() (own []string, _ error) {
+	links, err := dump(netlink.LinkList)
+	for _, link := range links {
+		if a := link.Attrs(); a.EncapType == "ether" && (link.Type() != "veth" || a.MasterIndex == 0) {
+			own = append(own, a.HardwareAddr.String())
+		}
+	}
+	slices.Sort(own)
+	return slices.Compact(own), err
+}
+
+// dump reads a table of the kernel, again if it has changed meanwhile.
+func dump[T any](list func() ([]T, error)) (all []T, err error) {
+	for range 10 {
+		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the network's configuration (%w): allow AF_NETLINK for holdfast serve", err)
+	}
+	return all, nil
+}
+
+// entry has no subnet and no preferred lifetime, so that connections to other machines never start from it.
+func (p place) entry() *netlink.Addr {
+	a := &netlink.Addr{IPNet: netlink.NewIPNet(p.addr.AsSlice()), LinkIndex: p.index, ValidLft: int(lifetime / time.Second)}
+	if p.addr.Is6() {
+		a.Flags = unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE
+	}
+	return a
+}
+
+func (p place) renew() error {
+	if err := netlink.AddrReplace(nil, p.entry()); err != nil {
+		return fmt.Errorf("cannot add %s to its interface: %w", p.addr, err)
+	}
+	return nil
+}
+
+func (p place) remove() error {
+	if err := netlink.AddrDel(nil, p.entry()); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+		return fmt.Errorf("cannot remove %s from its interface: %w", p.addr, err)
+	}
+	return nil
+}
+
+func fromIP(ip net.IP) netip.Addr {
+	addr, _ := netip.AddrFromSlice(ip)
+	return addr.Unmap()
+}

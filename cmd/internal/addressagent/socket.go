@@ -1,0 +1,65 @@
+package addressagent
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+)
+
+// SocketEnv is the environment variable in which a proxy gets the name of its agent's socket.
+const SocketEnv = "HOLDFAST_ADDRESS_AGENT"
+
+// A connection carries one request and its reply, as JSON. After a reload the proxy may be of a later release than
+// the agent, so the messages may only gain fields.
+type (
+	request struct {
+		Call    string
+		Addr    netip.Addr
+		Port    uint16           `json:",omitempty"`
+		Clients []netip.AddrPort `json:",omitempty"`
+	}
+	reply struct {
+		Error          string   `json:",omitempty"`
+		Holds          bool     `json:",omitempty"`
+		Own, Answering []string `json:",omitempty"`
+	}
+)
+
+const (
+	maxMessage  = 1 << 20
+	callTimeout = 5 * time.Second
+)
+
+// NewSocketName returns a name that nobody can guess and take first. It is abstract, so it needs no disk.
+func NewSocketName() string { return "@holdfast/address/" + rand.Text() }
+
+// Listen returns the socket for Run. The supervisor keeps it open, so that calls wait while the agent restarts.
+func Listen(name string) (*os.File, error) {
+	ln, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: name})
+	if err != nil {
+		return nil, err
+	}
+	defer ln.Close()
+	return ln.File()
+}
+
+// checkPeer refuses a process of another user, because an abstract socket has no permissions.
+func checkPeer(conn net.Conn) error {
+	raw, err := conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	var peer *syscall.Ucred
+	closed := raw.Control(func(fd uintptr) {
+		peer, err = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+	})
+	if err = errors.Join(closed, err); err == nil && int(peer.Uid) != os.Geteuid() {
+		return fmt.Errorf("the other end of the socket belongs to user %d", peer.Uid)
+	}
+	return err
+}
