@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/backend/netio"
+	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
@@ -79,6 +80,9 @@ to replicas, and holds requests during a failover.`,
 				} else {
 					p.StoreSentinels(learnedFile(settings.Config(), settings.File()))
 				}
+			}
+			if err == nil && settings.Config().FloatingAddress != "" {
+				p.UseAddressAgent(os.Getenv(serve.MachineEnv), addressagent.NewClient(os.Getenv(addressagent.SocketEnv)))
 			}
 			if err != nil || !successor.Started() {
 				return proxyComponent{p, log, settings}, err
