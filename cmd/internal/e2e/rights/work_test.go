@@ -1,0 +1,123 @@
+package rights
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// Clients notice neither a reload nor the master's crash, and nothing that the proxy sends is denied.
+func TestProxyDoesAllItsWork(t *testing.T) {
+	withBoth(t, func(t *testing.T, g *group, start func(string) proxy) {
+		p := start("proxy")
+		c, popper, reader := app.dial(t, p.Port), app.dial(t, p.Port), app.dial(t, p.Port)
+		subscriber := app.dial(t, p.Port).want("SUBSCRIBE app:news", ":1")
+		popper.Inline("BLPOP app:list 0")
+		reader.Inline("XREAD BLOCK 0 STREAMS app:stream $")
+		c.want("SELECT 1", "OK").want("CLIENT SETNAME writer", "OK")
+		sha := strings.Fields(c.do(`SCRIPT LOAD "return redis.call('GET', KEYS[1])"`))[1]
+		master := g.admin.dial(t, g.nodes[0].Port)
+		master.await("INFO clients", "blocked_clients:2")
+		harness.ReplaceProxy(t, p.Process.PID, p.Log)
+		master.want("ACL LOG", "*0\r\n")
+
+		const writes = 5000
+		c.Send(strings.Repeat("INCR app:n\r\n", writes))
+		for i := 1; i <= writes; i++ {
+			if c.Expect(fmt.Sprintf(":%d\r\n", i)); i == 1 {
+				g.nodes[0].Kill()
+			}
+		}
+		c.want("GET app:n", fmt.Sprint(writes)).want("EVALSHA "+sha+" 1 app:n", fmt.Sprint(writes)).want("WAIT 1 0", ":1")
+		c.want("SELECT 0", "OK").want("RPUSH app:list job", ":1").want("XADD app:stream * f entry", "$").want("PUBLISH app:news message", ":")
+		popper.Through("job")
+		reader.Through("entry")
+		subscriber.Through("message")
+		testkit.Eventually(t, "a replica serves a fresh read", func() bool {
+			c.want("STRLEN app:key", ":6")
+			for _, node := range g.nodes[1:] {
+				admin := g.admin.dial(t, node.Port)
+				defer admin.Close()
+				if info := admin.do("INFO all"); strings.Contains(info, "role:slave") && strings.Contains(info, "cmdstat_strlen") {
+					return true
+				}
+			}
+			return false
+		})
+		for _, s := range []*harness.Service{g.nodes[1], g.nodes[2], g.sentinel} {
+			g.admin.dial(t, s.Port).want("ACL LOG", "*0\r\n")
+		}
+	})
+}
+
+func TestNarrowingAProxysUser(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t)
+	p := g.proxyWithRules("proxy", "+@holdfast +role +info +ping +select +client|id +acl|getuser +sentinel|raft")
+	c := app.dial(t, p.Port).want("GET app:key", secret)
+	link := p.link(t, g.nodes[0]).want("HOLDFAST LINK any", ":").want("ACL GETUSER app", "$64").want("AUTH app "+secret, "OK")
+	status := func() string {
+		return g.run("status", "--wait", "1m", "--auth-user", "proxy", "--sentinel-user", "default")
+	}
+	testkit.Eventually(t, "status names both directives", func() bool {
+		out := status()
+		return strings.Contains(out, "auth-user to a user with only +@holdfast-proxy") && strings.Contains(out, "sentinel-user to a user with only")
+	})
+
+	const narrow = "ACL SETUSER proxy -@all +@holdfast-proxy"
+	master := g.admin.dial(t, g.nodes[0].Port).want(narrow, "feature-level 2")
+	g.admin.dial(t, g.sentinel.Port).want(narrow, "OK").await("SENTINEL SET mymaster feature-level 2", "OK")
+	master.await(narrow, "OK")
+	link.want("HOLDFAST LINK any", "NOPERM")
+	c.want("INCR app:n", ":1")
+	if out := g.run("status", "--wait", "1m", "--user", "proxy"); strings.Contains(out, "@holdfast") {
+		t.Errorf("status says:\n%s", out)
+	}
+
+	p.Kill() // the master refuses to lock out a running proxy
+	master.await("ACL DELUSER proxy", ":1")
+	link.want("GET app:key", closed)
+}
+
+func TestNodesFollowRevocation(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t)
+	revoked, kept := g.proxyWithToken("revoked"), g.proxyWithToken("kept")
+	var links []conn
+	for _, node := range g.nodes {
+		links = append(links, revoked.link(t, node), revoked.link(t, node).want("AUTH "+secret, "OK"),
+			revoked.link(t, node).want("AUTH app "+secret, "OK").want("SUBSCRIBE app:news", ":1"),
+			revoked.atNodes.dial(t, node.Port).want("HOLDFAST WATCH", "*2"), revoked.atSentinels.dial(t, node.Port).want("PING", "NOAUTH"))
+	}
+	bystander, absent := kept.link(t, g.nodes[0]), g.nodes[2]
+	stores := func(name string) bool { return harness.CheckContains(absent.Dir()+"/tokens", name) == nil }
+	testkit.Eventually(t, "the node stores the tokens", func() bool { return stores("kept") })
+	absent.Kill()
+
+	g.run("token", "revoke", "revoked")
+	began, limit := time.Now(), time.Duration(float64(2*time.Second)**harness.DrillSlack)
+	for _, c := range links {
+		for c.next() != closed && time.Since(began) < limit {
+		}
+	}
+	if took := time.Since(began); took >= limit {
+		t.Errorf("the links were open for %v", took)
+	}
+	t.Log("all links were closed after", time.Since(began))
+	bystander.want("PING", "PONG")
+	revoked.atSentinels.dial(t, g.nodes[0].Port).want("PING", closed)
+
+	// A node that was down catches up, and remembers the list while there are no sentinels.
+	absent.Start(t)
+	testkit.Eventually(t, "the node forgets the token", func() bool { return !stores("revoked") })
+	g.sentinel.Kill()
+	absent.Kill()
+	absent.Start(t)
+	kept.link(t, absent)
+	revoked.atSentinels.dial(t, absent.Port).want("PING", closed)
+	app.dial(t, kept.Port).want("INCR app:n", ":1")
+}
