@@ -35,7 +35,7 @@ func (s *selector) mayRunAsProxy(c *command.Command, args [][]byte) bool {
 // the user. A user that may run ACL SETUSER is meant to be an administrator: logins by certificate need that.
 func (u *User) ProxyAdvice(directive string) string {
 	broad := func(s selector) bool { return slices.Contains(s.rules, "+@holdfast") }
-	if !slices.ContainsFunc(u.now.Load().selectors, broad) || u.Check(command.Named("acl|setuser"), nil).OK() {
+	if u.Unrestricted() || !slices.ContainsFunc(u.now.Load().selectors, broad) || u.Check(command.Named("acl|setuser"), nil).OK() {
 		return ""
 	}
 	return "a proxy logs in as '" + u.name + "', whose +@holdfast can administer the group: set the proxy's " + directive +

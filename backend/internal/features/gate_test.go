@@ -106,3 +106,15 @@ func TestRulesInMixedGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesWaitForTheirRelease(t *testing.T) {
+	for rules, gated := range map[string]bool{"+@holdfast-proxy": true, "(-@HOLDFAST-PROXY)": true, "-holdfast|tokens": true, "+@holdfast ~@holdfast-proxy": false} {
+		for level := range protocol.Release030Level + 1 {
+			g, _ := master(true)
+			g.Learn(protocol.GroupFeatures{Level: level})
+			if err := g.AllowRules(rules); (err != nil) != (gated && level < protocol.Release030Level) {
+				t.Errorf("%s at level %d: %v", rules, level, err)
+			}
+		}
+	}
+}

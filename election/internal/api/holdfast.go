@@ -87,7 +87,7 @@ func (c *conn) watch(name string, description []string) {
 	if !c.flush() {
 		return
 	}
-	from := &watcher{Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
+	from := &watcher{user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
 	s.watchers.set(name, from, true)
 	defer s.watchers.set(name, from, false)
 	gone := make(chan struct{})

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/acl"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
@@ -31,7 +32,8 @@ type watchers struct {
 
 // watcher is the sender of HOLDFAST WATCH.
 type watcher struct {
-	group.Proxy              // zero for a tool, such as `holdfast status`
+	group.Proxy // zero for a tool, such as `holdfast status`
+	user        *acl.User
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
 	outageAt    time.Time    // when it last reported an outage; watchers.mu guards it
 }
@@ -150,4 +152,19 @@ func (s *Server) LiveProxies(name string) roster.List {
 		ws.lists[name] = roster.Bounded(all)
 	}
 	return ws.lists[name]
+}
+
+// reportUsers adds a notice for each group of which a proxy has an administrator's rights here.
+func (w *watchers) reportUsers(cs *protocol.Conditions) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, proxies := range w.byGroup {
+		advice := ""
+		for p := range proxies {
+			advice = max(advice, p.user.ProxyAdvice("sentinel-user"))
+		}
+		if advice != "" {
+			*cs = append(*cs, protocol.Condition{Kind: "proxy-user", Group: name, Text: advice + ", and +holdfast|float if it has floating-address"})
+		}
+	}
 }

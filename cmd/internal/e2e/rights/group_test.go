@@ -176,7 +176,7 @@ func (g *group) proxyWithRules(name, rules string) proxy {
 		g.admin.dial(g.t, port).await("ACL SETUSER "+name+" on >"+secret+" "+rules, "OK")
 	}
 	l := login{g.admin.tls, name, secret}
-	return proxy{g.start("proxy", "group mymaster", "sentinels "+harness.Local(g.sentinel.Port), "consistency fresh", "hold-timeout 60s",
+	return proxy{g.start("proxy", "group mymaster", "sentinels "+harness.Local(g.sentinel.Port), "consistency fresh", "read-policy replica", "hold-timeout 60s",
 		"auth-user "+name, "auth-pass "+secret, "sentinel-user "+name, "sentinel-pass "+secret), l, l}
 }
 
@@ -186,7 +186,7 @@ func (g *group) proxyWithUser(name string) proxy {
 }
 
 func (g *group) proxyWithToken(name string) proxy {
-	s := harness.NewService(g.t, "proxy", g.dir, freeport.Port(g.t), "hold-timeout 60s", "join "+strings.TrimSpace(g.run("token", "create", name)))
+	s := harness.NewService(g.t, "proxy", g.dir, freeport.Port(g.t), "read-policy replica", "hold-timeout 60s", "join "+strings.TrimSpace(g.run("token", "create", name)))
 	s.Start(g.t)
 	app.dial(g.t, s.Port)
 	file := filepath.Join(s.Dir(), "joined.pem")

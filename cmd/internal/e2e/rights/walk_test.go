@@ -15,13 +15,14 @@ import (
 // What a proxy's credentials may run. Before you add a command, make sure that it can neither administer the group
 // nor show or change data, messages or secrets.
 const (
-	anybody    = "auth hello quit reset "
+	anybody    = "auth quit reset "
+	anyUser    = anybody + "hello "
 	onAnyLink  = "holdfast|alone holdfast|cursors holdfast|epoch holdfast|head holdfast|hello holdfast|reach holdfast|replay holdfast|resume holdfast|settings holdfast|user holdfast|watch "
 	ownQueries = "acl|getuser client|id info ping role select "
 	atControl  = "auth holdfast|hello holdfast|watch info ping"
 
-	tokenAtSentinel = "holdfast|hello holdfast|outage holdfast|watch ping "
-	userAtSentinel  = anybody + tokenAtSentinel + "acl|getuser client|id holdfast|failovers holdfast|introduce info role sentinel|ckquorum sentinel|master"
+	tokenAtSentinel = "holdfast|failovers holdfast|hello holdfast|outage holdfast|watch info ping "
+	userAtSentinel  = anyUser + tokenAtSentinel + "acl|getuser client|id holdfast|introduce role sentinel|ckquorum sentinel|master"
 )
 
 // arguments replaces the filler where that would hide what a command does.
@@ -31,7 +32,7 @@ var arguments = map[string]string{
 }
 
 var (
-	refusal = regexp.MustCompile(`^-(EXECABORT .*)?(NOPERM|NOAUTH|ERR unknown (sub)?command '|ERR DEBUG command not allowed)`)
+	refusal = regexp.MustCompile(`^-(EXECABORT .*)?(NOPERM|NOAUTH|ERR unknown (sub)?command '|ERR DEBUG command not allowed|ERR .* is not possible through a proxy)`)
 	secrets = regexp.MustCompile(fmt.Sprintf("%s|%x", secret, sha256.Sum256([]byte(secret))))
 )
 
@@ -47,7 +48,8 @@ func walk(t *testing.T, where string, connect func() conn, allowed string) {
 			return
 		case given != "":
 			request += " " + given
-		case cmd == command.NamedAtSentinel("holdfast|watch"):
+		case cmd.Full == "holdfast|watch" && where != "sentinel": // nodes and sentinels each have one
+		case cmd.Full == "holdfast|watch":
 			request += " mymaster"
 		default:
 			request += strings.Repeat(" 1", missing)
@@ -56,7 +58,7 @@ func walk(t *testing.T, where string, connect func() conn, allowed string) {
 		if secrets.MatchString(reply) {
 			t.Errorf("%s: %s reveals %q", where, request, reply)
 		}
-		if !refusal.MatchString(reply) && reply != closed {
+		if !refusal.MatchString(reply) && (reply != closed || allowed != "") {
 			ran[cmd.Full] = reply
 		}
 		if !refusal.MatchString(reply) || cmd.Name == "multi" { // the connection's state may have changed
@@ -85,12 +87,12 @@ func TestEveryCommandAtEveryPort(t *testing.T) {
 		app.dial(t, p.Port).want("GET app:key", secret)
 
 		walk(t, "data port without a login", at(certificate, master.Port), anybody)
-		walk(t, "data port", at(p.atNodes, master.Port), anybody+ownQueries+onAnyLink+"holdfast|link holdfast|linkpos") // which ask for HELLO
-		walk(t, "link", func() conn { return p.link(t, master) }, anybody+ownQueries+onAnyLink)
-		walk(t, "link of a client", func() conn { return p.link(t, master).want("AUTH nobody p", "OK") }, anybody+onAnyLink)
+		walk(t, "data port", at(p.atNodes, master.Port), anyUser+ownQueries+onAnyLink+"holdfast|link holdfast|linkpos") // which ask for HELLO
+		walk(t, "link", func() conn { return p.link(t, master) }, anyUser+ownQueries+onAnyLink)
+		walk(t, "link of a client", func() conn { return p.link(t, master).want("AUTH nobody p", "OK") }, anyUser+onAnyLink)
 		walk(t, "raft port", at(certificate, g.raft), "")
 		walk(t, "endpoint without a login", at(login{}, p.Port), anybody)
-		walk(t, "endpoint", at(login{nil, p.atNodes.user, p.atNodes.password}, p.Port), anybody+ownQueries)
+		walk(t, "endpoint", at(login{nil, p.atNodes.user, p.atNodes.password}, p.Port), anyUser+ownQueries)
 		if !p.hasToken() {
 			walk(t, "control port", at(p.atNodes, g.control), atControl)
 			walk(t, "sentinel", at(p.atSentinels, g.sentinel.Port), userAtSentinel)

@@ -37,17 +37,10 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 		popper.Through("job")
 		reader.Through("entry")
 		subscriber.Through("message")
-		testkit.Eventually(t, "a replica serves a fresh read", func() bool {
-			c.want("STRLEN app:key", ":6")
-			for _, node := range g.nodes[1:] {
-				admin := g.admin.dial(t, node.Port)
-				defer admin.Close()
-				if info := admin.do("INFO all"); strings.Contains(info, "role:slave") && strings.Contains(info, "cmdstat_strlen") {
-					return true
-				}
-			}
-			return false
-		})
+		stats := func(i int) string { return g.admin.dial(t, g.nodes[i].Port).do("INFO commandstats") }
+		if c.want("GET app:key", secret); !strings.Contains(stats(1)+stats(2), "cmdstat_holdfast|head") {
+			t.Error("the fresh reads have not asked for the master's position")
+		}
 		for _, s := range []*harness.Service{g.nodes[1], g.nodes[2], g.sentinel} {
 			g.admin.dial(t, s.Port).want("ACL LOG", "*0\r\n")
 		}
@@ -57,7 +50,7 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 func TestNarrowingAProxysUser(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t)
-	p := g.proxyWithRules("proxy", "+@holdfast +role +info +ping +select +client|id +acl|getuser +sentinel|raft")
+	p := g.proxyWithRules("proxy", "+@holdfast +role +info +ping +select +client|id +acl|getuser")
 	c := app.dial(t, p.Port).want("GET app:key", secret)
 	link := p.link(t, g.nodes[0]).want("HOLDFAST LINK any", ":").want("ACL GETUSER app", "$64").want("AUTH app "+secret, "OK")
 	status := func() string {
