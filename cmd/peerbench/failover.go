@@ -187,14 +187,14 @@ func (d *deployment) suffer(ctx context.Context, n network, f fault) (sum damage
 	if err := await(ctx, allWrite(clients)); err != nil {
 		return sum, err
 	}
-	return d.assess(ctx, clients, machineAddr(machine, proxyPort))
+	return d.assess(ctx, clients)
 }
 
 // startWriters starts each client as a load of its own. A common one would report no pause while any client is
 // served.
 func (d *deployment) startWriters(ctx context.Context) (clients []*load.Verified, _ error) {
 	for i := range writers {
-		c, err := load.StartVerified(ctx, load.VerifiedOptions{Addrs: []string{d.endpoints[i%len(d.endpoints)]}, Clients: 1,
+		c, err := load.StartVerified(ctx, load.VerifiedOptions{Addrs: d.endpoints, Clients: 1,
 			Prefix: "writer-" + itoa(i), Interval: writeInterval, Timeout: clientTimeout, PushOnly: true, Reconnect: d.reconnect})
 		if err != nil {
 			return nil, err
@@ -220,8 +220,8 @@ func allWrite(clients []*load.Verified) func() error {
 	}
 }
 
-// assess stops the clients, and compares their records with the new master's data. It avoids the endpoint failed.
-func (d *deployment) assess(ctx context.Context, clients []*load.Verified, failed string) (sum damage, err error) {
+// assess stops the clients, and compares their records with the new master's data.
+func (d *deployment) assess(ctx context.Context, clients []*load.Verified) (sum damage, err error) {
 	for _, c := range clients {
 		seen := c.Stop()
 		sum.pause = max(sum.pause, seen.WritePause)
@@ -236,7 +236,7 @@ func (d *deployment) assess(ctx context.Context, clients []*load.Verified, faile
 		}
 	}
 	var conn *load.Conn
-	if err := await(ctx, func() (err error) { conn, err = d.reconnect(ctx, failed); return err }); err != nil {
+	if err := await(ctx, func() (err error) { conn, err = d.reconnect(ctx, ""); return err }); err != nil {
 		return sum, err
 	}
 	defer conn.Close()

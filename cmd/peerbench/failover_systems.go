@@ -14,17 +14,20 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/view"
 )
 
 const sentinelPort = 26379
 
 func machineAddr(i, port int) string { return net.JoinHostPort(networkHosts[i], itoa(port)) }
 
-// serveGroup is the layout of holdfast serve with its defaults, but without a password, like the peers.
+// serveGroup is the layout of holdfast serve with its defaults and a floating address, but without a password, like
+// the peers.
 func (n network) serveGroup(d *deployment, ctx context.Context) error {
 	for i, host := range networkHosts {
 		err := n.launch(d, i, "serve", "--peers", strings.Join(networkHosts, ","), "--address", host, "--protected-mode", "no",
-			"--dir", filepath.Join(d.dir, host))
+			"--floating-address", floatingHost, "--dir", filepath.Join(d.dir, host))
 		if err != nil {
 			return err
 		}
@@ -33,7 +36,38 @@ func (n network) serveGroup(d *deployment, ctx context.Context) error {
 	if err := d.awaitMachines(ctx); err != nil {
 		return err
 	}
+	d.endpoints = []string{net.JoinHostPort(floatingHost, itoa(proxyPort))}
+	if err := await(ctx, func() error { return promoteHolder(ctx) }, func() error { return d.asks(d.endpoints[0]) }); err != nil {
+		return err
+	}
 	return d.addMachines(ctx, networkHosts, nodePort)
+}
+
+// promoteHolder returns nil if the master's machine holds the floating address, and otherwise asks for a switchover to
+// the holder. That is the worst case: if another machine holds the address, no client loses its connection.
+func promoteHolder(ctx context.Context) error {
+	sentinel := machineAddr(0, sentinelPort)
+	t, err := view.AskTopology(ctx, []string{sentinel}, "mymaster")
+	if err != nil {
+		return err
+	}
+	node := net.JoinHostPort(t.Floating.Holder, itoa(nodePort))
+	send := func(addr string, args ...string) {
+		if c, _, err := probe(ctx, addr, args...); err == nil {
+			c.Close()
+		}
+	}
+	switch {
+	case !t.Serves() || t.Floating.Holder == "":
+	case t.Master.Addr == node:
+		return nil
+	default:
+		send(node, "CONFIG", "SET", "replica-priority", "1")
+		poll.Sleep(ctx, time.Second) // the leader reads the priority
+		send(sentinel, "SENTINEL", "FAILOVER", "mymaster")
+		poll.Sleep(ctx, time.Second)
+	}
+	return fmt.Errorf("the master is %s, and the floating address is at %q", t.Master.Addr, t.Floating.Holder)
 }
 
 // sentinelConfig has Holdfast's detection time. After a split vote Sentinel waits for twice its
@@ -134,9 +168,9 @@ func (n network) haproxyGroup(d *deployment, ctx context.Context) error {
 	})
 }
 
-// reconnect is one attempt of a client to reach the master, after it has lost its connection to the address
-// lost. It asks the Sentinels, if there are any, or else tries the endpoints, beginning with the next one.
-func (d *deployment) reconnect(ctx context.Context, lost string) (*load.Conn, error) {
+// reconnect is one attempt of a client to reach the master, after it has lost its connection. It asks the
+// Sentinels, if there are any, or else tries the endpoint.
+func (d *deployment) reconnect(ctx context.Context, _ string) (*load.Conn, error) {
 	for _, sentinel := range d.sentinels {
 		c, v, err := probe(ctx, sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
 		if err != nil {
@@ -149,11 +183,8 @@ func (d *deployment) reconnect(ctx context.Context, lost string) (*load.Conn, er
 		}
 	}
 	if d.sentinels == nil {
-		next := slices.Index(d.endpoints, lost) + 1
-		for _, addr := range slices.Concat(d.endpoints[next:], d.endpoints[:next]) {
-			if c := dialMaster(ctx, addr); c != nil {
-				return c, nil
-			}
+		if c := dialMaster(ctx, d.endpoints[0]); c != nil {
+			return c, nil
 		}
 	}
 	return nil, errors.New("no master answers")

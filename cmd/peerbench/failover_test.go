@@ -31,7 +31,7 @@ func TestFailoverCountsLostWrites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := d.assess(t.Context(), clients, ""); err != nil || got.lost != 7 || got.twice+got.unknown != 0 {
+		if got, err := d.assess(t.Context(), clients); err != nil || got.lost != 7 || got.twice+got.unknown != 0 {
 			t.Errorf("%+v, error %v; want 7 lost writes and no other damage", got, err)
 		}
 	})

@@ -16,10 +16,13 @@ import (
 )
 
 // networkHosts are the addresses of the machines of a network.
-var networkHosts = []string{"10.0.0.2", "10.0.1.2", "10.0.2.2"}
+var networkHosts = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
+
+// floatingHost is the floating address of Holdfast's machines.
+const floatingHost = "192.0.2.100"
 
 // network is three machines, each a network namespace that an idle process keeps alive. The namespace of
-// peerbench routes between them, and holds the clients.
+// peerbench has the bridge between them, and holds the clients.
 type network []*child.Process
 
 // inNewNamespace reports whether no interface is up, not even the loopback. Only then does peerbench change
@@ -55,7 +58,7 @@ func runInNewNamespace(ctx context.Context, w io.Writer, args ...string) error {
 
 // newNetwork creates the machines. They end with this process.
 func newNetwork() (n network, _ error) {
-	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0); err != nil {
+	if err := ip(nil, "link set lo up; link add hub address 02:00:00:00:00:fe up type bridge; addr add 192.0.2.254/24 dev hub"); err != nil {
 		return nil, err
 	}
 	for i := range networkHosts {
@@ -66,8 +69,8 @@ func newNetwork() (n network, _ error) {
 			return nil, err
 		}
 		n = append(n, p)
-		err = ip(nil, "link set lo up; link add m%d up type veth peer name eth0 netns %d; addr add 10.0.%[1]d.1/24 dev m%[1]d", i, p.PID)
-		if err := errors.Join(err, n.plug(i)); err != nil {
+		err = ip(nil, "link add m%d master hub up type veth peer name eth0 netns %d", i, p.PID)
+		if err := errors.Join(err, ip(n.on(i), "link set lo up; link set eth0 up; addr add %s/24 dev eth0", networkHosts[i])); err != nil {
 			return nil, err
 		}
 	}
@@ -103,19 +106,25 @@ func (n network) hosts(i int, p *child.Process) bool {
 	return namespace(p) == namespace(n[i])
 }
 
-func (n network) plug(i int) error {
-	return ip(n.on(i), "link set lo up; link set eth0 up; addr add %s/24 dev eth0; route add default via 10.0.%d.1", networkHosts[i], i)
-}
+func (n network) plug(i int) error { return ip(nil, "link set m%d up", i) }
 
 // unplug makes machine i silent: it neither answers nor refuses anything.
-func (n network) unplug(i int) error { return ip(n.on(i), "addr del %s/24 dev eth0", networkHosts[i]) }
+func (n network) unplug(i int) error { return ip(nil, "link set m%d down", i) }
 
-// cut drops all packets between machine i and the other machines. Clients still reach all three.
-func (n network) cut(i int) error { return n.blackhole("add", i) }
+// cut sends all packets between machine i and the other machines to a hardware address that nobody has. Clients still
+// reach all three.
+func (n network) cut(i int) error {
+	return n.betweenMachines(i, "neigh replace %s dev eth0 lladdr 02:00:00:00:00:ff")
+}
 
-func (n network) heal(i int) error { return n.blackhole("del", i) }
+func (n network) heal(i int) error { return n.betweenMachines(i, "neigh del %s dev eth0") }
 
-func (n network) blackhole(verb string, i int) error {
-	return ip(nil, "rule %s iif m%d blackhole; rule %[1]s iif m%[3]d to %[5]s blackhole; rule %[1]s iif m%[4]d to %[5]s blackhole",
-		verb, i, (i+1)%len(n), (i+2)%len(n), networkHosts[i])
+// betweenMachines runs a command at both ends of each link of machine i, with the address of the other end.
+func (n network) betweenMachines(i int, command string) (err error) {
+	for other, host := range networkHosts {
+		if other != i {
+			err = errors.Join(err, ip(n.on(i), command, host), ip(n.on(other), command, networkHosts[i]))
+		}
+	}
+	return err
 }
