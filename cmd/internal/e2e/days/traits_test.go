@@ -20,6 +20,7 @@ var traits = []struct {
 	{"session reads", 3, func(d *day) { d.settings["consistency"] = `"session"` }},
 	{"TLS", 3, (*day).useTLS},
 	{"memory limits", 3, func(d *day) { d.limited = true }},
+	{"a floating address", 2, func(d *day) { d.settings["floating-address"] = `"` + floatingIP + `"` }},
 }
 
 // memoryLimit is shared by the processes of a machine, on a day with that trait.
