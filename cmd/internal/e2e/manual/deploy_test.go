@@ -59,7 +59,7 @@ func (s *site) deploy() (a, b, c *machine) {
 
 func (m *machine) password() string { return strings.TrimSpace(m.run("cat /etc/holdfast/password")) }
 
-// An application connects in two ways, and continues when a machine dies. That machine is replaced, and then the group
+// An application connects in three ways, and continues when a machine dies. That machine is replaced, and then the group
 // moves from it to a fourth.
 func TestApplicationAndMachines(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
@@ -67,6 +67,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		testkit.Require(t, "python-redis", exec.Command(debianPython, "-c", "import redis").Run())
 		s.startStore()
 		_, b, _ := s.deploy()
+		s.do(docpage.Procedure(t, "connect.md", "The floating address").With("/usr/share/holdfast/systemd", "$UNITS"))
 		app := s.newMachine(9)
 		wants(t, s.do(docpage.Procedure(t, "connect.md", "Password and certificate")), "PONG")
 		b.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
@@ -78,7 +79,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		const local = "-h 127.0.0.1 -p 6380 --password-file /etc/holdfast/password "
 		app.await("holdfast cli "+local+"get abc", "hahahahah")
 
-		lost := loseMachineBehindBalancer(app)
+		lost := loseHolder(app)
 		app.expect("written", local+"get afterwards")
 		app.lose()
 
@@ -105,7 +106,7 @@ func TestApplicationAndMachines(t *testing.T) {
 
 const debianPython = "/usr/bin/python3"
 
-// continuation follows the manual's Python program. It names its proxy, and writes again when it gets a line.
+// continuation follows the manual's Python program. It writes again when it gets a line.
 const continuation = `
 print("proxy", r.client_info()["laddr"], flush=True)
 input()
@@ -113,12 +114,13 @@ r.set("afterwards", "written")
 print("read", r.get("abc"))
 `
 
-// loseMachineBehindBalancer runs the manual's Python program behind its HAProxy, and kills the machine that it uses.
-func loseMachineBehindBalancer(app *machine) (lost *machine) {
+// loseHolder runs the manual's HAProxy and its Python program, and kills the machine that has the floating address.
+func loseHolder(app *machine) (lost *machine) {
 	t := app.t
 	app.write("haproxy.cfg", docpage.Section(t, "connect.md", "Behind a load balancer")[0].Text)
 	app.start(app.shell(t.Context(), "haproxy -db -f haproxy.cfg"))
-	app.await("holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD ping", "PONG")
+	const throughBalancer = "holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD "
+	app.await(throughBalancer+"ping", "PONG")
 
 	app.write("app.py", docpage.Section(t, "connect.md", "Client timeouts")[0].Text+continuation)
 	python := app.shell(t.Context(), debianPython+" app.py")
@@ -127,13 +129,15 @@ func loseMachineBehindBalancer(app *machine) (lost *machine) {
 		t.Fatal(err)
 	}
 	_, said := app.start(python)
-	harness.Await(t, 20*time.Second, "the program has connected", func() error { return lacks(said.String(), "proxy 10.0.0.", ":6381") })
-	lost = app.site.machineIn(said.String())
+	harness.Await(t, 20*time.Second, "the program has connected", func() error { return lacks(said.String(), "proxy 10.0.0.100:6381") })
+	_, holder, _ := strings.Cut(app.site.whole(), "floating address: 10.0.0.100, held by")
+	lost = app.site.machineIn(holder)
 	lost.lose()
 	if _, err := input.Write([]byte("\n")); err != nil {
 		t.Fatal(err)
 	}
 	harness.Await(t, 20*time.Second, "the program continues", func() error { return lacks(said.String(), "read b'hahahahah'") })
+	app.await(throughBalancer+"get afterwards", "written")
 	return lost
 }
 
