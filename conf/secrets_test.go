@@ -85,6 +85,9 @@ func TestErrorsQuoteNoPassword(t *testing.T) {
 		_, node := Load[NodeConfig](file, flags)
 		_, sentinel := Load[SentinelConfig](file, flags)
 		_, proxy := Load[ProxyConfig](file, flags)
+		if strings.HasPrefix(input, "--join") { // a sentinel's is an address, which its errors should quote
+			sentinel = nil
+		}
 		for _, err := range []error{node, sentinel, proxy} {
 			if err != nil && strings.Contains(err.Error(), "hush") {
 				t.Errorf("%s: %v", input, err)

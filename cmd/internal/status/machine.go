@@ -63,7 +63,7 @@ func ownNode(dir string) []up.Process {
 }
 
 // FindGroup returns the name, sentinels and credentials of the group that o.Sentinels selects, or else
-// of the group that `holdfast serve` runs on this machine.
+// of the group that `holdfast serve` runs on this machine. With o.File it looks in all the places that Run does.
 func (o *Options) FindGroup() (group string, sentinels []string, access view.Access, err error) {
 	if len(o.Sentinels) == 0 && o.File == "" && o.MachineDir() == "" {
 		return "", nil, access, fmt.Errorf("holdfast serve has no readable files in %s: name its directory with --dir, or a sentinel with --sentinel HOST:26379", o.Dir)

@@ -52,6 +52,7 @@ func TestManual(t *testing.T) {
 		if len(texts) != len(plainTexts) || !slices.Equal(plain, []uint16{6379, 6380, 16379, 26379, 27379}) {
 			t.Fatalf("without TLS the capture shows only %q, and the ports %v", texts, plain)
 		}
+		g[0].refuses("holdfast token create web", "tokens need tls-group-ca")
 		g.follow(turnOn[1], func(m *machine) {
 			if m == g[2] {
 				g.awaitStrict()
@@ -61,6 +62,7 @@ func TestManual(t *testing.T) {
 				return
 			}
 			m.must(lacks(m.run("holdfast status"), "tls-optional"))
+			m.refuses("holdfast token create web", "tokens need TLS on all links")
 			if m == g[1] { // the load is at the TLS endpoints while their machines become strict
 				g[0].run("holdfast ca cert " + caFile + " > ca.crt")
 				g[0].run("REDISCLI_AUTH=SECRET holdfast cli -h 10.0.0.1 -p 6381 --tls --cacert ca.crt set abc hahahahah")
