@@ -232,6 +232,15 @@ func TestSelectorsStayInTheirRelease(t *testing.T) {
 	check(policy.Ingress[0].From[0].PodSelector.MatchLabels, "a-")
 }
 
+// A rule with an empty list of sources would admit everyone.
+func TestOnlyNamedSidecarsReachTheNodes(t *testing.T) {
+	without := all[*networkingv1.NetworkPolicy](render(t, "a"))[0].Spec.Ingress
+	added := all[*networkingv1.NetworkPolicy](render(t, "a", everything))[0].Spec.Ingress[len(without):]
+	if len(added) != 1 || len(added[0].Ports) != 2 || added[0].From[0].PodSelector.MatchLabels["app"] != "cart" {
+		t.Errorf("the rules for sidecars are %v", added)
+	}
+}
+
 func TestRulesStayInTheirRelease(t *testing.T) {
 	objects := all[*unstructured.Unstructured](render(t, "a", everything))
 	rules, err := yaml.Marshal(objects[len(objects)-1].Object["spec"])

@@ -190,6 +190,8 @@ networkPolicy:
   clients: []
   # Who may read the metrics and the status page. Empty: everyone.
   monitoring: []
+  # Pods with a proxy that joins with a token. They may connect to the data and sentinel ports. Empty: none.
+  sidecars: []
 
 # Objects for the Prometheus Operator.
 metrics:

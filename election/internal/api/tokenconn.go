@@ -6,7 +6,6 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio"
-	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -55,12 +54,6 @@ func (c *conn) permitsBearer(cmd *command.Command, args [][]byte) bool {
 		return true
 	}
 	return false
-}
-
-// proxyToken returns the token with which the peer has joined, or "".
-func (c *conn) proxyToken() (name string, reusable bool) {
-	name, g := protocol.TokenName(c.bearer.Token), groupOfToken(c.server.Machine.State(), c.bearer.Token)
-	return name, g != nil && g.Tokens[name].Reusable
 }
 
 // CloseRevoked closes the connections of the proxies whose token no longer exists. It does not wait for them.

@@ -28,7 +28,7 @@ func TestJoinedProxySurvivesEachMachine(t *testing.T) {
 		create.Stdout = nil
 		token, err := create.Output()
 		app.must(err)
-		app.process, err = child.Start(app.command("proxy", "--join", string(token), "--bind", app.ip, "--hold-timeout", "2m"))
+		app.process, err = child.Start(app.command("proxy", "--join", string(token), "--bind", app.ip, "--protected-mode", "no", "--hold-timeout", "2m"))
 		app.must(err)
 		app.await(":6380", "SET", "abc", "hahahahah")
 

@@ -73,20 +73,22 @@ func TestApplicationAndMachines(t *testing.T) {
 		b.await("holdfast cli --user app -a APP_PASSWORD config get maxmemory", "NOPERM")
 		b.refuses("holdfast cli --user app -a APP_PASSWORD flushall", "NOPERM")
 
-		app.run("scp -p 10.0.0.1:/etc/holdfast/{password,group-ca.pem} /etc/holdfast; chown -R holdfast /etc/holdfast")
-		app.write("/etc/holdfast/proxy.toml", docpage.Section(t, "connect.md", "On the application host")[0].Text)
-		app.run("systemctl enable --now holdfast-proxy")
-		const local = "-h 127.0.0.1 -p 6380 --password-file /etc/holdfast/password "
+		s.do(docpage.Procedure(t, "connect.md", "On the application host"))
+		const local = "-h 127.0.0.1 -p 6380 --user app -a APP_PASSWORD "
 		app.await("holdfast cli "+local+"get abc", "hahahahah")
 
 		lost := loseHolder(app)
 		app.expect("written", local+"get afterwards")
-		app.lose()
+		app.run("systemctl reload holdfast-proxy")
 
 		other := s.machines[lost.number%3+1]
 		successor := s.newMachine(lost.number)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Replace a machine").With("10.0.0.3", lost.ip, "10.0.0.1", other.ip)), "whole: yes")
 		successor.expect("written", "-p 6379 get afterwards")
+
+		s.machines[1].await("holdfast token list", "10.0.0.9")
+		wants(t, s.do(docpage.Procedure(t, "security.md", "Tokens")), "revoked web-1")
+		app.await("systemctl is-active holdfast-proxy || echo stopped", "stopped")
 
 		added := s.newMachine(4)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Add a machine")), "10.0.0.4:6379", "whole: yes")

@@ -34,6 +34,7 @@ sentinel:
   monitor: {write-acks: 2}
 networkPolicy:
   clients: [{podSelector: {matchLabels: {app: shop}}}]
+  sidecars: [{podSelector: {matchLabels: {app: cart}}}]
   monitoring: [{namespaceSelector: {}}]
 metrics: {podMonitor: true, rules: true, labels: {prometheus: main}}
 backup:

@@ -17,4 +17,8 @@ spec:
       from: {{ toJson .Values.networkPolicy.clients }}
     - ports: [{port: 9121}]
       from: {{ toJson .Values.networkPolicy.monitoring }}
+    {{- with .Values.networkPolicy.sidecars }}
+    - ports: [{port: 6379}, {port: 26379}]
+      from: {{ toJson . }}
+    {{- end }}
 {{- end }}
