@@ -25,25 +25,44 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 		harness.ReplaceProxy(t, p.Process.PID, p.Log)
 		master.want("ACL LOG", "*0\r\n")
 
-		const writes = 5000
+		const writes = 100 // the master dies with some that it has executed and not answered
+		g.nodes[1].Freeze(t)
+		g.nodes[2].Freeze(t)
 		c.Send(strings.Repeat("INCR app:n\r\n", writes))
-		for i := 1; i <= writes; i++ {
-			if c.Expect(fmt.Sprintf(":%d\r\n", i)); i == 1 {
-				g.nodes[0].Kill()
-			}
+		g.admin.dial(t, g.control).await("INFO commandstats", "cmdstat_incr")
+		g.nodes[0].Kill()
+		g.nodes[1].Thaw()
+		g.nodes[2].Thaw()
+		for i := range writes {
+			c.Expect(fmt.Sprintf(":%d\r\n", i+1))
 		}
 		c.want("GET app:n", fmt.Sprint(writes)).want("EVALSHA "+sha+" 1 app:n", fmt.Sprint(writes)).want("WAIT 1 0", ":1")
 		c.want("SELECT 0", "OK").want("RPUSH app:list job", ":1").want("XADD app:stream * f entry", "$").want("PUBLISH app:news message", ":")
 		popper.Through("job")
 		reader.Through("entry")
 		subscriber.Through("message")
-		stats := func(i int) string { return g.admin.dial(t, g.nodes[i].Port).do("INFO commandstats") }
-		if c.want("GET app:key", secret); !strings.Contains(stats(1)+stats(2), "cmdstat_holdfast|head") {
-			t.Error("the fresh reads have not asked for the master's position")
+		stats := func(i int) string { return g.admin.dial(t, g.nodes[i].Port).do("INFO commandstats errorstats") }
+		if all := stats(1) + stats(2); !strings.Contains(all, "holdfast|head") || !strings.Contains(all, "holdfast|linkpos") || strings.Contains(all, "NOPERM") {
+			t.Errorf("the nodes should have run HEAD and LINKPOS, and denied nothing:\n%s", all)
 		}
 		for _, s := range []*harness.Service{g.nodes[1], g.nodes[2], g.sentinel} {
 			g.admin.dial(t, s.Port).want("ACL LOG", "*0\r\n")
 		}
+	})
+}
+
+// The proxy recognizes its link by the alias in the node's report, and spares the next master.
+func TestLongRequestEndsOneMaster(t *testing.T) {
+	testkit.Long(t)
+	withBoth(t, func(t *testing.T, g *group, start func(string) proxy) {
+		c := app.dial(t, start("proxy").Port).want("INCR app:n", ":1")
+		watch := g.admin.dial(t, g.control).want("HOLDFAST WATCH", "*2")
+		c.Request("EVAL", "while true do end", "0")
+		for range 3 { // by now the proxy has the report too
+			watch.Through("x")
+		}
+		g.nodes[0].Kill()
+		c.Expect("-NOTAPPLIED")
 	})
 }
 
