@@ -1,0 +1,196 @@
+package floating
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+const password = "floating-test-password"
+
+// Commands that run serve as the systemd unit does, without and with the drop-in.
+var (
+	asUser                 = strings.Fields("setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs --pdeathsig=KILL")
+	asUserWithCapabilities = slices.Concat(asUser, strings.Fields("--inh-caps=+net_admin,+net_raw --ambient-caps=+net_admin,+net_raw"))
+)
+
+// patient is the setting of a group whose address must not move just because the test's machine is busy.
+const patient = "down-after-milliseconds = 3000"
+
+func floats(addr any) string { return fmt.Sprintf(`floating-address = "%s"`, addr) }
+
+// machine is a host that runs holdfast serve.
+type machine struct {
+	*host
+	wrapper, flags []string
+	process        *child.Process
+}
+
+func (m *machine) dir() string { return "/run/" + m.name }
+
+func (m *machine) configure(lines ...string) {
+	text := `peers = ["192.0.2.1", "192.0.2.2", "192.0.2.3"]` + "\n" + strings.Join(lines, "\n")
+	must(m.t, os.WriteFile(m.dir()+".toml", []byte(text), 0o644))
+}
+
+func (m *machine) start() {
+	m.process = m.spawn(m.command(slices.Concat(m.wrapper, []string{program, "serve", m.dir() + ".toml", "--dir", m.dir()}, m.flags)...))
+}
+
+func (m *machine) stop() {
+	m.process.Stop(m.t.Context(), testkit.Timeout)
+	must(m.t, m.process.Err())
+}
+
+func (m *machine) lose() {
+	m.setLink("down")
+	m.kill()
+}
+
+func (m *machine) reload() string { return m.run("%s reload %d", program, m.process.PID) }
+
+func (m *machine) status() (string, error) {
+	out, err := m.command(program, "status", "--dir", m.dir()).CombinedOutput()
+	return string(out), err
+}
+
+func (m *machine) ask(port int, request ...string) (resp.Value, error) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 30*time.Second)
+	defer cancel()
+	c, err := client.Dial(ctx, fmt.Sprint(m.ip, ":", port), client.Options{Password: password, TLS: m.links(port)})
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	return c.Do(ctx, request...)
+}
+
+func (m *machine) isMaster() bool {
+	v, _ := m.ask(6379, "INFO", "replication")
+	return strings.Contains(v.Text, "role:master")
+}
+
+func (m *machine) leads() bool {
+	v, _ := m.ask(26379, "INFO")
+	return strings.Contains(v.Text, "holdfast_raft_leader:"+m.ip+"\r")
+}
+
+// links returns the TLS configuration for a port, or nil.
+func (m *machine) links(port int) *tls.Config {
+	if port == 6380 {
+		return nil
+	}
+	cfg, err := conf.Preview[conf.ProxyConfig](serve.File(m.dir(), conf.Proxy))
+	must(m.t, err)
+	access, err := view.ProxyAccess(cfg)
+	must(m.t, err)
+	return access.TLS
+}
+
+type group struct {
+	t        *testing.T
+	addr     netip.Addr
+	machines []*machine
+}
+
+// newGroup returns three machines with these settings, which do not run yet.
+func newGroup(t *testing.T, addr netip.Addr, lines ...string) *group {
+	must(t, os.Setenv("HOLDFAST_PASSWORD", password)) // a sandbox runs only one test
+	g := &group{t: t, addr: addr}
+	for i := range 3 {
+		m := &machine{host: newHost(t, i+1)}
+		m.configure(lines...)
+		g.machines = append(g.machines, m)
+	}
+	return g
+}
+
+func (g *group) start() *group {
+	for _, m := range g.machines {
+		m.start()
+	}
+	for _, m := range g.machines {
+		m.awaitLogged("ready: ", 1)
+	}
+	return g
+}
+
+func (g *group) others(m *machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(g.machines), func(o *machine) bool { return o == m })
+}
+
+// theOne waits until exactly one machine has a property.
+func (g *group) theOne(what string, has func(*machine) bool) *machine {
+	g.t.Helper()
+	var found []*machine
+	testkit.Eventually(g.t, "one machine is the "+what, func() bool {
+		found = slices.DeleteFunc(slices.Clone(g.machines), func(m *machine) bool { return !has(m) })
+		return len(found) == 1
+	})
+	return found[0]
+}
+
+func (g *group) holder() *machine {
+	g.t.Helper()
+	return g.theOne("holder", func(m *machine) bool { return m.has(g.addr) })
+}
+
+// whole waits until status is content and names the holder, which it returns.
+func (g *group) whole() (holder *machine) {
+	g.t.Helper()
+	harness.Await(g.t, 20*time.Second, "the group is whole", func() error {
+		holder = g.holder()
+		out, err := holder.status()
+		if err != nil || !strings.Contains(out, "held by "+holder.ip) || strings.Contains(out, "cannot take") {
+			harness.Sleep(100)
+			return fmt.Errorf("%v: %s", err, out)
+		}
+		return nil
+	})
+	return holder
+}
+
+func (g *group) makeMaster(to *machine) {
+	for _, m := range g.machines {
+		_, err := m.ask(6379, "CONFIG", "SET", "replica-priority", map[bool]string{true: "1", false: "100"}[m == to])
+		must(g.t, err)
+	}
+	testkit.Eventually(g.t, to.name+" is the master", func() bool {
+		if g.whole(); to.isMaster() {
+			return true
+		}
+		to.ask(26379, "SENTINEL", "FAILOVER", "mymaster")
+		harness.Sleep(500)
+		return false
+	})
+}
+
+// elect kills the leader's sentinel, and waits for the next leader.
+func (g *group) elect() {
+	g.theOne("leader", (*machine).leads).crash("sentinel")
+	g.whole()
+}
+
+// crash kills a child of the supervisor, and waits until it is started again.
+func (m *machine) crash(subcommand string) {
+	again := strings.ReplaceAll(subcommand, "-", " ") + ": started again"
+	before := strings.Count(m.log.String(), again)
+	m.signal(subcommand, syscall.SIGKILL)
+	m.awaitLogged(again, before+1)
+}
