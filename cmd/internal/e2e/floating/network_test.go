@@ -24,7 +24,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-var all = flag.Bool("floating.all", false, "lose the holder in every role on every kind of network, and play the slow faults")
+var all = flag.Bool("floating.all", false, "lose the holder in more roles and networks, and play the slow faults")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
