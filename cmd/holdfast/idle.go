@@ -70,9 +70,12 @@ var idleRules = map[string][]idleRule{
 		{flags: loginFlags, with: "alive connected ready spare-among"},
 		{flags: tlsFlags, with: "ready spare-among"},
 	},
-	"status": {{flags: "dir", with: "file"}},
-	"remove": {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
-	"retire": {{flags: "dir", with: "force"}},
+	"status":       {{flags: "dir", with: "file"}},
+	"remove":       {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
+	"token create": {{flags: "auth-user auth-pass"}},
+	"token list":   {{flags: "auth-user auth-pass"}},
+	"token revoke": {{flags: "auth-user auth-pass"}},
+	"retire":       {{flags: "dir", with: "force"}},
 }
 
 // warnOfIdleFlags reports what a command will ignore. args is the whole command line.

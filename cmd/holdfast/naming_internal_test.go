@@ -161,9 +161,9 @@ func TestToolsFindTheirMachine(t *testing.T) {
 		w.check(t, single...)
 	}
 	way{node, "-u redis://ADDR", "", "expects TLS"}.check(t, single[:4]...)
-	way{sentinel, "-p PORT", sent, ""}.check(t, "status %s", "remove h %s")
-	way{sentinel, "--sentinel ADDR", sent, ""}.check(t, "status %s", "remove h %s")
-	way{neighbor, "-h ADDR", "", ""}.check(t, "status %s", "remove h %s")
+	way{sentinel, "-p PORT", sent, ""}.check(t, "status %s", "remove h %s", "token list %s")
+	way{sentinel, "--sentinel ADDR", sent, ""}.check(t, "status %s", "remove h %s", "token list %s")
+	way{neighbor, "-h ADDR", "", ""}.check(t, "status %s", "remove h %s", "token list %s")
 	way{stranger, "-p PORT", "", "using the server at " + stranger.addr}.check(t, append(writers, tools[5])...)
 	way{node, "-p PORT", sent, "Using " + node.addr}.check(t, writers[1:]...)
 	configure("0")

@@ -52,6 +52,8 @@ func masked(args []string) []string {
 			visible = ""
 		case name+letter != "":
 			visible = name + letter
+		default: // a token is known by its prefix, because --join also takes addresses
+			visible, _, _ = strings.Cut(arg, "hf1_")
 		}
 		shown[i] = visible + strings.Repeat("*", len(arg)-len(visible))
 		isValue = arg != "" && arg == name+letter
