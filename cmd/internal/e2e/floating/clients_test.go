@@ -118,8 +118,12 @@ func (a *application) feed(through *machine) error {
 // ones are subscribed.
 func (a *application) works(through *machine) {
 	a.t.Helper()
+	var results []int64
 	for _, s := range a.active {
-		before := s.results.Load()
+		results = append(results, s.results.Load())
+	}
+	for i, s := range a.active {
+		before := results[i]
 		testkit.Within(a.t, testkit.Timeout, "the "+s.name+" works", func() error {
 			if before = min(before, s.results.Load()); s.results.Load() >= before+2 {
 				return nil

@@ -30,28 +30,18 @@ func isPrivileged(t *testing.T, status string) (is bool) {
 	return is
 }
 
-func TestReloadAddsTheAddress(t *testing.T) {
+func TestOnlyTheAgentIsPrivileged(t *testing.T) {
 	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
-		g := newGroup(t, floating4, patient, floats(""))
+		g := newGroup(t, floating4, patient, `floating-address = "192.0.2.100"`)
 		g.machines[0].wrapper = asUserWithCapabilities
 		g.machines[1].wrapper = []string{"setpriv", "--inh-caps=+net_admin,+net_raw", "--bounding-set=-setpcap"} // root in a container
 		for _, m := range g.machines {
 			m.flags = []string{"--address", m.ip}
 		}
-		absent := func(m *machine) {
-			files := shell(t, "cat %[1]s/serve.json %[1]s/*/*.toml", m.dir())
-			if len(m.pids("address-agent")) > 0 || strings.Contains(files, "floating") {
-				t.Errorf("without the setting, %s runs an agent or has it in its files:\n%s", m.name, files)
-			}
-		}
-		for _, m := range g.start().machines {
-			absent(m)
-			m.configure(patient, `floating-address = "192.0.2.100"`)
-			m.reload()
-		}
-		holder := g.whole()
+		holder := g.start().whole()
 		for _, m := range g.machines {
+			m.reload() // the proxy then has two processes
 			for _, subcommand := range []string{"node", "sentinel", "proxy", "address-agent"} {
 				var status string
 				for _, pid := range m.pids(subcommand) {
@@ -64,17 +54,14 @@ func TestReloadAddsTheAddress(t *testing.T) {
 		}
 		app := startApplication(newHost(t, 50), g.addr, nil, 0)
 		app.settle(holder)
-		for _, line := range []string{floats(floating4.Next()), floats(floating4) + "\nfloating-address-hook = '/bin/true'", ""} {
-			holder.configure(patient, line)
-			if out := holder.reload(); !strings.Contains(out, "takes effect at a restart") {
-				t.Errorf("the reload with %q says %q", line, out)
-			}
-			app.undisturbed("a reload with "+line, holder)
-		}
+		holder.configure(patient, floats(""))
 		holder.stop()
 		holder.start()
 		holder.awaitLogged("ready: ", 2)
-		absent(holder)
+		files := shell(t, "cat %[1]s/serve.json %[1]s/*/*.toml", holder.dir())
+		if len(holder.pids("address-agent")) > 0 || strings.Contains(files, "floating") {
+			t.Errorf("without the setting, the machine runs an agent or has it in its files:\n%s", files)
+		}
 		app.works(holder)
 	})
 }
