@@ -17,11 +17,13 @@ const replyLasts = time.Second
 //  2. It gives the address up as soon as any sentinel tells of a later holder.
 //  3. It keeps an address that is on the interface, also after a restart or a reload, while it hears a leader or its
 //     master confirms writes. A group without sentinels must keep serving.
-//  4. After Patience with neither it gives the address up, because the others have probably moved it.
+//  4. After Patience with neither it gives the address up, because the others have probably moved it. If another
+//     machine answers for the address, they have, and only a leader lets the proxy keep it.
 type Tenure struct {
-	Machine  string
-	Address  netip.Addr
-	Patience time.Duration
+	Machine   string
+	Address   netip.Addr
+	Patience  time.Duration
+	Contested bool // another machine answers for the address
 
 	newest, fromLeader datedFloating
 	confirmed          time.Time
@@ -71,7 +73,7 @@ func (t *Tenure) Decide(known Floating, present bool, now time.Time) uint64 {
 		known = told
 	}
 	named := known.Holder == t.Machine && known.Address == t.Address
-	if named && (t.fromLeader.at(now) == known || present && now.Sub(t.confirmed) < t.Patience) {
+	if named && (t.fromLeader.at(now) == known || present && !t.Contested && now.Sub(t.confirmed) < t.Patience) {
 		return known.Generation
 	}
 	return 0

@@ -39,6 +39,8 @@ type world struct {
 	master  *host     // nil during a failover
 	waiting map[topology.FloatingClient]*host
 	trace   []string
+
+	sharedLink bool // cuts are firewalls, which let ARP pass
 }
 
 // host is a machine: a kernel, a sentinel and a proxy.
@@ -64,6 +66,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for i := range 3 + 2*w.r.IntN(2) {
 		w.hosts, w.members = append(w.hosts, &host{id: fmt.Sprint("m", i)}), append(w.members, fmt.Sprint("m", i))
 	}
+	w.sharedLink = seed%2 == 0
 	w.trace = []string{fmt.Sprint("seed ", seed)}
 	return w
 }
@@ -175,6 +178,9 @@ func (w *world) stepProxy(h *host) {
 	if h.report.ReachesMaster && len(w.where(func(o *host) bool { return w.reach(w.master, o) })) > 1 {
 		h.tenure.Confirm(w.now)
 	}
+	if w.sharedLink && w.now.UnixMilli()%2000 == 0 {
+		h.tenure.Contested = slices.ContainsFunc(w.holders(), func(o *host) bool { return o != h })
+	}
 	if present := h.expires.After(w.now); h.known.Generation > 0 {
 		generation := h.tenure.Decide(h.known, present, w.now)
 		if h.report.Holds, h.expires = generation > 0, (time.Time{}); generation > 0 {
@@ -267,7 +273,9 @@ func (w *world) oneEvent(holder *host) {
 	w.run(e.within)
 	next := slices.DeleteFunc(w.holders(), func(h *host) bool { return h == holder })
 	w.require(len(next) == 1 && len(w.waiting) == 0, fmt.Sprint("the clients are woken by one new holder within ", e.within))
-	w.run(patience)
+	if w.run(3 * time.Second); !w.sharedLink {
+		w.run(patience - 3*time.Second)
+	}
 	w.require(slices.Equal(w.holders(), next), "the former holder gives the address up, even if nobody tells it")
 	w.require(w.settle() == next[0], "the address never moves back")
 }

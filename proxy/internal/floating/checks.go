@@ -26,6 +26,9 @@ func (k *Keeper) checkMachine(ctx context.Context) {
 				obstacle = err.Error()
 			}
 			k.state.Hardware, k.state.Answering, k.state.Obstacle, k.state.Able = own, answering, obstacle, err == nil
+			if k.tenure.Contested = len(answering) > 0; k.tenure.Contested {
+				k.announcements = announcements{}
+			}
 		})
 		tasks.TrySend(k.due, struct{}{})
 		if obstacle != logged && obstacle != "" {
@@ -60,8 +63,7 @@ func (k *Keeper) checkMaster(ctx context.Context) {
 		asked := time.Now()
 		k.mu.Lock()
 		k.state.ReachesMaster = reaches
-		// If another machine answers for the address, a leader that this proxy cannot hear has moved it.
-		needsProof := k.state.Holds && !k.tenure.HasLeader(asked) && len(k.state.Answering) == 0
+		needsProof := k.state.Holds && !k.tenure.HasLeader(asked)
 		k.mu.Unlock()
 		if reaches && needsProof && k.Confirm(ctx) == nil {
 			k.update(func() { k.tenure.Confirm(asked) })

@@ -69,8 +69,10 @@ func (h *heartbeat) run(ctx context.Context, addr string) error {
 	if _, err := h.exchange(ctx); err != nil {
 		return err
 	}
-	h.update(func() { delete(h.unknownTo, addr) })
-	h.announce(ctx) // a partition may have healed, and its other side may have had a holder
+	h.update(func() {
+		delete(h.unknownTo, addr)
+		h.announcements = announcements{} // a partition may have healed, and its other side may have had a holder
+	})
 	tick := pace.NewTimer(topology.FloatingInterval)
 	defer tick.Stop()
 	for news, pause := connected, (<-chan time.Time)(nil); ; {
@@ -131,6 +133,9 @@ func (h *heartbeat) hear(reply topology.FloatingReply, asked time.Time) {
 	if refused {
 		h.refusal = reply.Refusal
 	}
+	if now := time.Now(); reply.Leads && h.state.Holds && reply.Generation == h.state.Generation && now.Sub(asked) < renewEvery && h.announcements.isDue(now) {
+		h.Tasks.Go(h.announce)
+	}
 	h.mu.Unlock()
 	if refused && reply.Refusal != "" {
 		h.Log.Warn(cannotTake + reply.Refusal)
@@ -142,11 +147,9 @@ func (h *heartbeat) hear(reply topology.FloatingReply, asked time.Time) {
 }
 
 func (k *Keeper) announce(ctx context.Context) {
-	if k.report().Holds {
-		ctx, cancel := context.WithTimeout(ctx, topology.FloatingInterval)
-		defer cancel()
-		_ = k.Agent.Announce(ctx, k.address) // checkMachine reports an agent that fails
-	}
+	ctx, cancel := context.WithTimeout(ctx, renewEvery)
+	defer cancel()
+	_ = k.Agent.Announce(ctx, k.address) // checkMachine reports an agent that fails
 }
 
 func (k *Keeper) wake(ctx context.Context, former []topology.FloatingClient) {

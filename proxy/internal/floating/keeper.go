@@ -32,7 +32,7 @@ type Agent interface {
 	Holds(ctx context.Context, addr netip.Addr) (bool, error)
 	// Hold adds addr and announces it, or renews it.
 	Hold(ctx context.Context, addr netip.Addr) error
-	// Announce repeats the announcements.
+	// Announce repeats the announcement.
 	Announce(ctx context.Context, addr netip.Addr) error
 	// Wake makes clients notice that their connections to addr and port have ended.
 	Wake(ctx context.Context, addr netip.Addr, port uint16, clients []netip.AddrPort) error
@@ -70,14 +70,15 @@ type Keeper struct {
 	due     chan struct{} // makes run decide again
 	acting  sync.Mutex    // held from a decision until it is carried out
 
-	mu         sync.Mutex
-	tenure     topology.Tenure
-	state      topology.FloatingReport // without the clients
-	stopping   bool
-	failure    string                   // why the agent's last Hold failed, until the next check
-	refusal    string                   // what the leader last said against this machine
-	unknownTo  map[string]bool          // the sentinels that do not know HOLDFAST FLOAT
-	heartbeats map[string]chan struct{} // by sentinel; makes its heartbeat report at once
+	mu            sync.Mutex
+	tenure        topology.Tenure
+	state         topology.FloatingReport // without the clients
+	announcements announcements
+	stopping      bool
+	failure       string                   // why the agent's last Hold failed, until the next check
+	refusal       string                   // what the leader last said against this machine
+	unknownTo     map[string]bool          // the sentinels that do not know HOLDFAST FLOAT
+	heartbeats    map[string]chan struct{} // by sentinel; makes its heartbeat report at once
 }
 
 // NewKeeper returns a Keeper that does nothing until Start.
@@ -149,7 +150,7 @@ func (k *Keeper) hold(ctx context.Context, generation uint64, before topology.Fl
 	if err := k.Agent.Hold(ctx, k.address); err != nil {
 		k.update(func() { k.failure = err.Error() })
 	} else if !before.Holds || before.Generation != generation {
-		k.update(func() { k.state.Holds, k.state.Generation = true, generation })
+		k.update(func() { k.state.Holds, k.state.Generation, k.announcements = true, generation, announcements{} })
 		k.Log.Info("This machine holds the floating address", "generation", generation)
 	}
 }
