@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/netio"
 	"holdfast/conf"
+	"holdfast/proxy/internal/floating"
 )
 
 func listenAddrs(cfg *conf.ProxyConfig) []string {
@@ -28,8 +29,8 @@ func listenAddrs(cfg *conf.ProxyConfig) []string {
 }
 
 // withFloating adds the floating address, if there is one, unless the wildcard of its family includes it.
-func withFloating(binds []conf.BindAddr, floating string) []conf.BindAddr {
-	addr, err := netip.ParseAddr(floating)
+func withFloating(binds []conf.BindAddr, address string) []conf.BindAddr {
+	addr, err := netip.ParseAddr(address)
 	includes := func(b conf.BindAddr) bool {
 		host, _ := netip.ParseAddr(b.Host)
 		return host.IsUnspecified() && host.Is4() == addr.Is4()
@@ -37,7 +38,18 @@ func withFloating(binds []conf.BindAddr, floating string) []conf.BindAddr {
 	if err != nil || slices.ContainsFunc(binds, includes) {
 		return binds
 	}
-	return append(binds, conf.BindAddr{Host: floating})
+	return append(binds, conf.BindAddr{Host: address})
+}
+
+// UseAddressAgent lets a proxy with floating-address hold that address, through an agent that has the privileges. It
+// must be called between SetMachine and Run.
+func (p *Proxy) UseAddressAgent(agent floating.Agent) {
+	if p.floating != nil {
+		p.keeper = floating.NewKeeper(floating.Options{
+			Machine: p.source.Member.Machine, HoldTimeout: p.cfg.HoldTimeout, Agent: agent, Clients: p.floating, Loops: p.engine,
+			Group: &p.watch, Nodes: &p.nodes, Confirm: p.monitor.Confirm, Tasks: p.tasks, Log: p.log,
+		})
+	}
 }
 
 // canListen reports whether this machine has the address.

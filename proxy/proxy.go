@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -92,7 +93,10 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
 		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates,
 	}
-	p.memory, p.floating = memlimit.Open(), floatingClients(cfg)
+	if addr, err := netip.ParseAddr(cfg.FloatingAddress); err == nil {
+		p.floating = floating.NewClients(addr)
+	}
+	p.memory = memlimit.Open()
 	p.server = netio.NewServer(netio.Options{
 		Addrs: listenAddrs(cfg), Loops: p.settings.Loops, Accept: func(c *netio.Conn) netio.Session { return p.engine.Accept(c) },
 		UnixPerm: os.FileMode(cfg.UnixPerm), KeepAlive: cfg.TCPKeepalive, Log: log, TLS: p.listenerTLS, FreeBind: cfg.FloatingAddress,

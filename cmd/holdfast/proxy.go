@@ -77,12 +77,10 @@ to replicas, and holds requests during a failover.`,
 				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
 				if machine := os.Getenv(serve.MachineEnv); machine != "" { // its supervisor knows the sentinels
 					p.SetMachine(machine)
+					p.UseAddressAgent(addressagent.NewClient(os.Getenv(addressagent.SocketEnv)))
 				} else {
 					p.StoreSentinels(learnedFile(settings.Config(), settings.File()))
 				}
-			}
-			if err == nil && settings.Config().FloatingAddress != "" {
-				p.UseAddressAgent(os.Getenv(serve.MachineEnv), addressagent.NewClient(os.Getenv(addressagent.SocketEnv)))
 			}
 			if err != nil || !successor.Started() {
 				return proxyComponent{p, log, settings}, err

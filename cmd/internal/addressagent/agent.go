@@ -44,11 +44,11 @@ type agent struct {
 
 // tenure is the work that ends when the machine gives up the address.
 type tenure struct {
-	ctx       context.Context
-	end       context.CancelFunc
-	taken     <-chan struct{} // closed when packets for the address arrive here
-	announcer *announcer
-	waking    atomic.Int64 // the number of clients that are being woken
+	ctx    context.Context
+	end    context.CancelFunc
+	taken  <-chan struct{} // closed when packets for the address arrive here
+	at     place
+	waking atomic.Int64 // the number of clients that are being woken
 }
 
 // Run serves the calls at ln until ctx is done and the address is not held. When the supervisor dies, all its
@@ -159,7 +159,7 @@ func (a *agent) act(req request, caller io.Writer) error {
 	case a.tenure == nil:
 		return fmt.Errorf("this machine does not hold %s", a.addr)
 	case req.Call == "announce":
-		a.tenure.announcer.restart()
+		a.announce(a.tenure.at)
 		return nil
 	case req.Call == "wake":
 		return a.wake(a.tenure, req.Port, req.Clients)
@@ -183,10 +183,22 @@ func (a *agent) hold() error {
 		a.tenure.end()
 	}
 	ctx, end := context.WithCancel(context.Background())
-	t := &tenure{ctx: ctx, end: end, announcer: newAnnouncer(at, a.log), taken: a.hook.take(ctx)}
-	a.tenure = t
-	a.tasks.Go(func() { t.announcer.run(ctx) })
+	a.tenure = &tenure{ctx: ctx, end: end, at: at, taken: a.hook.take(ctx)}
+	a.announce(at) // before any client is woken, which must answer to this machine
 	return nil
+}
+
+// announce tells the neighbors once that the address is here. Only the proxy knows whether that may be repeated.
+func (a *agent) announce(at place) {
+	link, err := openNeighbors(at)
+	if err == nil {
+		_ = link.SetDeadline(time.Now().Add(time.Second))
+		err = link.announce()
+		a.tasks.Go(func() { link.Close() }) // that takes the kernel many milliseconds
+	}
+	if err != nil && !errors.Is(err, errNoNeighbors) {
+		a.log.Warn("Cannot announce the floating address", "error", err.Error())
+	}
 }
 
 func (a *agent) release() error {

@@ -38,7 +38,7 @@ func (c *Client) Hold(ctx context.Context, addr netip.Addr) error {
 	return err
 }
 
-// Announce restarts the announcements of addr, which must be held.
+// Announce repeats the announcement of addr, which must be held.
 func (c *Client) Announce(ctx context.Context, addr netip.Addr) error {
 	_, err := c.call(ctx, request{Call: "announce", Addr: addr})
 	return err

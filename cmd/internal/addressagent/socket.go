@@ -35,17 +35,16 @@ const (
 	callTimeout = 5 * time.Second
 )
 
-// NewSocketName returns a name that nobody can guess and take first. It is abstract, so it needs no disk.
-func NewSocketName() string { return "@holdfast/address/" + rand.Text() }
-
-// Listen returns the socket for Run. The supervisor keeps it open, so that calls wait while the agent restarts.
-func Listen(name string) (*os.File, error) {
+// Listen returns the socket for Run. The supervisor keeps it open, so that calls wait while the agent restarts. Nobody can
+// guess its name and take it first, and it is abstract, so it needs no disk.
+func Listen() (name string, socket *os.File, _ error) {
+	name = "@holdfast/address/" + rand.Text()
 	ln, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: name})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		defer ln.Close()
+		socket, err = ln.File()
 	}
-	defer ln.Close()
-	return ln.File()
+	return name, socket, err
 }
 
 // checkPeer refuses a process of another user, because an abstract socket has no permissions.

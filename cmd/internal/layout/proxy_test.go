@@ -27,7 +27,7 @@ var proxyArrows = map[string][]string{
 	"floating":      {"nodeconn"},
 	"functions":     {"nodeconn"},
 	"statuspage":    {"nodeconn"},
-	"report":        {"floating", "monitor", "statuspage", "nodeconn", "discovery"},
+	"report":        {"monitor", "statuspage", "nodeconn", "discovery"},
 	"reload":        {"statuspage", "discovery"},
 	"link":          {"reload"},
 	"subscriber":    {"link", "reload"},

@@ -11,7 +11,7 @@
 //     addresses in those files up to date, as they do without a supervisor.
 //  4. It starts the components, restarts those that exit, and passes reloads on to them (lifetime.go,
 //     reload.go). With tls-group-ca it also decides whether they take plain connections (tlsmode.go).
-//     With floating-address it runs a fourth child, the address agent (agent.go, floating.go).
+//     With floating-address it runs a fourth child, the address agent (floating.go).
 //     A single member's copied directory first waits for a confirmation (origin.go, confirm.go).
 //  5. It stops when its sentinel learns of its removal (departure.go). If a group that it does not know lists
 //     it, it returns to that group, stops, or carries on (claim.go, rejoin.go).

@@ -1,10 +1,16 @@
 package serve
 
 import (
+	"context"
 	"fmt"
 	"net"
+	"os"
+	"os/exec"
 	"slices"
+	"strings"
+	"sync"
 
+	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
@@ -19,6 +25,7 @@ const (
 )
 
 func (o *options) floating() net.IP { return net.ParseIP(o.settings.Value(conf.Proxy, floatingKey)) }
+func (o *options) hook() string     { return o.settings.Value(conf.Proxy, hookKey) }
 
 // checkFloating refuses the floating address as the host of a machine.
 func (o *options) checkFloating() error {
@@ -31,35 +38,44 @@ func (o *options) checkFloating() error {
 	return nil
 }
 
-// changedFloating returns the directive that a reload cannot change, or "". It can add the floating address, but to
-// give one up, its clients need a planned stop.
-func (p plan) changedFloating(running plan) string {
-	switch {
-	case running.floating() == nil:
-	case !p.floating().Equal(running.floating()):
-		return floatingKey
-	case p.settings.Value(conf.Proxy, hookKey) != running.settings.Value(conf.Proxy, hookKey):
-		return hookKey
-	}
-	return ""
+// agentEnv lists the variables that the address agent and its hook inherit. Any other might be a credential.
+var agentEnv = []string{"PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR"}
+
+// agent is the address agent as a child of the supervisor.
+type agent struct {
+	socket string
+	stop   func() // may be called twice
 }
 
-// withFloatingOf returns p with the floating address and the hook of running.
-func (p plan) withFloatingOf(running plan) plan {
-	floats := func(s supervise.Setting) bool { return s.Key == floatingKey || s.Key == hookKey }
-	o := *p.options
-	o.settings = slices.DeleteFunc(slices.Clone(o.settings), floats)
-	for _, s := range running.settings {
-		if floats(s) {
-			o.settings = append(o.settings, s)
-		}
+// startAgent runs the command, and restarts it until the agent is stopped.
+func startAgent(command func() *exec.Cmd, out *os.File) (*agent, error) {
+	name, socket, err := addressagent.Listen()
+	if err != nil {
+		return nil, fmt.Errorf("opening the socket of the address agent: %w", err)
 	}
-	p.options = &o
-	return p
-}
-
-// hasScripts reports whether the sentinel of the machine in dir runs programs of the operator.
-func hasScripts(dir string) bool {
-	cfg, err := conf.Preview[conf.SentinelConfig](File(dir, conf.Sentinel))
-	return err == nil && slices.ContainsFunc(cfg.Monitors, func(m conf.Monitor) bool { return m.NotificationScript != "" || m.ClientReconfigScript != "" })
+	service := supervise.NewService("address agent", 0, out)
+	start := func() error {
+		cmd := command()
+		cmd.ExtraFiles = []*os.File{socket}
+		cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+			name, _, _ := strings.Cut(v, "=")
+			return !slices.Contains(agentEnv, name)
+		})
+		return service.Start(cmd)
+	}
+	if err := start(); err != nil {
+		socket.Close()
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var keeper sync.WaitGroup
+	keeper.Go(func() {
+		service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Urgent: true, Exited: func() {}, Start: start})
+	})
+	return &agent{name, func() {
+		cancel()
+		keeper.Wait()
+		service.Stop(stopWait)
+		socket.Close()
+	}}, nil
 }

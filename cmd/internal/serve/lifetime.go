@@ -40,9 +40,6 @@ func (m *machine) supervise(ctx context.Context, cfg *configs, s start) error {
 		}
 		tasks.Go(func() { m.keepRunning(ctx, kind, end) })
 	}
-	if _, err := m.agent.start(cfg.proxy, m.command, m.out); err != nil {
-		return err
-	}
 	keep(conf.Sentinel)
 	tasks.Go(func() { m.watchClaims(ctx, end) })
 	tasks.Go(func() { m.reportIsolation(ctx) })
@@ -77,7 +74,7 @@ func (m *machine) keepRunning(ctx context.Context, kind conf.Part, end func(erro
 		}
 		return m.start(kind)
 	}
-	urgent := func() bool { return kind == conf.Proxy && m.agent.runs() } // a silent proxy loses the floating address
+	urgent := kind == conf.Proxy && m.agent != nil // a silent proxy loses the floating address
 	service.KeepRunning(ctx, supervise.Restart{After: restartAfter, Urgent: urgent, Exited: exited, Start: start})
 }
 

@@ -114,16 +114,9 @@ func (m *machine) reload(ctx context.Context) error {
 		}
 		return m.rollBack(ctx, r, nil, err)
 	}
-	added, err := m.agent.start(cfg.proxy, m.command, m.out)
-	if err != nil {
-		return m.rollBack(ctx, r, nil, err)
-	}
 	m.access.Store(&cfg.access)
 	for i, kind := range kinds {
 		if err := m.reloadComponent(ctx, kind); err != nil {
-			if added {
-				defer m.agent.stop()
-			}
 			return m.rollBack(ctx, r, kinds[:i], err)
 		}
 	}
@@ -145,6 +138,9 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 	if p.dir != m.plan.dir || p.record().identity() != m.plan.record().identity() {
 		return p, nil, errors.New("a reload cannot change dir, address, group or port-offset")
 	}
+	if !p.floating().Equal(m.plan.floating()) || p.hook() != m.plan.hook() { // the address's clients need a planned stop
+		return p, nil, errors.New("a reload cannot change floating-address or its hook: restart the machines one at a time")
+	}
 	cfg, err := p.check(nil)
 	if err != nil {
 		return p, nil, err
@@ -157,13 +153,6 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 		p = p.withCAOf(m.applied)
 		if cfg, err = p.check(nil); err != nil {
 			return p, nil, fmt.Errorf("the changed tls-group-ca takes effect at a restart, and until then: %w", err)
-		}
-	}
-	if key := p.changedFloating(m.applied); key != "" {
-		m.notes = append(m.notes, "The changed "+key+" takes effect at a restart: restart the machines one at a time")
-		p = p.withFloatingOf(m.applied)
-		if cfg, err = p.check(nil); err != nil {
-			return p, nil, fmt.Errorf("the changed %s takes effect at a restart, and until then: %w", key, err)
 		}
 	}
 	return p, cfg, cfg.listeners(m.ports...).CheckFree()

@@ -45,7 +45,7 @@ type machine struct {
 	held     atomic.Bool                 // the directory is an unconfirmed copy, so only the sentinel runs
 	origin   atomic.Pointer[origin]
 	exporter exporter.Exporter
-	agent    agent
+	agent    *agent // nil without floating-address
 
 	// Once started is set, only reloads use these fields.
 	applied plan     // the plan that the components' files follow
@@ -73,8 +73,6 @@ func runOnce(ctx context.Context, args []string, program string, out *os.File, l
 	for _, kind := range kinds {
 		m.services[kind] = supervise.NewService(kind.String(), kind, out)
 	}
-	m.agent.socket = addressagent.NewSocketName()
-	defer m.agent.stop() // a reload may have started it during the stop
 	defer m.exporter.Listen("")
 	defer m.serveReloads(ctx)()
 	err := m.run(ctx)
@@ -104,6 +102,11 @@ func (m *machine) run(ctx context.Context) (err error) {
 	cfg, s, err := m.configure(ctx)
 	if err != nil {
 		return err
+	}
+	if addr := cfg.proxy.FloatingAddress; addr != "" {
+		if m.agent, err = startAgent(func() *exec.Cmd { return m.command(addressagent.Command, addr, m.plan.hook()) }, m.out); err != nil {
+			return err
+		}
 	}
 	return m.conclude(ctx, cfg, m.supervise(ctx, cfg, s))
 }
@@ -237,16 +240,16 @@ func (m *machine) command(args ...string) *exec.Cmd {
 }
 
 func (m *machine) start(kind conf.Part) error {
-	cmd, spawner := m.command(kind.String(), File(m.plan.dir, kind)), child.Unprivileged
+	cmd, spawner := m.command(kind.String(), File(m.plan.dir, kind)), child.Inheriting
 	m.locateAdmin(kind)
 	switch kind {
 	case conf.Sentinel:
 		cmd.Env = append(os.Environ(), m.plan.users.Env...)
-		if !m.agent.runs() && hasScripts(m.plan.dir) { // they may move an address themselves
-			spawner = child.Inheriting
-		}
 	case conf.Proxy:
-		cmd.Env = append(os.Environ(), MachineEnv+"="+m.plan.self, addressagent.SocketEnv+"="+m.agent.socket)
+		cmd.Env = append(os.Environ(), MachineEnv+"="+m.plan.self)
+	}
+	if m.agent != nil {
+		cmd.Env, spawner = append(cmd.Environ(), addressagent.SocketEnv+"="+m.agent.socket), child.Unprivileged
 	}
 	return m.services[kind].StartWith(spawner, cmd)
 }
@@ -296,5 +299,7 @@ func (m *machine) stopComponents() {
 	for _, kind := range slices.Backward(kinds) {
 		m.services[kind].Stop(stopWait)
 	}
-	m.agent.stop() // it waits for its hook, which must not delay the others
+	if m.agent != nil { // it waits for its hook, which must not delay the others
+		m.agent.stop()
+	}
 }

@@ -66,7 +66,7 @@ func (s *Service) PID() int {
 // Restart tells KeepRunning what to do when the process exits.
 type Restart struct {
 	After  time.Duration // delay before the next start; 0: never start again
-	Urgent func() bool   // if it returns true, a process that has run for a while is restarted without delay; may be nil
+	Urgent bool          // a process that has run for a while is restarted without delay
 	Exited func()        // called after each exit; it may cancel the context to prevent the restart
 	Start  func() error  // starts the next process through Service.Start
 }
@@ -89,7 +89,7 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			return
 		}
 		delay := r.After
-		if r.Urgent != nil && time.Since(since) > steadyAfter && r.Urgent() {
+		if r.Urgent && time.Since(since) > steadyAfter {
 			delay = 0
 		}
 		s.say("ended (%s); starting it again in %v", HowEnded(p), delay)

@@ -5,6 +5,6 @@
 // topology.Tenure decides whether this proxy holds the address, and the Keeper has the privileged Agent add, renew or
 // remove it (keeper.go). The replies also list the clients of former holders, which the Agent wakes.
 //
-// Not guaranteed: a client that connects in the last milliseconds of its proxy's machine is on no list. If it then only
-// waits, nothing but its own timeout or TCP keepalive wakes it.
+// Not guaranteed: a client that connects to a frozen proxy, or in the last milliseconds of its machine, is on no list. If
+// it then only waits, nothing but its own timeout or TCP keepalive wakes it.
 package floating

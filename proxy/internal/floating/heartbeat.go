@@ -45,34 +45,28 @@ func (k *Keeper) startHeartbeats() {
 }
 
 func (k *Keeper) reportTo(ctx context.Context, addr string, urgent <-chan struct{}) {
-	defer k.update(func() { delete(k.heartbeats, addr); delete(k.unknownTo, addr) })
-	for ctx.Err() == nil && slices.Contains(k.Nodes.Source.Sentinels(), addr) {
+	defer k.update(func() { delete(k.heartbeats, addr) })
+	for warned := false; ctx.Err() == nil && slices.Contains(k.Nodes.Source.Sentinels(), addr); {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		conn, err := k.Nodes.Source.DialSentinel(limited, addr) // package discovery logs why a sentinel is unreachable
 		if cancel(); err == nil {
-			err = (&heartbeat{Keeper: k, conn: conn, urgent: urgent}).run(ctx, addr)
+			err = (&heartbeat{Keeper: k, conn: conn, urgent: urgent}).run(ctx)
 			conn.Close()
 		}
-		if nodeconn.HasCode(err, "ERR unknown") {
-			k.update(func() { k.unknownTo[addr] = true })
-			sleep(ctx, callTimeout)
+		if nodeconn.HasCode(err, "ERR unknown", "NOPERM") && !warned {
+			warned = true
+			k.Log.Warn("floating-address needs sentinels of 0.3.0 or later, and +holdfast|float for sentinel-user", "sentinel", addr, "err", err)
 		}
 		sleep(ctx, topology.FloatingInterval)
 	}
 }
 
 // run reports until an exchange fails.
-func (h *heartbeat) run(ctx context.Context, addr string) error {
+func (h *heartbeat) run(ctx context.Context) error {
 	connected := make(chan struct{}, 1)
 	h.feed.due = connected
 	defer h.Clients.unfollow(&h.feed)
-	if _, err := h.exchange(ctx); err != nil {
-		return err
-	}
-	h.update(func() {
-		delete(h.unknownTo, addr)
-		h.announcements = announcements{} // a partition may have healed, and its other side may have had a holder
-	})
+	h.update(func() { h.announcements = announcements{} }) // a partition may have healed, whose other side had a holder
 	tick := pace.NewTimer(topology.FloatingInterval)
 	defer tick.Stop()
 	for news, pause := connected, (<-chan time.Time)(nil); ; {

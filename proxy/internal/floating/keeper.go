@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/tasks"
@@ -77,7 +76,6 @@ type Keeper struct {
 	stopping      bool
 	failure       string                   // why the agent's last Hold failed, until the next check
 	refusal       string                   // what the leader last said against this machine
-	unknownTo     map[string]bool          // the sentinels that do not know HOLDFAST FLOAT
 	heartbeats    map[string]chan struct{} // by sentinel; makes its heartbeat report at once
 }
 
@@ -86,7 +84,7 @@ func NewKeeper(o Options) *Keeper {
 	addr := o.Clients.address
 	o.Log = o.Log.With("floating-address", addr.String())
 	return &Keeper{
-		Options: o, address: addr, due: make(chan struct{}, 1), unknownTo: map[string]bool{}, heartbeats: map[string]chan struct{}{},
+		Options: o, address: addr, due: make(chan struct{}, 1), heartbeats: map[string]chan struct{}{},
 		tenure: topology.Tenure{Machine: o.Machine, Address: addr, Patience: max(o.HoldTimeout, minPatience)},
 		state:  topology.FloatingReport{Machine: o.Machine, Address: addr},
 	}
@@ -210,18 +208,6 @@ func (k *Keeper) report() topology.FloatingReport {
 	r := k.state
 	r.Able = r.Able && r.Obstacle == "" && !k.stopping
 	return r
-}
-
-// Report adds the one condition that the leader cannot report. k may be nil.
-func (k *Keeper) Report(cs *protocol.Conditions) {
-	if k == nil {
-		return
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for addr := range k.unknownTo {
-		cs.Noticef("floating-address", "floating-address needs Holdfast 0.3.0 or later on every component: upgrade the sentinel %s", addr)
-	}
 }
 
 // sleep returns false if ctx is done first.

@@ -34,7 +34,6 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 		reportSlots(&cs, r.Monitor.Shards())
 	}
 	r.Rehearsed.Report(&cs)
-	r.Floating.Report(&cs)
 	if warning, _ := r.Config.Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}

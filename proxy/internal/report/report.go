@@ -11,7 +11,6 @@ import (
 	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
-	"holdfast/proxy/internal/floating"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/rehearsal"
@@ -41,7 +40,6 @@ type Report struct {
 	Loops        Loops
 	Rehearsed    *rehearsal.Tally
 	Certificates *netio.TLSInventory
-	Floating     *floating.Keeper   // may be nil
 	History      statuspage.History // what the charts of the status page show
 }
 

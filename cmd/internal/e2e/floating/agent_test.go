@@ -31,8 +31,7 @@ type agent struct {
 }
 
 func startAgent(h *host, addr netip.Addr, hook string, wrapper ...string) *agent {
-	name := addressagent.NewSocketName()
-	socket, err := addressagent.Listen(name)
+	name, socket, err := addressagent.Listen()
 	must(h.t, err)
 	h.t.Cleanup(func() { socket.Close() })
 	a := &agent{host: h, Client: addressagent.NewClient(name), addr: addr}

@@ -55,6 +55,8 @@ func TestOnlyTheAgentIsPrivileged(t *testing.T) {
 		app := startApplication(newHost(t, 50), g.addr, nil, 0)
 		app.settle(holder)
 		holder.configure(patient, floats(""))
+		must(t, holder.process.Signal(unix.SIGHUP))
+		holder.awaitLogged("a reload cannot change floating-address", 1)
 		holder.stop()
 		holder.start()
 		holder.awaitLogged("ready: ", 2)
