@@ -239,7 +239,7 @@ func (l *loop) hasDisconnectedReplica(matches func(name string) bool) bool {
 
 // Report implements api.Leader: it stores another sentinel's status report. The main loop reevaluates
 // the groups at once only if the report differs from that sentinel's previous one.
-func (ld leader) Report(r api.Report) (members []api.Member, proxies map[string]roster.Copy, err error) {
+func (ld leader) Report(r api.Report) (members []api.Member, proxies map[string]roster.List, err error) {
 	err = consensus.ErrNotLeader
 	ld.loop.look(func(l *loop) {
 		if !l.leads() {

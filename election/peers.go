@@ -199,12 +199,13 @@ func (l *loop) sendReport(p *peer, r report, now time.Time) {
 	if err != nil { // no field of a report can fail to marshal
 		panic(err)
 	}
+	term := l.raft.Term()
 	l.ask(p, []string{"HOLDFAST", "REPORT", string(b)}, now, func(v resp.Value, err error) {
 		l.due = true // run the loop again: a newer report may have been held back until this reply
 		if err == nil {
 			p.reported = r
 			l.members.setContacts(v, time.Now())
-			l.followProxies(api.ParseCopies(v), time.Now())
+			l.followProxies(api.ParseCopies(v), term, time.Now())
 		}
 		p.heard(v, err)
 	})

@@ -45,8 +45,8 @@ func (l *loop) proxyConditions(name string, list roster.List) (cs protocol.Condi
 }
 
 // answerProxies returns the leader's lists for a follower, by group.
-func (l *loop) answerProxies(reports map[string]roster.Report) map[string]roster.Copy {
-	copies := map[string]roster.Copy{}
+func (l *loop) answerProxies(reports map[string]roster.Report) map[string]roster.List {
+	copies := map[string]roster.List{}
 	for name, r := range reports {
 		if m := l.groups[name]; m != nil && m.answers != nil {
 			copies[name] = m.proxies.Answer(r)
@@ -56,10 +56,10 @@ func (l *loop) answerProxies(reports map[string]roster.Report) map[string]roster
 }
 
 // followProxies takes the lists from the leader's reply to a report, unless this sentinel has been elected since.
-func (l *loop) followProxies(copies map[string]roster.Copy, now time.Time) {
+func (l *loop) followProxies(copies map[string]roster.List, term uint64, now time.Time) {
 	for name, c := range copies {
 		if m := l.groups[name]; m != nil && !l.leads() {
-			m.proxies.Follow(c, now)
+			m.proxies.Follow(c, term, now)
 		}
 	}
 }

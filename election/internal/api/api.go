@@ -113,7 +113,7 @@ type Leader interface {
 	IsMember(member, name, proof string) (bool, error)
 
 	// Report records a follower's report and returns the status of all members, and the proxies by group.
-	Report(r Report) ([]Member, map[string]roster.Copy, error)
+	Report(r Report) ([]Member, map[string]roster.List, error)
 	// ReportOutage records that a proxy cannot use the master. sentinel is the ID of the sentinel that
 	// forwarded the report, and proxies is the number of votes of the proxies that it hears.
 	ReportOutage(name string, o protocol.Outage, sentinel string, proxies int) error

@@ -201,7 +201,7 @@ func (c *conn) report(b []byte) {
 }
 
 // ParseCopies returns the lists of proxies that follow the pairs in the reply to HOLDFAST REPORT, by group.
-func ParseCopies(reply resp.Value) (copies map[string]roster.Copy) {
+func ParseCopies(reply resp.Value) (copies map[string]roster.List) {
 	if n := len(reply.Elems); n%2 == 0 || json.Unmarshal([]byte(reply.Elems[n-1].Text), &copies) != nil {
 		return nil
 	}

@@ -3,7 +3,6 @@ package api
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
@@ -19,7 +18,7 @@ func (c *conn) outage(name, report string) {
 	switch {
 	case !ok:
 		c.fail("ERR invalid outage report")
-	case c.vote(name, &o, time.Now()):
+	case c.vote(name, &o):
 		c.forward(append(o.Args(name)[1:], c.server.ID, strconv.Itoa(c.server.LiveProxies(name).Votes()))...)
 	default:
 		c.ok()
@@ -28,40 +27,17 @@ func (c *conn) outage(name, report string) {
 
 // vote reports whether o counts. The leader counts each pair of Witness and Via, so vote sets them to match
 // roster.List.Votes: a proxy may know this sentinel under two names, and a token may have many proxies.
-func (c *conn) vote(name string, o *protocol.Outage, now time.Time) bool {
+func (c *conn) vote(name string, o *protocol.Outage) bool {
 	host := c.remoteHost()
 	countsByConnection := func(p group.Proxy) bool { return p.Unnamed && p.Addr == host } // as one of 0.1.0 does
 	if token := c.bearer.Token; token != "" {
-		o.Witness, o.Via = "token "+token, ""
-		return c.server.watchers.tokenAgrees(name, token, c.bearerID(), now)
+		o.Witness, o.Via = "token "+token, group.ViaToken
+		return slices.ContainsFunc(c.server.LiveProxies(name), func(p group.Proxy) bool { return p.Token == token })
 	}
 	if !slices.ContainsFunc(c.server.LiveProxies(name), countsByConnection) {
 		o.Via = host
 	}
 	return true
-}
-
-// agreeWithin is how far apart the reports of a token's proxies may be. Each repeats its own every second.
-const agreeWithin = 1500 * time.Millisecond
-
-// tokenAgrees notes an outage at the proxy id, and reports whether most live proxies of its token have one. Otherwise
-// one sidecar on a faulty host would speak for all.
-func (ws *watchers) tokenAgrees(name, token, id string, now time.Time) bool {
-	ws.mu.Lock()
-	defer ws.mu.Unlock()
-	all, cutOff := map[string]bool{}, map[string]bool{}
-	for w := range ws.byGroup[name] {
-		if w.Token != token {
-			continue
-		}
-		if all[w.ID] = true; w.ID == id {
-			w.outageAt = now
-		}
-		if now.Sub(w.outageAt) < agreeWithin {
-			cutOff[w.ID] = true
-		}
-	}
-	return all[id] && 2*len(cutOff) > len(all)
 }
 
 // leadOutage handles HOLDFAST LEAD OUTAGE, a proxy's forwarded report that it cannot use the master.

@@ -35,7 +35,6 @@ type watcher struct {
 	group.Proxy // zero for a tool, such as `holdfast status`
 	user        *acl.User
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
-	outageAt    time.Time    // when it last reported an outage; watchers.mu guards it
 }
 
 var (
@@ -74,17 +73,13 @@ func (c *conn) asBearer(p group.Proxy, g *group.Group) group.Proxy {
 		return p
 	}
 	_, port, _ := net.SplitHostPort(p.Addr)
-	p.ID, p.Token, p.Addr, p.Machine = c.bearerID(), c.bearer.Token, net.JoinHostPort(c.remoteHost(), port), ""
+	p.ID = fmt.Sprintf("%s/%.8x", c.bearer.Token, sha256.Sum256([]byte(c.bearer.Key))) // the key lasts, but must not be shown
+	p.Token, p.Addr, p.Machine = c.bearer.Token, net.JoinHostPort(c.remoteHost(), port), ""
 	p.Sidecar = p.Sidecar || g.HasToken(p.Token) && g.Tokens[protocol.TokenName(p.Token)].Reusable
 	if version.Compare("go"+p.Version, "go"+protocol.CapRelease030) < 0 {
 		p.Version = protocol.CapRelease030
 	}
 	return p
-}
-
-// bearerID returns the lasting ID of a token's proxy. It follows from the proxy's key, which must not be shown.
-func (c *conn) bearerID() string {
-	return fmt.Sprintf("%s/%.8x", c.bearer.Token, sha256.Sum256([]byte(c.bearer.Key)))
 }
 
 func (c *conn) remoteHost() string {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/backend/groupca"
 	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
 )
 
 type connFrom struct {
@@ -77,16 +77,14 @@ func TestTokenHasOneVote(t *testing.T) {
 	if live := s.LiveProxies("g"); len(live) != 4 || live.Votes() != 2 {
 		t.Errorf("%d votes of %+v", live.Votes(), live)
 	}
-	now := time.Now()
-	for i, report := range []struct {
-		key    string
-		after  time.Duration
-		counts bool
-	}{{"x", 0, false}, {"x", 0, false}, {"y", 0, true}, {"not watching", 0, false}, {"z", 0, true}, {"z", agreeWithin, false}} {
-		o := protocol.Outage{Witness: fmt.Sprint(i), Via: fmt.Sprint(i)}
-		if got := bearer(report.key).vote("g", &o, now.Add(report.after)); got != report.counts || o.Witness != "token app.1" || o.Via != "" {
-			t.Errorf("report %d: counts is %v, as %+v", i, got, o)
+	for _, key := range []string{"x", "y"} {
+		o := protocol.Outage{Witness: key, Via: key}
+		if !bearer(key).vote("g", &o) || o.Witness != "token app.1" || o.Via != group.ViaToken {
+			t.Errorf("the report of %s is not the token's: %+v", key, o)
 		}
+	}
+	if bearer("x").vote("not watched", new(protocol.Outage)) {
+		t.Error("a token without a live proxy has a vote")
 	}
 }
 
@@ -96,7 +94,7 @@ func TestWitnessesMatchVotes(t *testing.T) {
 		s, witnesses := new(Server), map[string]bool{}
 		for _, via := range []string{"name:26379", "10.0.0.2:26379"} {
 			c, o := connect(s, "10.0.0.1", args != nil), protocol.Outage{Witness: "p", Via: via}
-			if watch(t, c, "g", args...); c.vote("g", &o, time.Now()) {
+			if watch(t, c, "g", args...); c.vote("g", &o) {
 				witnesses[o.Witness+o.Via] = true
 			}
 		}

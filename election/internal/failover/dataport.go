@@ -107,12 +107,18 @@ func (s *step) cutOffProxies() (most []proxyOutage) {
 // so a pause between failovers (backoff) is enforced. Proxies that lose only large packets are judged
 // by what else they reach, whatever their number, because an idle proxy notices nothing. If they miss a healthy replica
 // too, the fault is at their end. If they reach most nodes, it is at the master.
+// Tokens are not trusted: their reports only complete a majority, and never one that a single token makes up.
 func (s *step) lostByProxies() *stall {
 	outages := s.cutOffProxies()
 	if len(outages) == 0 {
 		return nil
 	}
 	proxies := max(outages[len(outages)-1].proxies, len(outages))
+	trusted := slices.DeleteFunc(slices.Clone(outages), func(o proxyOutage) bool { return o.Via == group.ViaToken })
+	tokensCount := 2*len(outages) > proxies && 2*len(trusted) <= proxies && len(outages) > 1
+	if !tokensCount && len(trusted) > 0 {
+		outages = trusted
+	}
 	f := &stall{kind: group.Unreachable, clogged: true, reached: s.g.Others()}
 	var names []string
 	for _, o := range outages {
@@ -131,6 +137,8 @@ func (s *step) lostByProxies() *stall {
 	switch {
 	case f.clogged && (len(f.reached) == 0 || slices.ContainsFunc(s.g.Others(), missed)):
 		f.slow, f.obstacle = false, "those proxies lose large packets to other nodes too"
+	case !tokensCount && len(trusted) == 0:
+		f.slow, f.obstacle = false, "too few other proxies confirm what those with a token report"
 	case 2*len(outages) > proxies:
 		f.deserted = true
 	case f.clogged && 2*len(f.reached) > len(s.g.Nodes): // only a master that was lost from its start may be moved back and forth

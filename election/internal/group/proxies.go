@@ -20,6 +20,9 @@ type Proxy struct {
 // Gone reports whether the sentinels have lost the proxy.
 func (p Proxy) Gone() bool { return p.GoneAt != 0 }
 
+// ViaToken is the Via with which a sentinel forwards the protocol.Outage of a token's proxy.
+const ViaToken = "a token"
+
 // Enroll is the command that adds, updates and deletes records of proxies.
 type Enroll struct {
 	Put  []Proxy  `json:"put,omitempty"`

@@ -9,7 +9,7 @@ import (
 	"holdfast/election/internal/group"
 )
 
-// List is a list of proxies in the order of Bounded. It is never changed in place.
+// List is a list of proxies. It is never changed in place.
 type List []group.Proxy
 
 // Limits of a List. A proxy that is left out still serves.
@@ -72,29 +72,22 @@ func preference(p group.Proxy) string {
 }
 
 // merge joins the lists of several sentinels. Proxies without a lasting ID cannot be matched between them, so those
-// of each version come from the sentinel that has the most, and among equals the most with TLS.
+// come from the sentinel that has the most, and among equals the most with TLS.
 func merge(heard []List) List {
-	var all List
-	most := map[string]List{}
+	var most List
 	for _, list := range heard {
-		unnamed := map[string]List{}
-		for _, p := range list {
-			if p.Unnamed {
-				unnamed[p.Version] = append(unnamed[p.Version], p)
-			} else {
-				all = append(all, p)
-			}
-		}
-		for version, same := range unnamed {
-			if best := most[version]; cmp.Or(len(same)-len(best), len(best.where(isPlain))-len(same.where(isPlain))) > 0 {
-				most[version] = same
-			}
+		unnamed := list.where(func(p group.Proxy) bool { return p.Unnamed })
+		if cmp.Or(len(unnamed)-len(most), len(most.where(isPlain))-len(unnamed.where(isPlain))) > 0 {
+			most = unnamed
 		}
 	}
-	for _, same := range most {
-		all = append(all, same...)
-	}
-	return Bounded(all)
+	return Bounded(append(most, most.lacks(slices.Concat(heard...))...))
+}
+
+// lacks returns the proxies with a lasting ID that are in other, but not in l.
+func (l List) lacks(other List) List {
+	has := l.byID()
+	return other.where(func(p group.Proxy) bool { return !p.Unnamed && has[p.ID].ID == "" })
 }
 
 func (l List) where(is func(group.Proxy) bool) List {

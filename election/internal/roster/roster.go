@@ -5,10 +5,11 @@
 //
 //  1. A proxy is live while any sentinel hears it, and gone after goneAfter without that.
 //  2. A gone proxy stays until SENTINEL RESET, until its machine is removed or its token revoked, or until another
-//     proxy has its address. A token's proxy replaces only those of its token.
+//     proxy has its address or machine. A token's proxy replaces only those of its token.
 //  3. A gone sidecar is forgotten after sidecarFor, unless no proxy is live.
 //  4. A proxy without a lasting ID is listed only while it is live.
-//  5. A new leader continues with the newest copy that it hears of, or else with the committed records.
+//  5. A new leader continues with every proxy that the committed records or any sentinel's copy have. An old copy
+//     can thus bring back a forgotten proxy, but never hide one.
 package roster
 
 import (
@@ -26,121 +27,85 @@ const (
 	copyFor    = 2 * time.Second // how long a follower trusts its copy without a leader's confirmation
 )
 
-// Stamp orders the versions of a list: the raft term of the leader that made it, and a counter. It is zero until a
-// sentinel has made or received a list.
-type Stamp [2]uint64
-
-// Copy is a version of the list.
-type Copy struct {
-	Stamp Stamp `json:"stamp"`
-	List  List  `json:"list,omitempty"`
-}
-
 // Report is what a follower tells the leader about the proxies of a group.
 type Report struct {
-	Copy      // without its List once this leader has answered
 	Live List `json:"live,omitempty"`
+	Copy List `json:"copy,omitempty"` // an earlier leader's list, until this one has answered
 }
 
 // Roster is one sentinel's state. The zero value is ready for use.
 type Roster struct {
-	held        Copy
+	held        List
+	term        uint64 // the raft term of the leader that made held
 	confirmedAt time.Time
 
 	// Only the leader uses these.
-	inherited Stamp // of the copy with which it continues
-	live      List
-	missing   map[string]time.Time // since when, by ID
+	live    List
+	missing map[string]time.Time // since when, by ID
 }
 
-// list returns the copy in memory or, after a restart, the committed records.
-func (r *Roster) list(g *group.Group) List {
-	if r.held.Stamp == (Stamp{}) {
-		return Bounded(slices.Collect(maps.Values(g.Proxies)))
-	}
-	return r.held.List
+// known returns the copy in memory, completed by the committed records.
+func (r *Roster) known(g *group.Group) List {
+	return slices.Concat(r.held, r.held.lacks(slices.Collect(maps.Values(g.Proxies))))
 }
 
 // View returns the list. Without a leader that keeps it, only the sentinel's own connections count as live.
 func (r *Roster) View(g *group.Group, own List, now time.Time) List {
 	if now.Sub(r.confirmedAt) < copyFor {
-		return r.held.List
+		return r.held
 	}
-	all, live := slices.Clone(own), own.byID()
-	for _, p := range r.list(g) {
-		if _, is := live[p.ID]; !is && !p.Unnamed {
-			p.GoneAt = cmp.Or(p.GoneAt, now.Unix())
-			all = append(all, p)
-		}
+	unheard := own.lacks(r.known(g))
+	for i, p := range unheard {
+		unheard[i].GoneAt = cmp.Or(p.GoneAt, now.Unix())
 	}
-	return Bounded(all)
+	return Bounded(append(unheard, own...))
 }
 
 // Report returns a follower's report to the leader of the given term.
 func (r *Roster) Report(own List, term uint64) Report {
-	if r.held.Stamp[0] == term {
-		return Report{Copy{Stamp: r.held.Stamp}, own}
+	if r.term == term {
+		return Report{Live: own}
 	}
-	return Report{r.held, own}
+	return Report{Live: own, Copy: r.held}
 }
 
-// Answer takes a follower's copy by rule 5, and returns the leader's, without its List if the follower has that.
-func (r *Roster) Answer(from Report) Copy {
-	if from.Stamp[0] < r.held.Stamp[0] && slices.Compare(from.Stamp[:], r.inherited[:]) > 0 {
-		r.inherited = from.Stamp
-		r.replace(from.List)
-	}
-	if from.Stamp == r.held.Stamp {
-		return Copy{Stamp: from.Stamp}
-	}
+// Answer adds a follower's copy to the leader's list by rule 5, and returns the list.
+func (r *Roster) Answer(from Report) List {
+	r.held = slices.Concat(r.held, r.held.lacks(from.Copy))
 	return r.held
 }
 
-// Follow takes the leader's answer.
-func (r *Roster) Follow(c Copy, now time.Time) {
-	if r.confirmedAt = now; c.Stamp != r.held.Stamp {
-		r.held = c
-	}
-}
-
-func (r *Roster) replace(next List) {
-	if next = Bounded(next); !slices.Equal(next, r.held.List) {
-		r.held.List = next
-		r.held.Stamp[1]++
-	}
+// Follow takes the answer of the leader of the given term.
+func (r *Roster) Follow(list List, term uint64, now time.Time) {
+	*r = Roster{held: list, term: term, confirmedAt: now}
 }
 
 // Lead updates the leader's list from the live proxies of each sentinel.
 func (r *Roster) Lead(state *group.State, g *group.Group, term uint64, heard []List, now time.Time) {
-	if r.held.Stamp[0] != term {
-		*r = Roster{held: Copy{Stamp{term}, r.list(g)}, inherited: r.held.Stamp}
+	if r.term != term {
+		*r = Roster{held: r.known(g), term: term}
 	}
 	r.live, r.confirmedAt = merge(heard), now
-	next, live, missing := slices.Clone(r.live), r.live.byID(), map[string]time.Time{}
-	for _, p := range r.held.List {
-		if _, is := live[p.ID]; is || p.Unnamed {
-			continue
-		}
+	next, missing := slices.Clone(r.live), map[string]time.Time{}
+	for _, p := range r.live.lacks(r.held) {
 		since := cmp.Or(r.missing[p.ID], now)
 		if missing[p.ID] = since; !p.Gone() && now.Sub(since) >= goneAfter {
 			p.GoneAt = since.Unix()
 		}
 		removed := state.HasDeparted(p.Machine) || p.Token != "" && !g.HasToken(p.Token)
-		replaced := slices.ContainsFunc(r.live, func(q group.Proxy) bool { return q.Addr == p.Addr && (q.Token == "" || q.Token == p.Token) })
+		replaced := slices.ContainsFunc(r.live, func(q group.Proxy) bool {
+			return q.Addr == p.Addr && (q.Token == "" || q.Token == p.Token) || q.Machine != "" && q.Machine == p.Machine
+		})
 		expired := p.Sidecar && now.Sub(since) >= sidecarFor && len(r.live) > 0
 		if !removed && !replaced && !expired {
 			next = append(next, p)
 		}
 	}
-	r.missing = missing
-	r.replace(next)
+	r.held, r.missing = Bounded(next), missing
 }
 
-// Reset makes the leader forget the proxies that are not live. No older copy brings them back.
-func (r *Roster) Reset() {
-	r.inherited = r.held.Stamp
-	r.replace(r.live)
-}
+// Reset makes the leader forget the proxies that are not live.
+func (r *Roster) Reset() { r.held = r.live }
 
 // Votes returns the number of votes among which the leader needs a majority for an outage.
 func (r *Roster) Votes() int { return r.live.Votes() }
@@ -148,7 +113,7 @@ func (r *Roster) Votes() int { return r.live.Votes() }
 // Change returns the command that makes g's records match the leader's list, or nil if they do.
 func (r *Roster) Change(g *group.Group) *group.Enroll {
 	c, stale := new(group.Enroll), maps.Clone(g.Proxies)
-	for _, p := range r.held.List {
+	for _, p := range r.held {
 		if delete(stale, p.ID); !p.Unnamed && g.Proxies[p.ID] != p {
 			c.Put = append(c.Put, p)
 		}

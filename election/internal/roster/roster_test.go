@@ -42,21 +42,22 @@ func TestRules(t *testing.T) {
 		want, kinds   string
 		votes         int
 	}{
-		"restarting":             {"a b", "a", goneAfter - 1, "a b", "", 1},
-		"gone":                   {"a b", "a", time.Hour, "a -b", "proxy-gone", 1},
-		"all gone":               {"a b", "", goneAfter, "-a -b", "no-proxy", 0},
-		"never any":              {"", "", time.Hour, "", "", 0},
-		"heard by one":           {"a b", "a|a b", time.Hour, "a b", "", 2},
-		"replaced":               {"a", "a2", 0, "a2", "", 1},
-		"a token at its address": {"a", "a2,t.1", goneAfter, "-a a2", "proxy-gone", 1},
-		"machine removed":        {"a b,removed", "a", 0, "a", "", 1},
-		"token revoked":          {"a b,t.0 c,t.1", "a", goneAfter, "a -c", "proxy-gone", 1},
-		"sidecar":                {"a b,sidecar", "a", sidecarFor, "a", "", 1},
-		"last sidecar":           {"b,sidecar", "", time.Hour, "-b", "proxy-gone", 0},
-		"old and stopped":        {"a b,unnamed", "a", 0, "a", "", 1},
-		"old with two addresses": {"", "a,unnamed|b,unnamed", 0, "a", "", 1},
-		"plain and gone":         {"a b,plain", "a", goneAfter, "a -b", "proxy-gone proxy-plain", 1},
-		"TLS where it can":       {"", "a,plain|a", 0, "a", "", 1},
+		"restarting":              {"a b", "a", goneAfter - 1, "a b", "", 1},
+		"gone":                    {"a b", "a", time.Hour, "a -b", "proxy-gone", 1},
+		"all gone":                {"a b", "", goneAfter, "-a -b", "no-proxy", 0},
+		"never any":               {"", "", time.Hour, "", "", 0},
+		"heard by one":            {"a b", "a|a b", time.Hour, "a b", "", 2},
+		"replaced":                {"a", "a2", 0, "a2", "", 1},
+		"a token at its address":  {"a", "a2,t.1", goneAfter, "-a a2", "proxy-gone", 1},
+		"machine with a new port": {"a,m", "b,m", 0, "b", "", 1},
+		"machine removed":         {"a b,removed", "a", 0, "a", "", 1},
+		"token revoked":           {"a b,t.0 c,t.1", "a", goneAfter, "a -c", "proxy-gone", 1},
+		"sidecar":                 {"a b,sidecar", "a", sidecarFor, "a", "", 1},
+		"last sidecar":            {"b,sidecar", "", time.Hour, "-b", "proxy-gone", 0},
+		"old and stopped":         {"a b,unnamed", "a", 0, "a", "", 1},
+		"old with two addresses":  {"", "a,unnamed|b,unnamed", 0, "a", "", 1},
+		"plain and gone":          {"a b,plain", "a", goneAfter, "a -b", "proxy-gone proxy-plain", 1},
+		"TLS where it can":        {"", "a,plain|a", 0, "a", "", 1},
 	} {
 		var r Roster
 		var heard []List
@@ -80,26 +81,30 @@ func TestRules(t *testing.T) {
 	}
 }
 
-func TestNewLeaderTakesTheNewestCopy(t *testing.T) {
+func TestChangeOfLeaderLosesNoProxy(t *testing.T) {
 	state, g := group.NewState(), new(group.Group)
-	var first, stale, current, restarted Roster
-	lead := func(r *Roster, term uint64, live string, followers ...*Roster) {
+	var first, follower, restarted Roster
+	lead := func(r *Roster, term uint64, live, want string, followers ...*Roster) {
+		t.Helper()
 		r.Lead(state, g, term, []List{proxies(live)}, start)
 		for _, f := range followers {
-			f.Follow(r.Answer(f.Report(nil, term)), start)
+			f.Follow(r.Answer(f.Report(nil, term)), term, start)
+		}
+		for _, f := range append(followers, r) {
+			if got := ids(Bounded(f.View(g, nil, start))); got != want {
+				t.Errorf("a sentinel lists %q, want %q", got, want)
+			}
 		}
 	}
-	lead(&first, 1, "a b c", &stale)
-	lead(&first, 1, "a b")
-	first.Reset()
-	lead(&first, 1, "a", &current)
-	lead(&restarted, 2, "a", &current, &stale)
-	for i, r := range []*Roster{&restarted, &current, &stale} {
-		if got := ids(r.View(g, nil, start)); got != "a b" {
-			t.Errorf("sentinel %d lists %q", i, got)
-		}
-	}
-	if got := ids(stale.View(g, proxies("b d"), start.Add(copyFor))); got != "b d -a" {
+	lead(&first, 1, "a b", "a b", &follower)
+	lead(&first, 1, "a c", "a b c") // cut off
+	lead(&restarted, 2, "a d", "a b d", &follower)
+	lead(&restarted, 2, "a", "a b c d", &first, &follower)
+	restarted.Reset()
+	lead(&restarted, 2, "a", "a", &first, &follower)
+	g.Proxies = proxies("e").byID() // committed, but in no copy yet
+	lead(&follower, 3, "a", "a e", &first)
+	if got := ids(first.View(g, proxies("e f"), start.Add(copyFor))); got != "e f -a" {
 		t.Errorf("without a leader: %q", got)
 	}
 }
@@ -119,7 +124,7 @@ func TestOnlyChangesAreCommitted(t *testing.T) {
 			seconds = append(seconds, i)
 		}
 	}
-	if got := ids(new(Roster).list(state.Groups["g"])); err != nil || fmt.Sprint(seconds) != "[0 15]" || got != "a -b" {
+	if got := ids(Bounded(new(Roster).known(state.Groups["g"]))); err != nil || fmt.Sprint(seconds) != "[0 15]" || got != "a -b" {
 		t.Errorf("entries at the seconds %v record %q; %v", seconds, got, err)
 	}
 }
