@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
@@ -144,9 +145,11 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 	nq := pool.newDedicated(c)
 	nq.singleUse = s.SingleUse
 	// The previous proxy process relays TLS connections over Unix sockets, and cannot exit while one is open. So do not
-	// keep such a connection for reuse. The exception is a client that came in a clientBatch (marked by a negative
-	// key.stripe), whose password may no longer be valid for a new connection.
-	if len(own) > 0 && own[0].LocalAddr().Network() == "unix" && nq.set.key.stripe >= 0 {
+	// keep such a connection for reuse, nor a link of another owner, about which a limited proxy may not ask. The
+	// exception is a client that came in a clientBatch (marked by a negative key.stripe), whose password may no longer be
+	// valid for a new connection.
+	foreign := s.Connection != nil && s.Connection.Link != "" && !strings.HasSuffix(s.Connection.Link, l.engine.own.LinkOwner())
+	if len(own) > 0 && (foreign || own[0].LocalAddr().Network() == "unix") && nq.set.key.stripe >= 0 {
 		nq.singleUse = true
 	}
 	if s.Kept {

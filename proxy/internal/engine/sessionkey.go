@@ -119,7 +119,8 @@ func (k sessionKey) state(eng *Engine) reload.Key {
 
 func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
 	cred := nodeconn.Credentials{User: string(s.User), Pass: string(s.Password), Login: s.LogsIn}
-	if s.IsProxysUser {
+	// A client that gave a user's own password stays that user if the proxy gets another one, which may be limited.
+	if s.IsProxysUser && (cred.UserName() == eng.own.UserName() || eng.cfg.RequirePass != "" || eng.reload.otherData) {
 		cred = eng.own
 	}
 	return sessionKey{Selection: s.Selection, cred: cred, stripe: stripe}

@@ -64,7 +64,7 @@ type Key struct {
 	Selection
 	User, Password []byte
 	LogsIn         bool // the session's connections to the nodes authenticate as User
-	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process uses its own configured credentials instead
+	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process may use its own configured credentials instead
 }
 
 // Transaction is the serialized state of a transaction between MULTI and EXEC.
