@@ -117,17 +117,14 @@ func (l *Log) Answer(args [][]byte) (entries []Entry, reset bool, err error) {
 func (u *User) Line() string { return "user " + u.name + " " + u.Rules() }
 
 // AppendUser appends the reply to ACL GETUSER for a user.
-func AppendUser(b []byte, proto int, u *User) []byte { return appendUser(b, proto, u, u.Passwords()) }
+func AppendUser(b []byte, proto int, u *User) []byte { return AppendUserFor(b, proto, u, nil) }
 
 // AppendUserFor is like AppendUser, but lists no passwords if the one who asks may do so only as a proxy.
 func AppendUserFor(b []byte, proto int, u, asker *User) []byte {
+	passwords := u.Passwords()
 	if asker.OnlyProxy(command.Named("acl|getuser")) {
-		return appendUser(b, proto, u, nil)
+		passwords = nil
 	}
-	return AppendUser(b, proto, u)
-}
-
-func appendUser(b []byte, proto int, u *User, passwords []string) []byte {
 	grants := u.Grants()
 	b = resp.AppendMap(b, proto, 6)
 	flags := u.Flags()

@@ -12,13 +12,11 @@ func (c *Conn) Bearer() groupca.Bearer {
 	if c.tls == nil {
 		return groupca.Bearer{}
 	}
-	return bearerIn(c.tls.ConnectionState())
+	return BearerOf(c.tls.ConnectionState())
 }
 
-// BearerOf is like Conn.Bearer for a connection from AcceptTLS, whose handshake it waits for.
-func BearerOf(conn net.Conn) groupca.Bearer { return bearerIn(TLSStateOf(conn)) }
-
-func bearerIn(s tls.ConnectionState) groupca.Bearer {
+// BearerOf is like Conn.Bearer for the result of TLSStateOf.
+func BearerOf(s tls.ConnectionState) groupca.Bearer {
 	if len(s.PeerCertificates) == 0 || s.NegotiatedProtocol == groupca.JoinProtocol {
 		return groupca.Bearer{}
 	}

@@ -22,12 +22,7 @@ func backupCommand() *cobra.Command {
 		Long: `Backup reads what the nodes have stored at their backup-url. Its SOURCE is that URL. It
 may also be the directory of a node or of holdfast serve, whose append-only file reaches
 back to its last rewrite. The node may keep running.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return seeHelp(cmd, fmt.Errorf("backup is followed by list, verify or restore, not %q", args[0]))
-		},
+		Args: followedBy("list, verify or restore"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupRestoreCommand())

@@ -27,12 +27,7 @@ func caCommand() *cobra.Command {
 		Long: `Ca manages the file that tls-group-ca names. Every machine has a copy, and issues its own
 certificates from it. The file has the CA's private key: applications get only the output
 of "ca cert" and "ca issue".`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return seeHelp(cmd, fmt.Errorf("ca is followed by create, cert, issue, rotate or retire, not %q", args[0]))
-		},
+		Args: followedBy("create, cert, issue, rotate or retire"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(caCreateCommand(), caCertCommand(), caIssueCommand(), caRotateCommand(), caRetireCommand())

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -53,7 +54,8 @@ func execute(ctx context.Context, args []string) int {
 	case errors.As(err, &status):
 		return int(status)
 	}
-	fmt.Fprintln(os.Stderr, "holdfast:", conf.HideURLPasswords(err.Error()))
+	text := regexp.MustCompile(`hf1_[\w-]{20,}`).ReplaceAllString(err.Error(), "hf1_…") // a token in the place of a file or a name
+	fmt.Fprintln(os.Stderr, "holdfast:", conf.HideURLPasswords(text))
 	return 1
 }
 
@@ -118,6 +120,16 @@ func noArguments(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	return seeHelp(cmd, fmt.Errorf("%s takes flags only, not the argument %q", cmd.Name(), args[0]))
+}
+
+// followedBy is noArguments for a command that has only the given subcommands.
+func followedBy(subcommands string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return seeHelp(cmd, fmt.Errorf("%s is followed by %s, not %q", cmd.Name(), subcommands, args[0]))
+	}
 }
 
 // The help lists subcommands in the order in which they are added, not by name.

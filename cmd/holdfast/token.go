@@ -27,12 +27,7 @@ func tokenCommand() *cobra.Command {
 		Short: "Let proxies on other hosts join a group",
 		Long: `A token lets "holdfast proxy --join" serve a group that has tls-group-ca, without its
 password or its CA's key. Run these commands on a machine of the group.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return seeHelp(cmd, fmt.Errorf("token is followed by create, list or revoke, not %q", args[0]))
-		},
+		Args: followedBy("create, list or revoke"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRevokeCommand())
@@ -91,9 +86,6 @@ func tokenRevokeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "revoke NAME", Short: "Delete a token, and disconnect its proxies", Args: oneArgument("name")}
 	ask := tokenRequest(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if _, err := protocol.ParseJoinToken(args[0]); err == nil {
-			return errors.New("revoke takes the token's name, which holdfast token list shows")
-		}
 		_, err := ask(args)
 		if err == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "revoked %s\n", args[0])
@@ -120,6 +112,9 @@ func tokenRequest(cmd *cobra.Command) func(args []string) (resp.Value, error) {
 		group, sentinels, access, err := o.FindGroup()
 		if err == nil {
 			v, err = askAnySentinel(view.WithAccess(cmd.Context(), access), sentinels, append([]string{"SENTINEL", "TOKEN", cmd.Name(), group}, args...))
+		}
+		if err == nil && cmd.Name() == "create" && access.Nodes.Password+access.Sentinels.Password == "" {
+			warn("unless the nodes require a password, the token's host can read, write and administer them")
 		}
 		return v, named.Explain(cmd.Context(), err)
 	}

@@ -97,7 +97,9 @@ func (o *options) take(e conf.Entry) error {
 	case "peers":
 		o.peers, err = parseHosts(text)
 	case "join":
-		o.join, err = parseHosts(text)
+		if o.join, err = parseHosts(text); strings.HasPrefix(text, "hf1_") && len(text) > 63 && !strings.Contains(text, ".") { // too long for a host
+			err = errors.New("a token is for holdfast proxy --join: name a running machine here")
+		}
 	case "address":
 		o.address, err = parseHost(text)
 	case "dir":

@@ -20,10 +20,11 @@ var tokenCommands = map[string]bool{
 
 // identify waits for the TLS handshake, and notes what it says about the peer. It reports whether to serve the peer.
 func (c *conn) identify() bool {
-	if state := netio.TLSStateOf(c.nc); state.NegotiatedProtocol == groupca.JoinProtocol {
+	state := netio.TLSStateOf(c.nc)
+	if state.NegotiatedProtocol == groupca.JoinProtocol {
 		c.applicant = newApplicant(c, state.PeerCertificates)
 	}
-	bearer := netio.BearerOf(c.nc)
+	bearer := netio.BearerOf(state)
 	if bearer.Token == "" {
 		return true
 	}

@@ -74,8 +74,7 @@ func (c *conn) listTokens(g *group.Group) {
 	c.server.mu.Lock()
 	for peer := range c.server.conns {
 		if id := peer.bearer.Token; id != "" {
-			host, _ := splitHostPort(peer.nc.RemoteAddr().String())
-			hosts[id] = append(hosts[id], host)
+			hosts[id] = append(hosts[id], peer.remoteHost())
 		}
 	}
 	c.server.mu.Unlock()
@@ -110,8 +109,8 @@ func (c *conn) changeTokens(name string, cmd group.Command, applied func(*group.
 	return true
 }
 
-// leadToken handles HOLDFAST LEAD TOKEN. It checks before it commits, so that a refused request neither grows the log
-// nor raises the feature level.
+// leadToken handles HOLDFAST LEAD TOKEN. It checks before it commits, so that strangers cannot grow the log, and
+// a mistaken revocation neither raises the feature level nor stores a secret.
 func (s *Server) leadToken(name, kind string, body []byte) error {
 	cmd := map[string]group.Command{"grant": new(group.Grant), "redeem": new(group.Redeem), "revoke": new(group.Revoke)}[kind]
 	if cmd == nil || json.Unmarshal(body, cmd) != nil {
@@ -129,7 +128,7 @@ func (s *Server) leadToken(name, kind string, body []byte) error {
 	if g == nil {
 		return ErrNoSuchMaster
 	}
-	if _, is := cmd.(*group.Revoke); is && g.TokensVersion == 0 {
+	if r, is := cmd.(*group.Revoke); is && (g.TokensVersion == 0 || !isTokenName(r.Name)) {
 		return group.ErrNoSuchToken
 	}
 	return s.Leader.Commit(name, cmd)

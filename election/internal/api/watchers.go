@@ -47,7 +47,7 @@ const maxDescription = 1200
 
 // describeWatcher describes the sender of HOLDFAST WATCH by the arguments after the group's name.
 func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
-	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.Secured(c.nc)}
+	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.TLSStateOf(c.nc).HandshakeComplete}
 	named := len(args) >= 2 && infoWord.MatchString(args[0]) && infoWord.MatchString(args[1])
 	if named {
 		p.Version, p.Addr = args[0], args[1]

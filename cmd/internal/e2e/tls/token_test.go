@@ -98,7 +98,7 @@ func TestTokensAreRefusedAndRevoked(t *testing.T) {
 		a.must(lacks(strings.Join(strings.Fields(a.run("holdfast token list | cut -c1-14")), " "), "late expired spare unused web used"))
 
 		for args, want := range map[string]string{"create web": "exists", "create 'a b'": "letters, digits", "create x --expires -1h": "0 for no limit",
-			"revoke nobody": "no token has that name", "revoke " + token: "the token's name"} {
+			"revoke nobody": "no token has that name", "revoke " + token[:len(token)-1]: "no token has that name"} {
 			a.refuses("holdfast token "+args, want)
 		}
 		changed := func(change func(*protocol.JoinToken)) string {
@@ -124,9 +124,14 @@ func TestTokensAreRefusedAndRevoked(t *testing.T) {
 		} {
 			stranger.refuses("holdfast proxy --join "+c.args, c.want)
 		}
+		for command, want := range map[string]string{"proxy": "hf1_…", "proxy --join-file": "hf1_…", "token": "hf1_…", "serve --join": "a token is for holdfast proxy"} {
+			if out, err := stranger.try("holdfast " + command + " " + token + " 2>&1"); err == nil || !strings.Contains(out, want) || strings.Contains(out, token[:40]) {
+				t.Errorf("%s with a token: %s", command, out)
+			}
+		}
 		parsed, _ := protocol.ParseJoinToken(token)
 		for _, m := range g {
-			if m.run("if grep -r " + parsed.Secret + " data; then false; fi"); strings.Contains(m.out.String()+web.out.String(), parsed.Secret) {
+			if m.run("if grep -r -e " + parsed.Secret + " -e " + token[:60] + " data; then false; fi"); strings.Contains(m.out.String()+web.out.String(), parsed.Secret) {
 				t.Error("a log has the secret")
 			}
 		}
