@@ -5,7 +5,7 @@
 //
 //  1. A proxy is live while any sentinel hears it, and gone after goneAfter without that.
 //  2. A gone proxy stays until SENTINEL RESET, until its machine is removed or its token revoked, or until another
-//     proxy has its address or machine. A token's proxy replaces only those of its token.
+//     proxy has its address. A token's proxy replaces only those of its token.
 //  3. A gone sidecar is forgotten after sidecarFor, unless no proxy is live.
 //  4. A proxy without a lasting ID is listed only while it is live.
 //  5. A new leader continues with every proxy that the committed records or any sentinel's copy have. An old copy
@@ -93,9 +93,7 @@ func (r *Roster) Lead(state *group.State, g *group.Group, term uint64, heard []L
 			p.GoneAt = since.Unix()
 		}
 		removed := state.HasDeparted(p.Machine) || p.Token != "" && !g.HasToken(p.Token)
-		replaced := slices.ContainsFunc(r.live, func(q group.Proxy) bool {
-			return q.Addr == p.Addr && (q.Token == "" || q.Token == p.Token) || q.Machine != "" && q.Machine == p.Machine
-		})
+		replaced := slices.ContainsFunc(r.live, func(q group.Proxy) bool { return q.Addr == p.Addr && (q.Token == "" || q.Token == p.Token) })
 		expired := p.Sidecar && now.Sub(since) >= sidecarFor && len(r.live) > 0
 		if !removed && !replaced && !expired {
 			next = append(next, p)

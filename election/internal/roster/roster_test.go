@@ -42,22 +42,21 @@ func TestRules(t *testing.T) {
 		want, kinds   string
 		votes         int
 	}{
-		"restarting":              {"a b", "a", goneAfter - 1, "a b", "", 1},
-		"gone":                    {"a b", "a", time.Hour, "a -b", "proxy-gone", 1},
-		"all gone":                {"a b", "", goneAfter, "-a -b", "no-proxy", 0},
-		"never any":               {"", "", time.Hour, "", "", 0},
-		"heard by one":            {"a b", "a|a b", time.Hour, "a b", "", 2},
-		"replaced":                {"a", "a2", 0, "a2", "", 1},
-		"a token at its address":  {"a", "a2,t.1", goneAfter, "-a a2", "proxy-gone", 1},
-		"machine with a new port": {"a,m", "b,m", 0, "b", "", 1},
-		"machine removed":         {"a b,removed", "a", 0, "a", "", 1},
-		"token revoked":           {"a b,t.0 c,t.1", "a", goneAfter, "a -c", "proxy-gone", 1},
-		"sidecar":                 {"a b,sidecar", "a", sidecarFor, "a", "", 1},
-		"last sidecar":            {"b,sidecar", "", time.Hour, "-b", "proxy-gone", 0},
-		"old and stopped":         {"a b,unnamed", "a", 0, "a", "", 1},
-		"old with two addresses":  {"", "a,unnamed|b,unnamed", 0, "a", "", 1},
-		"plain and gone":          {"a b,plain", "a", goneAfter, "a -b", "proxy-gone proxy-plain", 1},
-		"TLS where it can":        {"", "a,plain|a", 0, "a", "", 1},
+		"restarting":             {"a b", "a", goneAfter - 1, "a b", "", 1},
+		"gone":                   {"a b", "a", time.Hour, "a -b", "proxy-gone", 1},
+		"all gone":               {"a b", "", goneAfter, "-a -b", "no-proxy", 0},
+		"never any":              {"", "", time.Hour, "", "", 0},
+		"heard by one":           {"a b", "a|a b", time.Hour, "a b", "", 2},
+		"replaced":               {"a", "a2", 0, "a2", "", 1},
+		"a token at its address": {"a", "a2,t.1", goneAfter, "-a a2", "proxy-gone", 1},
+		"machine removed":        {"a b,removed", "a", 0, "a", "", 1},
+		"token revoked":          {"a b,t.0 c,t.1", "a", goneAfter, "a -c", "proxy-gone", 1},
+		"sidecar":                {"a b,sidecar", "a", sidecarFor, "a", "", 1},
+		"last sidecar":           {"b,sidecar", "", time.Hour, "-b", "proxy-gone", 0},
+		"old and stopped":        {"a b,unnamed", "a", 0, "a", "", 1},
+		"old with two addresses": {"", "a,unnamed|b,unnamed", 0, "a", "", 1},
+		"plain and gone":         {"a b,plain", "a", goneAfter, "a -b", "proxy-gone proxy-plain", 1},
+		"TLS where it can":       {"", "a,plain|a", 0, "a", "", 1},
 	} {
 		var r Roster
 		var heard []List

@@ -48,4 +48,7 @@ func TestMemberID(t *testing.T) {
 	if first := id("::1", 1); first != id("::1", 1) || first == id("::1", 2) || first == id("127.0.0.1", 1) {
 		t.Error("the ID does not follow from where the proxy listens")
 	}
+	if first := MachineMember("a", "x").ID; first != MachineMember("a", "y").ID || first == MachineMember("b", "x").ID {
+		t.Error("the ID of a machine's proxy does not follow from the machine alone")
+	}
 }

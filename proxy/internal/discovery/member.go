@@ -26,6 +26,11 @@ func memberOf(cfg *conf.ProxyConfig) protocol.ProxyMember {
 	return protocol.ProxyMember{ID: fmt.Sprintf("%.8x", id), Zone: cfg.Zone, Sidecar: inContainer}
 }
 
+// MachineMember describes the proxy of `holdfast serve`. Its machine's raft ID is unique, and outlasts new ports.
+func MachineMember(machine, zone string) protocol.ProxyMember {
+	return protocol.ProxyMember{ID: fmt.Sprintf("%.8x", sha256.Sum256([]byte(machine))), Zone: zone, Machine: machine}
+}
+
 // watchArgs returns HOLDFAST WATCH with as much about this proxy as a sentinel with the given capabilities takes.
 func (s *Source) watchArgs(capabilities []string, localHost string) []string {
 	args := protocol.WatchGroupArgs(s.cfg.Group)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,14 +30,15 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 			return err == nil
 		})
 	}
+	allList := func(listed, up int) bool {
+		return !slices.ContainsFunc(s.machines, func(m *servedMachine) bool {
+			const name = "holdfast_sentinel_proxy_up"
+			return strings.Count(fmt.Sprint(scrape("sentinel", m.at(9141))), name) != listed || m.metric(name) != float64(up)
+		})
+	}
 	awaitList := func(listed, up int) {
 		t.Helper()
-		for _, m := range s.machines {
-			s.await(fmt.Sprintf("%s lists %d proxies, and hears %d", m.host, listed, up), func() bool {
-				const name = "holdfast_sentinel_proxy_up"
-				return strings.Count(fmt.Sprint(scrape("sentinel", m.at(9141))), name) == listed && m.metric(name) == float64(up)
-			})
-		}
+		s.await(fmt.Sprintf("each sentinel lists %d proxies, and hears %d", listed, up), func() bool { return allList(listed, up) })
 	}
 	extra := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+lost.addr("sentinel"), "group mymaster")
 	extra.Start(t)
@@ -90,9 +92,8 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 	s.detectFailures() // SENTINEL RESET waits until the lost node is marked down
 	s.await("the proxy is forgotten", func() bool {
 		ask("SENTINEL", "RESET", "mymaster")
-		return own.metric("holdfast_sentinel_proxy_up") == 2
+		return allList(2, 2)
 	})
-	awaitList(2, 2)
 }
 
 // A machine that gets the group's TLS takes plain connections for as long as a proxy needs them.
@@ -106,9 +107,14 @@ func TestSwitchToTLSWaitsForProxies(t *testing.T) {
 	directives := []string{"sentinels " + m.addr("sentinel"), "group mymaster"}
 	plain := harness.NewService(t, "proxy", dir, port, directives...)
 	plain.Start(t)
-	s.await("the proxy is listed", func() bool { return m.metric("holdfast_sentinel_proxy_up") == 2 })
+	// Without a record, the proxy would have to reconnect within two seconds, which a busy host cannot promise.
+	s.await("the proxy is recorded", func() bool {
+		_, err := harness.Do(t, time.Minute, m.addr("sentinel"), "SENTINEL", "SET", "mymaster", "feature-level", "2")
+		log, _ := os.ReadFile(filepath.Join(m.dir, "data", "sentinel", "raft.db"))
+		return err == nil && strings.Contains(string(log), harness.Local(port))
+	})
 	m.restart("--tls-group-ca", ca)
-	needed := "still needed by proxy " + harness.Local(port) + ";"
+	needed := "still needed by proxy " + harness.Local(port)
 	s.await("the machine says what it waits for", func() bool { return strings.Contains(m.out.String(), needed) })
 	m.awaitStatus("tls-optional", needed)
 	plain.Kill()

@@ -238,6 +238,7 @@ var knownCalls = []string{
 	"holdfast/conf/machineaddrs.go: InterfaceAddrs",
 	"holdfast/conf/syscalls.go: Chown",
 	"holdfast/conf/syscalls.go: FCHOWN",
+	"holdfast/proxy/internal/discovery/member.go: Interfaces",
 }
 
 // A workload cannot reach code that is added later, so this test reads the sources. It finds a call by the name of its
