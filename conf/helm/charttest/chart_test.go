@@ -185,7 +185,7 @@ func TestValuesReachTheirFields(t *testing.T) {
 		node.StartupProbe.HTTPGet.Path, claim.Labels, claim.Spec.AccessModes, set.PersistentVolumeClaimRetentionPolicy.WhenScaled,
 		service.Labels["edge"], service.Spec.Ports[0].NodePort, service.Spec.LoadBalancerSourceRanges,
 		named[*corev1.ServiceAccount](t, m, "a-holdfast").Annotations, named[*corev1.ConfigMap](t, m, "a-extra").Data)
-	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.3.0/24] map[role:shop] map[a:b]\n"; got != want {
+	if want := "agent tune 7 2 /livez map[snapshot:daily] [ReadWriteOncePod] Delete public 30001 [192.0.2.0/24] map[role:shop] map[a:b]\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
 }
