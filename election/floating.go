@@ -23,8 +23,6 @@ type floatingAddress struct {
 	gate       string // why the leader could not raise the feature level; "" if it did not have to
 }
 
-var errOtherGroup = errors.New("ERR this sentinel monitors another group of that name")
-
 // Float implements api.Local.
 func (lc local) Float(name string, r topology.FloatingReport) (reply topology.FloatingReply, err error) {
 	err = api.ErrNoSuchMaster
@@ -33,7 +31,7 @@ func (lc local) Float(name string, r topology.FloatingReport) (reply topology.Fl
 		switch g, m := state.Groups[name], l.groups[name]; {
 		case g == nil || m == nil:
 		case g.ID != r.GroupID:
-			err = errOtherGroup
+			err = errors.New("ERR this sentinel monitors another group of that name")
 		default:
 			reply, err = m.floating.hear(l, state, g, r, time.Now()), nil
 		}

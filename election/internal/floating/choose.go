@@ -67,17 +67,9 @@ func (v View) successors() []machine {
 	if v.stranger(addr) != "" {
 		return nil
 	}
-	var fit, others []machine
-	for _, m := range v.live() {
-		switch {
-		case m.Address != addr || !m.Able:
-		case m.ReachesMaster:
-			fit = append(fit, m)
-		default:
-			others = append(others, m)
-		}
-	}
-	return append(fit, others...)
+	able := slices.DeleteFunc(v.live(), func(m machine) bool { return m.Address != addr || !m.Able })
+	fit := slices.DeleteFunc(slices.Clone(able), func(m machine) bool { return !m.isFit() })
+	return append(fit, slices.DeleteFunc(able, machine.isFit)...)
 }
 
 // groupAddress applies rule 1. The result is invalid if the group has no address.

@@ -70,6 +70,21 @@ func TestSettingsAndObstacles(t *testing.T) {
 	}
 }
 
+func TestRemovedHolderHandsOver(t *testing.T) {
+	v := viewOf("a", func(r *reports) { r[1].Answering = []string{"mac-a"} })
+	v.Members = v.Members[1:]
+	r := v.Machines["a"].FloatingReport
+	for _, r.Leaves = range []bool{false, true} {
+		v.Machines.Hear(r, v.Members, v.Now)
+		if move := v.Choose(); (move != nil && move.Holder == "b") != r.Leaves || v.Refusal("b") != "" {
+			t.Errorf("leaves: %v; the move is %v, and the refusal %q", r.Leaves, move, v.Refusal("b"))
+		}
+	}
+	if v.Machines.Hear(v.Machines["b"].FloatingReport, v.Members, v.Now.Add(time.Hour)); len(v.Machines) != len(v.Members) {
+		t.Errorf("the sentinel remembers %d machines", len(v.Machines))
+	}
+}
+
 func TestWhoGetsTheClients(t *testing.T) {
 	now, former := time.Now(), topology.FloatingReport{Address: address, Generation: 5, Holds: true, List: 1}
 	for i := range uint16(topology.FloatingBatch + 1) {

@@ -26,7 +26,8 @@ func (m machine) isFit() bool { return m.Able && m.ReachesMaster }
 
 func (m machine) isLive(now time.Time) bool { return now.Sub(m.heard) <= maxGap }
 
-// Hear records a report, and forgets the machines that are no members.
+// Hear records a report, and forgets former members after a minute of silence. A holder that was removed must still
+// be heard when it stops, and is no stranger.
 func (ms Machines) Hear(r topology.FloatingReport, members []string, now time.Time) {
 	before := ms[r.Machine]
 	r.Opened, r.Closed = nil, nil
@@ -40,7 +41,9 @@ func (ms Machines) Hear(r topology.FloatingReport, members []string, now time.Ti
 		}
 	}
 	ms[r.Machine] = m
-	maps.DeleteFunc(ms, func(id string, _ machine) bool { return !slices.Contains(members, id) })
+	maps.DeleteFunc(ms, func(id string, m machine) bool {
+		return !slices.Contains(members, id) && now.Sub(m.heard) > time.Minute
+	})
 }
 
 // View is what a sentinel knows of the floating address at one moment.

@@ -55,6 +55,7 @@ type host struct {
 	lists      Clients
 
 	proxyUp, frozen, lacksMaster bool
+	watchLags                    bool // its topology stays as it is
 	tenure                       topology.Tenure
 	known                        topology.Floating
 	report                       topology.FloatingReport
@@ -128,7 +129,7 @@ func (w *world) lose(h *host) {
 func (w *world) heal() {
 	w.cut, w.master = map[[2]*host]bool{}, w.any()
 	for _, h := range w.hosts {
-		if h.frozen, h.lacksMaster = false, false; !h.sentinelUp {
+		if h.frozen, h.lacksMaster, h.watchLags = false, false, false; !h.sentinelUp {
 			w.startSentinel(h)
 		}
 		if !h.proxyUp || h.report.Leaves {
@@ -206,7 +207,7 @@ func (w *world) exchange(h, s *host) {
 	s.lists.Update(r, w.now)
 	reply := topology.FloatingReply{Floating: s.copy, Leads: s == w.leader, Wake: s.lists.Take(r, w.now)}
 	h.inbox = append(h.inbox, func() {
-		if h.tenure.Hear(reply, asked); reply.Generation > h.known.Generation {
+		if h.tenure.Hear(reply, asked); reply.Generation > h.known.Generation && !h.watchLags {
 			h.known = reply.Floating
 		}
 		for _, c := range reply.Wake {
@@ -231,6 +232,11 @@ var events = []struct {
 }{
 	{"an election", 0, func(w *world, _, _ *host) { w.leader = nil }},
 	{"a failover", 0, func(w *world, _, _ *host) { w.master = nil }},
+	{"an election after a long time without a master", 0, func(w *world, _, _ *host) {
+		w.master = nil
+		w.run(patience)
+		w.leader, w.ledAt = nil, w.now.Add(time.Second)
+	}},
 	{"a reload", 0, func(w *world, h, _ *host) { w.startProxy(h) }},
 	{"a crash of the proxy", 0, func(w *world, h, _ *host) { h.proxyUp = false; w.run(500 * time.Millisecond); w.startProxy(h) }},
 	{"the loss of the holder's sentinel", 0, func(w *world, h, _ *host) { w.stopSentinel(h) }},
@@ -242,6 +248,7 @@ var events = []struct {
 	{"the isolation of the holder", 1500 * time.Millisecond, func(w *world, h, _ *host) { w.isolate(h) }},
 	{"a frozen holder", 1500 * time.Millisecond, func(_ *world, h, _ *host) { h.frozen = true }},
 	{"a planned stop", 500 * time.Millisecond, func(_ *world, h, _ *host) { h.report.Able, h.report.Leaves = false, true }},
+	{"a planned stop with an old topology", 500 * time.Millisecond, func(_ *world, h, _ *host) { h.report.Able, h.report.Leaves, h.watchLags = false, true, true }},
 	{"a holder without its master", 3500 * time.Millisecond, func(_ *world, h, _ *host) { h.lacksMaster = true }},
 }
 
