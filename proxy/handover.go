@@ -31,14 +31,29 @@ func (p *Proxy) HandOver(next *unixmsg.Conn) error {
 	if stopped.Err() != nil {
 		return net.ErrClosed
 	}
+	p.handing.Lock()
 	p.engine.BeginHandover()
 	if err := p.handOver(next); err != nil {
 		p.engine.CancelHandover()
+		p.handing.Unlock()
 		return err
 	}
 	close(p.replaced)
+	p.handing.Unlock()
 	<-stopped.Done() // keep the socket open: until it closes, the new process sends all reads to the master
 	return nil
+}
+
+// passAddressOn lets a reload finish first. Only the process that has all clients knows when they are answered.
+func (p *Proxy) passAddressOn() {
+	<-p.established
+	p.handing.Lock()
+	defer p.handing.Unlock()
+	select {
+	case <-p.replaced:
+	default:
+		p.keeper.Leave()
+	}
 }
 
 // AwaitRelays waits until the TLS connections to nodes that were handed over in a reload have closed.

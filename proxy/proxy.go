@@ -64,6 +64,7 @@ type Proxy struct {
 	predecessor *predecessor  // the process that this one takes the clients from; nil if there is none
 	established chan struct{} // closed when the proxy serves and has all clients of the previous process
 	replaced    chan struct{} // closed when another process has taken over
+	handing     sync.Mutex    // held while the clients or the floating address are passed on
 	closeOnce   sync.Once
 }
 
@@ -198,7 +199,7 @@ func (p *Proxy) serve(ctx context.Context) error {
 	case <-ctx.Done():
 		p.linger()
 		if p.keeper != nil {
-			p.keeper.Leave()
+			p.passAddressOn()
 		}
 		p.engine.Drain()
 		return p.Close()

@@ -172,10 +172,7 @@ func (k *Keeper) Leave() {
 	k.acting.Lock() // a step that has decided to take the address must finish first
 	k.update(func() { k.stopping = true })
 	k.acting.Unlock()
-	held := k.report().Holds
-	if held {
-		k.Loops.QuiesceFloating()
-	}
+	k.Loops.QuiesceFloating()
 	k.update(func() { k.state.Leaves = true })
 	ctx, cancel := context.WithTimeout(k.Tasks.Context(), moveWait)
 	defer cancel()
@@ -187,9 +184,7 @@ func (k *Keeper) Leave() {
 		k.Log.Warn("No sentinel has moved the floating address: it has no holder until they have a leader again")
 		k.release()
 	}
-	if held {
-		sleep(ctx, topology.FloatingInterval) // the heartbeats report the last clients
-	}
+	sleep(ctx, topology.FloatingInterval) // the heartbeats report the last clients
 }
 
 // update calls change with the lock held, and has the result reported at once.
@@ -206,7 +201,7 @@ func (k *Keeper) report() topology.FloatingReport {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.state
-	r.Able = r.Able && r.Obstacle == "" && !k.stopping
+	r.Able = r.Able && r.Obstacle == "" && !r.Leaves // not earlier, or the address would move while clients are being answered
 	return r
 }
 

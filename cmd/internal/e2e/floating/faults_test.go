@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -119,6 +121,49 @@ func TestPlannedStop(t *testing.T) {
 			t.Errorf("%d writes were applied twice", app.twice.Load())
 		}
 	})
+}
+
+// The write has run, and its reply waits for frozen replicas.
+func TestPlannedStopAwaitsASlowWrite(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	for name, reloads := range map[string]bool{"alone": false, "during_a_reload": true} {
+		t.Run(name, func(t *testing.T) { onBridge(t, func(t *testing.T) { stopWithSlowWrite(t, reloads) }) })
+	}
+}
+
+func stopWithSlowWrite(t *testing.T, reloads bool) {
+	g := newGroup(t, floating4, floats(floating4), "down-after-milliseconds = 60000", `hold-timeout = "2m"`, `drain-timeout = "1m"`).start()
+	holder, master := g.whole(), g.theOne("master", (*machine).isMaster)
+	signalReplicas := func(sig syscall.Signal) {
+		for _, m := range g.others(master) {
+			m.signal("node", sig)
+		}
+	}
+	c, err := client.Dial(t.Context(), g.addr.String()+":6380", client.Options{Password: password, Timeout: time.Minute})
+	must(t, err)
+	defer c.Close()
+	signalReplicas(syscall.SIGSTOP)
+	answered := make(chan error, 1)
+	go func() {
+		_, err := c.Do(t.Context(), "INCR", "slow")
+		answered <- err
+	}()
+	testkit.Eventually(t, "the write has run", func() bool {
+		v, _ := master.ask(6379, "INFO", "keyspace")
+		return strings.Contains(v.Text, "keys=1")
+	})
+	wait := 4 * time.Second // a holder that cannot serve loses the address sooner
+	if reloads {
+		holder.signal("proxy", syscall.SIGHUP)
+		holder.awaitLogged("This machine holds the floating address", 2)
+		wait = time.Second
+	}
+	must(t, holder.process.Signal(syscall.SIGTERM))
+	time.Sleep(wait)
+	signalReplicas(syscall.SIGCONT)
+	must(t, <-answered)
+	g.theOne("next holder", func(m *machine) bool { return m != holder && m.has(g.addr) })
 }
 
 func TestOtherFaultsDisconnectNobody(t *testing.T) {
