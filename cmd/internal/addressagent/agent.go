@@ -17,7 +17,6 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holdfast/cmd/internal/child"
@@ -44,18 +43,17 @@ type agent struct {
 
 // tenure is the work that ends when the machine gives up the address.
 type tenure struct {
-	ctx    context.Context
-	end    context.CancelFunc
-	taken  <-chan struct{} // closed when packets for the address arrive here
-	at     place
-	waking atomic.Int64 // the number of clients that are being woken
+	ctx   context.Context
+	end   context.CancelFunc
+	taken <-chan struct{} // closed when packets for the address arrive here
+	at    place
 }
 
 // Run serves the calls at ln until ctx is done and the address is not held. When the supervisor dies, all its
 // children are told to stop at once, and the proxy still needs the agent to hand the address over.
 func Run(ctx context.Context, ln net.Listener, addr netip.Addr, hookPath string, log *slog.Logger) {
 	a := &agent{addr: addr, hook: newHook(hookPath, addr, log), log: log}
-	if held, _ := holds(addr); held { // by the previous agent
+	if at, _ := locate(addr, true); at.held { // by the previous agent
 		a.expires = time.Now().Add(lifetime)
 	}
 	a.tasks.Go(func() { a.accept(ln) })
@@ -68,7 +66,7 @@ func Run(ctx context.Context, ln net.Listener, addr netip.Addr, hookPath string,
 	_ = a.release() // a last call may have come in between
 	a.mu.Unlock()
 	a.tasks.Wait()
-	a.hook.wait()
+	<-a.hook.idle
 }
 
 // expire gives up an address that is no longer renewed, and reports whether it is still held.
@@ -110,7 +108,8 @@ func (a *agent) serve(conn net.Conn) {
 	case req.Call == "check":
 		r.Own, r.Answering, err = a.check()
 	case req.Call == "holds":
-		r.Holds, err = holds(a.addr)
+		at, unknown := locate(a.addr, true)
+		r.Holds, err = at.held, unknown
 	default:
 		err = a.act(req, conn)
 	}
@@ -162,7 +161,8 @@ func (a *agent) act(req request, caller io.Writer) error {
 		a.announce(a.tenure.at)
 		return nil
 	case req.Call == "wake":
-		return a.wake(a.tenure, req.Port, req.Clients)
+		a.wake(a.tenure, req.Port, req.Clients)
+		return nil
 	}
 	return fmt.Errorf("the address agent does not know the call %q: restart holdfast serve", req.Call)
 }
@@ -210,6 +210,7 @@ func (a *agent) release() error {
 	}
 	a.tenure, a.expires = nil, time.Time{}
 	defer a.hook.release()
+	defer abortLocalClients(a.addr)
 	at, err := locate(a.addr, true)
 	if !at.held {
 		return err
@@ -217,14 +218,9 @@ func (a *agent) release() error {
 	return at.remove()
 }
 
-func (a *agent) wake(t *tenure, port uint16, clients []netip.AddrPort) error {
-	n := int64(len(clients))
-	if t.waking.Load()+n > maxWaking {
-		return fmt.Errorf("more than %d clients wait to be woken", maxWaking)
-	}
-	t.waking.Add(n)
+// wake needs no limit of its own: the sentinels bound their lists, and hand each client out once.
+func (a *agent) wake(t *tenure, port uint16, clients []netip.AddrPort) {
 	a.tasks.Go(func() {
-		defer t.waking.Add(-n)
 		select {
 		case <-t.ctx.Done():
 		case <-t.taken:
@@ -233,5 +229,4 @@ func (a *agent) wake(t *tenure, port uint16, clients []netip.AddrPort) error {
 			}
 		}
 	})
-	return nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Client calls the agent. It is safe for concurrent use, because each call has its own connection. A call that has
-// returned, even for its context, cannot overtake a later one.
+// returned, even for its context, cannot overtake a later one. Every context needs a deadline.
 type Client struct{ socket string }
 
 // NewClient returns a client of the agent at the named socket, which need not run yet.
@@ -58,8 +58,6 @@ func (c *Client) Release(ctx context.Context, addr netip.Addr) error {
 }
 
 func (c *Client) call(ctx context.Context, req request) (r reply, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	if err := c.exchange(ctx, req, &r); err != nil {
 		if op, is := errors.AsType[*net.OpError](err); is {
 			err = op.Err // the socket's name means nothing to the operator

@@ -28,8 +28,6 @@ type hook struct {
 	log     *slog.Logger
 	idle    chan struct{} // closed when the latest call has ended
 	failure atomic.Pointer[hookFailure]
-
-	released bool // the last call was a release; only the running call uses it
 }
 
 type hookFailure struct {
@@ -59,7 +57,6 @@ func (h *hook) take(ctx context.Context) (taken chan struct{}) {
 	taken = make(chan struct{})
 	h.enqueue(func() {
 		for ; ctx.Err() == nil; poll.Sleep(ctx, hookRetry) {
-			h.released = false
 			if err := h.run(ctx, "take"); err == nil {
 				h.failure.Store(nil)
 				close(taken)
@@ -75,10 +72,6 @@ func (h *hook) take(ctx context.Context) (taken chan struct{}) {
 
 func (h *hook) release() {
 	h.enqueue(func() {
-		if h.released { // a whole tenure has passed while the hook was busy
-			return
-		}
-		h.released = true
 		if err := h.run(context.Background(), "release"); err != nil {
 			h.log.Warn(err.Error())
 		}
@@ -94,8 +87,6 @@ func (h *hook) enqueue(call func()) {
 		call()
 	}()
 }
-
-func (h *hook) wait() { <-h.idle }
 
 func (h *hook) run(ctx context.Context, verb string) error {
 	if h.path == "" {

@@ -1,14 +1,15 @@
 package addressagent
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
@@ -50,7 +51,7 @@ func choose(addr netip.Addr, all []netlink.Addr) (place, error) {
 
 // locate is choose for this machine. If routed is set, addr need not be in one of its subnets.
 func locate(addr netip.Addr, routed bool) (place, error) {
-	all, err := addresses()
+	all, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return place{}, err
 	}
@@ -68,16 +69,6 @@ func locate(addr netip.Addr, routed bool) (place, error) {
 	return at, nil
 }
 
-func holds(addr netip.Addr) (bool, error) {
-	all, err := addresses()
-	at, _ := choose(addr, all)
-	return at.held, err
-}
-
-func addresses() ([]netlink.Addr, error) {
-	return dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
-}
-
 // hardwareAddrs returns those of all interfaces, because Linux answers for an address on any of them. It leaves out
 // the ports that lead to containers, which can be hundreds.
 func hardwareAddrs() (own []string, _ error) {
@@ -87,8 +78,7 @@ func hardwareAddrs() (own []string, _ error) {
 			own = append(own, a.HardwareAddr.String())
 		}
 	}
-	slices.Sort(own)
-	return slices.Compact(own), err
+	return own, err
 }
 
 // dump reads a table of the kernel, again if it has changed meanwhile.
@@ -125,6 +115,26 @@ func (p place) remove() error {
 		return fmt.Errorf("cannot remove %s from its interface: %w", p.addr, err)
 	}
 	return nil
+}
+
+// abortLocalClients ends the connections that programs on this machine had to addr. They also start from addr, so no
+// packet reaches them once it is gone. A kernel without CONFIG_INET_DIAG_DESTROY refuses, and leaves them to their timeouts.
+func abortLocalClients(addr netip.Addr) {
+	mapped := addr.As16()
+	for family, ip := range map[byte][]byte{unix.AF_INET: addr.AsSlice(), unix.AF_INET6: mapped[:]} {
+		ask := func(call, flags int, id []byte) [][]byte { // see sock_diag(7)
+			req := nl.NewNetlinkRequest(call, flags)
+			req.AddRawData(append([]byte{family, unix.IPPROTO_TCP, 0, 0, 0xff, 0xff, 0xff, 0xff}, id...)) // in any state
+			sockets, _ := req.Execute(unix.NETLINK_SOCK_DIAG, 0)
+			return sockets
+		}
+		const idAt, sourceAt, destinationAt, idSize = 4, 8, 24, 48
+		for _, s := range ask(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, make([]byte, idSize)) {
+			if bytes.HasPrefix(s[sourceAt:], ip) && bytes.HasPrefix(s[destinationAt:], ip) {
+				ask(nl.SOCK_DESTROY, unix.NLM_F_ACK, s[idAt:idAt+idSize])
+			}
+		}
+	}
 }
 
 func fromIP(ip net.IP) netip.Addr {

@@ -19,8 +19,7 @@ import (
 const (
 	wakeRounds = 3
 	roundPause = 600 * time.Millisecond // Linux answers one unexpected segment per connection in 500 ms
-	maxWaking  = 1 << 20
-	sendBuffer = 32 << 10 // small, so that the sender waits instead of overflowing the interface's queue
+	sendBuffer = 32 << 10               // small, so that the sender waits instead of overflowing the interface's queue
 )
 
 // waker resets connections that ended at another machine. It sends each client a SYN+ACK, the only segment that

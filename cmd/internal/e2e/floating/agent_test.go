@@ -129,6 +129,34 @@ func TestAgentProbesAndAnnounces(t *testing.T) {
 	})
 }
 
+// A client on the holder itself connects from the floating address, where no other machine can wake it.
+func TestAgentAbortsLocalClients(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
+		a := startAgent(newHost(t, 1), addr, "")
+		a.inside(func() { listenShared(t, ":6380") })
+		stop := a.keep()
+		local, err := a.dial(addr, 6380)
+		must(t, err)
+		unrelated, err := a.dial(netip.MustParseAddr(a.ip), 6380)
+		must(t, err)
+		trial, err := a.dial(netip.MustParseAddr(a.ip), 6380)
+		must(t, err)
+		defer trial.Close()
+		if !strings.Contains(a.run("ss -Ktn src %s", trial.LocalAddr()), "ESTAB") {
+			testkit.Require(t, "socket-destroy", errors.New("the kernel lacks CONFIG_INET_DIAG_DESTROY"))
+		}
+		stop()
+		must(t, a.Release(t.Context(), addr))
+		local.SetDeadline(time.Now().Add(testkit.Timeout))
+		if _, err := local.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Error("the client still waits")
+		}
+		if _, err := unrelated.Write([]byte("PING")); err != nil {
+			t.Errorf("a client of the machine's own address: %v", err)
+		}
+	})
+}
+
 func TestAgentWakesManyClients(t *testing.T) {
 	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
