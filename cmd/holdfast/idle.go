@@ -70,12 +70,10 @@ var idleRules = map[string][]idleRule{
 		{flags: loginFlags, with: "alive connected ready spare-among"},
 		{flags: tlsFlags, with: "ready spare-among"},
 	},
-	"status":       {{flags: "dir", with: "file"}},
-	"remove":       {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
-	"token create": {{flags: "auth-user auth-pass"}},
-	"token list":   {{flags: "auth-user auth-pass"}},
-	"token revoke": {{flags: "auth-user auth-pass"}},
-	"retire":       {{flags: "dir", with: "force"}},
+	"status": {{flags: "dir", with: "file"}},
+	"remove": {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
+	"token":  {{flags: "auth-user auth-pass"}}, // for all its subcommands
+	"retire": {{flags: "dir", with: "force"}},
 }
 
 // warnOfIdleFlags reports what a command will ignore. args is the whole command line.
@@ -113,7 +111,11 @@ func idleFlags(cmd *cobra.Command) (texts []string) {
 	active := func(names string) []string {
 		return slices.DeleteFunc(strings.Fields(names), func(name string) bool { return idle[name] || !given(flags, name) })
 	}
-	for _, r := range slices.Concat(idleRules[cmd.Name()], serverRules) {
+	rules := idleRules[cmd.Name()]
+	if rules == nil && cmd.HasParent() {
+		rules = idleRules[cmd.Parent().Name()]
+	}
+	for _, r := range slices.Concat(rules, serverRules) {
 		for _, name := range active(r.flags) {
 			text := flagName(flags, name) + " has no effect"
 			switch with := active(r.with); {

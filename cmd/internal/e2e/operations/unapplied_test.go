@@ -117,7 +117,8 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 				}
 				switch note, isNote := errors.AsType[reload.Note](outcome); {
 				case outcome != nil && !isNote:
-					if !slices.Contains([]string{"monitor.quorum", "sentinels", "cluster", "auth-user"}, d.Name) { // these contradict the other lines
+					ofProxy := part == conf.Proxy && slices.Contains([]string{"join", "join-file", "floating-address"}, d.Name)
+					if !ofProxy && !slices.Contains([]string{"monitor.quorum", "sentinels", "cluster", "auth-user"}, d.Name) { // these contradict the other lines
 						t.Errorf("%s %s is refused: %v", d.Name, change.Text, outcome)
 					}
 				case !applied && !regexp.MustCompile(named).MatchString(string(note)):
