@@ -16,7 +16,7 @@ import (
 
 // batchWait is the pause after a report that new clients have caused. The first client is reported at once, and a
 // stream of short connections costs little.
-const batchWait = 20 * time.Millisecond
+const batchWait = 50 * time.Millisecond
 
 // heartbeat reports to one sentinel over one connection.
 type heartbeat struct {
