@@ -84,7 +84,7 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 		return err
 	}
 	o.Dir, o.Endpoint = named.Dir, cmp.Or(named.Proxies...)
-	if o.Access, err = state.Access(); err != nil {
+	if o.Access, err = state.Access(o.Dir); err != nil {
 		return err
 	}
 	if o.Access, err = named.Access(o.Access, append(up.Addrs(state.Proxies), named.Proxies...)...); err != nil {

@@ -78,7 +78,7 @@ func selectGroup(o *status.Options, g *reach.GroupFlags, flags *pflag.FlagSet) {
 	case named && o.FileGiven:
 		warn("--file has no effect with the address of a sentinel")
 	case named && o.DirGiven && g.Group == "":
-		warn("--dir has no effect: these are not the sentinels of a holdfast serve that runs there")
+		warn("--dir has no effect: these are not the sentinels of a group that runs there")
 	case !named && flags.Changed("group"):
 		warn("--group has no effect without --sentinel")
 	}

@@ -5,7 +5,7 @@
 //  1. a URI or an address
 //  2. the flags
 //  3. the environment, for the password
-//  4. the files of holdfast serve on this machine, if the server is a component of its group
+//  4. the files of holdfast serve or up on this machine, if the server is a component of its group
 //
 // What a source says in vain is reported on standard error.
 package reach
@@ -40,7 +40,7 @@ const (
 type Flags struct {
 	Risk     Risk
 	Port     int    // its value before Register is the default; 0: 6380
-	Dir      string // directory of holdfast serve
+	Dir      string // directory of holdfast serve or up
 	Snapshot bool   // the tool goes on to the nodes behind a proxy, and calls WarnOfTLS itself
 
 	set                                *pflag.FlagSet

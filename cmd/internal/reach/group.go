@@ -43,7 +43,7 @@ func (g *GroupFlags) Register(s *pflag.FlagSet) {
 // Resolve reads the lists, and adds the server that the flags or the argument name as one of the given kind. With
 // kind 0 it finds out whether that is a sentinel or a proxy.
 func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string) error {
-	m, _ := g.machine() // the directory may be that of holdfast up
+	m, _ := g.machine() // status also reports on a group that has stopped
 	sentinels, proxies := conf.SplitAddresses(g.Sentinels...), conf.SplitAddresses(g.Proxies...)
 	g.Sentinels, g.Proxies, g.named = nil, nil, map[string]Server{}
 	if g.Named() || len(args) > 0 {
@@ -79,7 +79,7 @@ func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string
 // holdfast up that has failed or ended, a drill must not strike the systemd unit's group instead.
 func (g *GroupFlags) NameMachine(ctx context.Context) string {
 	m, _ := g.machine()
-	if _, err := os.Stat(g.Dir); m == nil || err == nil && !supervise.Runs(g.Dir) {
+	if _, err := os.Stat(g.Dir); m == nil || m.command == "up" || err == nil && !supervise.Runs(g.Dir) {
 		return ""
 	}
 	endpoint, _ := m.find(ctx, "", m.defaultPort(conf.Proxy, false))

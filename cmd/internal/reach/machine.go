@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/supervise"
+	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -23,8 +24,9 @@ import (
 // UnitDir is the directory of holdfast serve under the packaged systemd unit.
 const UnitDir = "/var/lib/holdfast/data"
 
-// machine is what the files of a running holdfast serve say about its group. All machines have the same ports.
+// machine is what the files of a running holdfast serve or up say about its group. All machines have the same ports.
 type machine struct {
+	command    string // serve or up
 	dir, group string
 	admin      string      // the proxy's admin address
 	members    []string    // hosts
@@ -57,7 +59,7 @@ func (f *Flags) machine() (*machine, error) {
 		if errors.Is(err, fs.ErrPermission) {
 			f.denied = err
 		}
-		if supervise.Runs(dir) { // like status, do not look beyond a group in this directory, even one of holdfast up
+		if supervise.Runs(dir) { // like status, do not look beyond a group in this directory
 			return m, nil
 		}
 	}
@@ -66,10 +68,13 @@ func (f *Flags) machine() (*machine, error) {
 
 func readMachine(dir string) (*machine, error) {
 	if _, err := os.ReadFile(serve.File(dir, conf.Proxy)); errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("%w: run the command as root or as the user of holdfast serve", err)
+		return nil, fmt.Errorf("%w: run the command as root or as the user of holdfast serve or up", err)
 	}
 	if !supervise.Runs(dir) { // whatever listens on the ports of a stopped machine must not get its password
-		return nil, fmt.Errorf("holdfast serve does not run in %s", dir)
+		return nil, fmt.Errorf("holdfast serve or up does not run in %s", dir)
+	}
+	if _, err := up.ReadState(dir); err == nil {
+		return readUp(dir)
 	}
 	proxy, errProxy := conf.Load[conf.ProxyConfig](serve.File(dir, conf.Proxy), nil)
 	node, errNode := conf.Load[conf.NodeConfig](serve.File(dir, conf.Node), nil)
@@ -82,7 +87,7 @@ func readMachine(dir string) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &machine{group: cfg.Group, admin: cfg.Admin, access: access}
+	m := &machine{command: "serve", group: cfg.Group, admin: cfg.Admin, access: access}
 	m.dir, _ = filepath.Abs(dir)
 	for _, addr := range serve.Sentinels(dir) {
 		host, _, _ := net.SplitHostPort(addr)
@@ -109,8 +114,10 @@ func (m *machine) add(kind conf.Part, c *conf.Common, login view.Login) {
 // defaultPort returns the port of a kind of component, or "". It prefers one with TLS only if that is wanted.
 func (m *machine) defaultPort(kind conf.Part, wantTLS bool) (number string) {
 	for _, p := range m.ports {
-		if p.kind == kind && (number == "" || wantTLS) {
-			number = p.number
+		if p.kind == kind && wantTLS && p.tls {
+			return p.number
+		} else if p.kind == kind {
+			number = cmp.Or(number, p.number)
 		}
 	}
 	return number

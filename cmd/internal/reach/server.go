@@ -148,11 +148,11 @@ func (f *Flags) locate(ctx context.Context, m *machine, n name, kind conf.Part, 
 		return addr, p
 	}
 	if ours == nil && listens(ctx, literal) {
-		warn("using the server at %s; for the one that holdfast serve runs at %s, add --dir %s", literal, addr, m.dir)
+		warn("using the server at %s; for the one that holdfast %s runs at %s, add --dir %s", literal, m.command, addr, m.dir)
 		return literal, nil
 	}
 	if f.Risk >= Fills {
-		fmt.Fprintf(os.Stderr, "Using %s, the %s of holdfast serve in %s\n", addr, p.kind, m.dir)
+		fmt.Fprintf(os.Stderr, "Using %s, the %s of holdfast %s in %s\n", addr, p.kind, m.command, m.dir)
 		_ = f.set.Set("dir", m.dir) // so that the command that resumes a restore has the same target everywhere
 	}
 	return addr, p

@@ -24,7 +24,7 @@ func (o *options) takeDirective(e conf.Entry) error {
 	}
 	for _, t := range targets {
 		text, err := e.Text(t.Directive)
-		if err == nil && text != "" && slices.Contains(paths, t.Name) {
+		if err == nil && text != "" && (slices.Contains(supervise.Paths, t.Name) || t.Name == hookKey) {
 			text, err = filepath.Abs(text)
 		}
 		if err != nil {
@@ -42,10 +42,6 @@ func isMisplaced(key string) bool {
 	_, own := ownTypes[key]
 	return own && slices.ContainsFunc(kinds, func(kind conf.Part) bool { return kind.String() == prefix })
 }
-
-// paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
-// read the proxy's configuration from other working directories.
-var paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca", hookKey}
 
 // add records a value. The values of a repeatable flag, such as --user, accumulate.
 func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag bool) {

@@ -62,7 +62,7 @@ func (o *Options) locate() (target, error) {
 	}
 	switch _, missing := os.Stat(o.File); {
 	case err == nil && !o.FileGiven:
-		access, err := state.Access()
+		access, err := state.Access(o.Dir)
 		return target{group: up.Group, state: state, access: access}, err
 	case o.DirGiven && err != nil:
 		return target{}, err

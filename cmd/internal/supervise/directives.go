@@ -48,6 +48,10 @@ type Target struct {
 // derived lists the directives that follow from the plan of the group, or that would break supervision.
 var derived = []string{"dir", "daemonize", "managed", "replicaof", "sentinels", "group", "master", "replicas", "monitor.master", "monitor.replicas"}
 
+// Paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
+// read the proxy's configuration from other working directories.
+var Paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca"}
+
 // Errors for keys that the user may not set.
 var (
 	ErrDerived = errors.New("holdfast sets this directive itself: remove it")

@@ -19,7 +19,7 @@ const probeKey = "holdfast:up:probe"
 // awaitReady waits until every proxy serves a write and a read. It fails if a component exits first,
 // for example because of an invalid setting.
 func (s *Supervisor) awaitReady(ctx context.Context) error {
-	nodes, err := (&State{GroupCA: s.opts.groupCA()}).Access()
+	nodes, err := (&State{GroupCA: s.opts.groupCA()}).Access(s.opts.Dir)
 	if err != nil {
 		return err
 	}

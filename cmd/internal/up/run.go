@@ -146,6 +146,9 @@ func (s *Supervisor) announce() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ready = true
+	if err := writeFlags(s.opts.Dir, s.plan); err != nil {
+		return err
+	}
 	if err := writeState(s.opts.Dir, snapshot(s.parts, s.opts.groupCA())); err != nil {
 		return err
 	}

@@ -26,9 +26,12 @@ type State struct {
 	GroupCA   string    `json:"tls_group_ca,omitempty"`
 }
 
-// Access returns what a tool needs for the group's TLS, if it has any. The proxies' addresses are plain.
-func (s *State) Access() (a view.Access, err error) {
-	if s.GroupCA != "" {
+// Access returns what a tool needs for the logins and TLS of the group in dir. The proxies' addresses are plain.
+func (s *State) Access(dir string) (a view.Access, err error) {
+	if proxies, _ := Configs[conf.ProxyConfig](dir, conf.Proxy); len(proxies) > 0 {
+		return view.ProxyAccess(proxies[0])
+	}
+	if s.GroupCA != "" { // the group is another user's, or runs 0.2.0
 		a.TLS, err = netio.ClientTLS(&conf.TLS{GroupCA: s.GroupCA})
 	}
 	return a, err
@@ -84,7 +87,7 @@ func wasKilled(dir string) bool {
 }
 
 func removeState(dir string) error {
-	err := os.Remove(filepath.Join(dir, StateFile))
+	err := cmp.Or(os.Remove(filepath.Join(dir, StateFile)), os.Remove(filepath.Join(dir, flagsFile)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

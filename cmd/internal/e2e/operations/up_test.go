@@ -141,11 +141,11 @@ func TestUpWithAPassword(t *testing.T) {
 		}
 		return nil
 	})
-	out, stderr, status := harness.Execute(t, time.Minute, "drill", "switchover", "--dir", c.Opts.Dir, "-a", "secret", "-h", c.Proxy(), "--duration", "200ms")
+	out, stderr, status := harness.Execute(t, time.Minute, "drill", "switchover", "--dir", c.Opts.Dir, "-h", c.Proxy(), "--duration", "200ms")
 	if status != 0 || !strings.Contains(out, "0") {
 		t.Errorf("drill %d: %s%s", status, out, stderr)
 	}
-	out, stderr, status = harness.Execute(t, time.Minute, "status", "--dir", c.Opts.Dir)
+	out, stderr, status = harness.Execute(t, time.Minute, "status", "--sentinel", harness.Local(c.Opts.SentinelPort))
 	if status != 1 || !strings.Contains(out+stderr, "NOAUTH") {
 		t.Errorf("status without the password %d: %s%s", status, out, stderr)
 	}
