@@ -174,11 +174,13 @@ func EndpointTLS(t conf.TLS) (*tls.Config, error) {
 		return netio.ClientTLS(&conf.TLS{GroupCA: t.GroupCA})
 	}
 	// The component may know only its clients' CA, or none, so its own certificate is trusted too.
-	own, err := netio.ClientTLS(&conf.TLS{CACertFile: t.CertFile})
+	t.GroupCA = ""
+	pinned := t
+	pinned.CACertFile = t.CertFile
+	own, err := netio.ClientTLS(&pinned)
 	if err != nil {
 		return nil, err
 	}
-	t.GroupCA = ""
 	cfg, err := netio.ClientTLS(&t)
 	if err != nil {
 		return nil, err
