@@ -1,6 +1,9 @@
 package verdict
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // failover tells whether the group would serve again after the loss of the master's machine. The rules are
 // those of the sentinels (choose, in election/internal/failover), applied to what would remain:
@@ -9,6 +12,7 @@ import "cmp"
 //  2. A replica that may be promoted can seal.
 //  3. Unless write-acks is set to 0, so many holders can seal that one of them has every acknowledged write.
 //  4. The new master has enough replicas for write-acks-policy strict, and for min-replicas-to-write.
+//  5. Every replica that may be chosen could hold the data.
 func (g *group) failover(quorum Verdict) Verdict {
 	t, lost := g.Topology, g.machineOf(&g.master)
 	switch {
@@ -41,6 +45,7 @@ func (g *group) failover(quorum Verdict) Verdict {
 			minReplicas = max(minReplicas, n.minReplicas())
 		}
 	}
+	small := slices.IndexFunc(g.replicas, func(n node) bool { return seals(&n) && n.mayLead() && g.isTooSmall(&n) })
 	lossless := t.WriteAcks > 0 && sealing >= needed
 	switch {
 	case candidates == 0:
@@ -55,6 +60,10 @@ func (g *group) failover(quorum Verdict) Verdict {
 		return No.because("a new master would have no replica in another zone, which write-acks-policy strict needs%s", g.excuses(excuse))
 	case remaining-1 < minReplicas:
 		return No.because("a new master would have %s, and min-replicas-to-write is %d%s", count(remaining-1, "replica"), minReplicas, g.excuses(excuse))
+	case small >= 0:
+		n := &g.replicas[small]
+		return No.because("the data exceeds the maxmemory of the replica %s (%s), which as the master would refuse writes or evict keys: raise its maxmemory to the master's, or give it replica-priority 0",
+			n.Addr, n.Info["maxmemory_human"])
 	case !g.hasConnectedLeader(g.survivors(lost), seals):
 		return Unknown.because("%s", g.brokenLink(g.survivors(lost), seals))
 	case voters == g.needed() && !g.placementKnown():
@@ -68,6 +77,14 @@ func (g *group) failover(quorum Verdict) Verdict {
 		v.Reason += "; the latest writes could be lost"
 	}
 	return v
+}
+
+// isTooSmall reports whether the data exceeds a replica's maxmemory. With the master's limit, a replica of a full
+// cache is no worse off than the master. The master's usage counts, because a replica may have evicted keys itself.
+func (g *group) isTooSmall(n *node) bool {
+	m, limit := g.master.Info, n.Info.Int("maxmemory")
+	lower := limit > 0 && (m.Int("maxmemory") == 0 || limit < m.Int("maxmemory"))
+	return lower && m.Int("used_memory")-m.Int("mem_not_counted_for_evict")-m.Int("mem_clients_normal") > limit
 }
 
 func (g *group) countReplicas(is func(*node) bool) (n int) {
