@@ -76,7 +76,14 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 			return done
 		}
 	} else if cmd.Subs != nil {
-		cmd = cmd.Resolve(args)
+		if cmd = cmd.Resolve(args); cmd == configSetCommand {
+			if refusal := eng.settings.Refusal(args[2:]); refusal != "" {
+				if in, known := c.access.mayEnter(false); !in {
+					return known && demandLogin(c)
+				}
+				return c.tx.reject(cmd, appendError(refusal))
+			}
+		}
 	}
 	if pause := &eng.masterOnly.groupPause; pause.holdsAll(eng.clock) {
 		if !pause.admits(cmd, args, c) {

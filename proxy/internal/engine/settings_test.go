@@ -6,7 +6,36 @@ import (
 
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
+	"holdfast/conf"
 )
+
+func TestConfigSetThatWouldMissTheEndpoint(t *testing.T) {
+	t.Parallel()
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr, "--requirepass", "word")
+	c := connect(t, addr)
+	refused := func(want string, args ...string) {
+		t.Helper()
+		if got := c.do(args...); !strings.Contains(got, want) {
+			t.Errorf("%v: %s", args, got)
+		}
+	}
+	refused("NOAUTH", "CONFIG", "SET", "tls-port", "0")
+	c.want("OK", "AUTH", "word")
+	names := []string{"PORT", "bind", "protected-mode", "requirepass"}
+	for _, d := range conf.Directives(conf.Node) {
+		if strings.HasPrefix(d.Name, "tls-") {
+			names = append(names, d.Name)
+		}
+	}
+	for _, name := range names {
+		refused("not take effect at this endpoint", "CONFIG", "SET", "maxmemory", "1gb", name, "x")
+		c.want("OK", "MULTI")
+		refused("not take effect at this endpoint", "CONFIG", "SET", name, "x")
+		refused("EXECABORT", "EXEC")
+	}
+	c.want("[maxmemory 0]", "CONFIG", "GET", "maxmemory")
+	c.want("OK", "CONFIG", "SET", "masteruser", "port")
+}
 
 // CONFIG SET lifts the limit of subscribers, keeps the file's limit for the other class, and survives a reload.
 func TestConfigSetLiftsTheOutputLimit(t *testing.T) {
