@@ -104,6 +104,9 @@ func (s *allSources) take(from *setting) {
 	if d.Inert != "" && !d.holds(value) {
 		s.warn(from, d.Inert)
 	}
+	if why := d.UnitWarning(text); why != "" {
+		s.warnings = append(s.warnings, Warning{Place: from.at, Why: why})
+	}
 	if from.at.Line > 0 && d.Has(Secret) && isPassword(d.Name, text) {
 		s.secretFiles = append(s.secretFiles, from.at.File)
 	}

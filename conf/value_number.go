@@ -166,6 +166,15 @@ func readDuration(text string) (time.Duration, error) {
 	return v, nil
 }
 
+// UnitWarning returns a warning if text gives one of Holdfast's own durations as a bare number, or else "". People
+// mean seconds, as in Redis's timeout.
+func (d *Directive) UnitWarning(text string) string {
+	if n, _ := strconv.ParseInt(text, 10, 64); d.Type == Duration && !d.long && n > 0 {
+		return fmt.Sprintf(`%s %d has no unit, and means %[2]d milliseconds: write "%[2]dms" to keep that, or "%[2]ds" for seconds`, d.Name, n)
+	}
+	return ""
+}
+
 var weeksOrDays = regexp.MustCompile(`[0-9.]+[wd]`)
 
 // readLongDuration parses a duration in Go's format, with the further units d (24 hours) and w (7 days).

@@ -54,6 +54,9 @@ func checkSettings[C conf.Config](args []string) error {
 	if err != nil {
 		return err
 	}
+	for _, w := range settings.Warnings() {
+		warn(w.String())
+	}
 	if node, ok := any(settings.Config()).(*conf.NodeConfig); ok {
 		_, err = userconf.Source{Lines: node.Users}.Users(nil)
 	}

@@ -30,6 +30,10 @@ func (o *options) takeDirective(e conf.Entry) error {
 		if err != nil {
 			return err
 		}
+		if why := t.UnitWarning(text); why != "" {
+			o.warnings = append(o.warnings, conf.Warning{Place: e.Place, Why: why}.String())
+			text += "ms" // or the component would warn again, about a generated file
+		}
 		o.users.Note(t, text)
 		o.add(t.Kind, t.Directive, text, e.Place == conf.Place{})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/supervise"
+	"holdfast/conf"
 )
 
 // Options are the command line of `holdfast up`.
@@ -70,6 +71,9 @@ func Parse(args []string) (Options, error) {
 	for _, f := range append(secretsInEnvironment(), flags...) {
 		if target, ok := own[f.Key]; ok {
 			err = store(target, f.Value)
+			if why := (&conf.Directive{Name: f.Key, Type: conf.Duration}).UnitWarning(f.Value); why != "" && target == &o.RestartAfter {
+				warnings = append(warnings, why)
+			}
 		} else {
 			err = o.addSetting(f.Key, f.Value)
 		}
@@ -78,7 +82,7 @@ func Parse(args []string) (Options, error) {
 		}
 	}
 	o.users.Limit(o.Extra)
-	o.warnings = append(warnings, o.users.Warnings...)
+	o.warnings = slices.Concat(warnings, o.warnings, o.users.Warnings)
 	for _, port := range []*int{&o.ProxyPort, &o.NodePort, &o.SentinelPort, &o.RaftPort, &o.AdminPort} {
 		*port += o.PortOffset
 	}
@@ -132,6 +136,9 @@ func checkAllowed(t supervise.Target) error {
 func (o *Options) addSetting(key, value string) error {
 	targets, err := supervise.Route(key, checkAllowed)
 	for _, t := range targets {
+		if why := t.UnitWarning(value); why != "" {
+			o.warnings = append(o.warnings, why)
+		}
 		o.users.Note(t, value)
 		if t.Name == "tls-group-ca" && value != "" { // tools read it from other working directories
 			value = absolute(value)
