@@ -38,6 +38,7 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
                         unused, in the machines' subnet, the same on every machine
   --address HOST        this machine, and the only address to listen on; default: find
                         it among the peers, and listen on all addresses
+  --announce-ip HOST    behind NAT: this machine's outer address, as in --peers
   --dir data            directory for all files
   --group mymaster      name of the group
   --port-offset 0       added to all ports; the same on every machine

@@ -53,6 +53,9 @@ func list(hosts []string) string { return strings.Join(slices.Sorted(slices.Valu
 
 // findSelf returns the host by which the other machines know this one.
 func (o *options) findSelf(ctx context.Context) (string, error) {
+	if o.outer != "" {
+		return o.outer, nil
+	}
 	if o.address != "" {
 		return o.address, o.checkAddress(ctx)
 	}
@@ -75,7 +78,7 @@ func (o *options) findSelf(ctx context.Context) (string, error) {
 	case len(o.join) > 0:
 		return sourceAddress(o.addr(o.join[0], sentinelPort))
 	}
-	return "", fmt.Errorf("none of the peers %s is an address of this machine %v: correct --peers, name this machine with --address, or add it to a running group with --join", list(o.peers), own)
+	return "", fmt.Errorf("none of the peers %s is an address of this machine %v: correct --peers, name this machine with --address (behind NAT, --announce-ip), or add it to a running group with --join", list(o.peers), own)
 }
 
 // checkAddress refuses a name that would bind the components to loopback although other machines must

@@ -30,7 +30,7 @@ func (o *options) hook() string     { return o.settings.Value(conf.Proxy, hookKe
 // checkFloating refuses the floating address as the host of a machine.
 func (o *options) checkFloating() error {
 	floating := o.floating()
-	for _, host := range slices.Concat(o.peers, o.join, []string{o.address}) {
+	for _, host := range slices.Concat(o.peers, o.join, []string{o.address, o.outer}) {
 		if floating.IsGlobalUnicast() && floating.Equal(net.ParseIP(host)) {
 			return fmt.Errorf("%s %s is also in peers, join or address: name each machine by its own address, and let an unused one float", floatingKey, host)
 		}

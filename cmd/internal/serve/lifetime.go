@@ -43,6 +43,7 @@ func (m *machine) supervise(ctx context.Context, cfg *configs, s start) error {
 	keep(conf.Sentinel)
 	tasks.Go(func() { m.watchClaims(ctx, end) })
 	tasks.Go(func() { m.reportIsolation(ctx) })
+	tasks.Go(func() { m.reportOuterAddress(ctx) })
 	if err := m.awaitSentinel(ctx, cfg.sentinel, s); err != nil {
 		end(err)
 	}

@@ -23,6 +23,8 @@ func (p plan) metricsAddr(c *configs) (string, error) {
 		return slices.ContainsFunc(c.node.BindAddrs(), func(b conf.BindAddr) bool { return b.Host == host })
 	}
 	switch {
+	case !binds("0.0.0.0") && p.outer != "":
+		return p.addr(hostOf(c.sentinel.Raft.Listen), metricsPort), nil
 	case !binds("0.0.0.0"):
 		return p.addr(p.self, metricsPort), nil
 	case !binds("::"):

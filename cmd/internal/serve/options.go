@@ -18,6 +18,7 @@ type options struct {
 	peers      []string // hosts of the machines that bootstrap the group
 	join       []string // hosts of running machines whose group this machine may be added to
 	address    string   // this machine's host, if the user has named it
+	outer      string   // its host behind NAT; address is then only where it listens
 	dir        string
 	group      string
 	portOffset int
@@ -33,7 +34,7 @@ var kinds = []conf.Part{conf.Sentinel, conf.Node, conf.Proxy}
 
 // Flags lists the main flags of `holdfast serve`, for shell completion.
 func Flags() []string {
-	return []string{"--peers", "--join", "--address", "--dir", "--group", "--port-offset", "--password-file", "--tls-group-ca", "--backup-url", "--metrics"}
+	return []string{"--peers", "--join", "--address", "--announce-ip", "--dir", "--group", "--port-offset", "--password-file", "--tls-group-ca", "--backup-url", "--metrics"}
 }
 
 // parse reads the arguments: an optional TOML file, and then flags, which override the file.
@@ -78,7 +79,7 @@ func (o *options) readEntries(args []string) (entries []conf.Entry, err error) {
 // ownTypes has the types of the keys that are not passed on to the components.
 var ownTypes = map[string]conf.Type{
 	"peers": conf.List, "join": conf.List, "address": conf.String, "dir": conf.String, "group": conf.String, "port-offset": conf.Int,
-	"metrics": conf.Bool,
+	"metrics": conf.Bool, "announce-ip": conf.String,
 }
 
 func (o *options) take(e conf.Entry) error {
@@ -102,6 +103,8 @@ func (o *options) take(e conf.Entry) error {
 		}
 	case "address":
 		o.address, err = parseHost(text)
+	case "announce-ip":
+		o.outer, err = parseHost(text)
 	case "dir":
 		o.dir = text
 	case "metrics":

@@ -18,10 +18,7 @@ type plan struct {
 // directives returns the directives that are written at every start and reload: the defaults of
 // `holdfast serve`, followed by the user's.
 func (p plan) directives() supervise.Settings {
-	bind, raftHost, adminHost := "* -::*", "0.0.0.0", "127.0.0.1" // the admin ports have no password
-	if p.address != "" || isLoopback(p.self) {
-		bind, raftHost, adminHost = p.self, p.self, p.self
-	}
+	bind, raftHost, adminHost := p.listenHosts()
 	var all supervise.Settings
 	all.Add(conf.Node, "bind", bind)
 	all.Add(conf.Node, "admin", p.addr(adminHost, nodeAdminPort))

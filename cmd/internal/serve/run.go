@@ -117,6 +117,10 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 	if p.options, err = parse(args); err != nil {
 		return p, err
 	}
+	// Without bind, an address that is mistyped or not up yet must not open the ports on all others.
+	if p.outer == "" && p.address != "" && p.settings.Value(conf.Node, "bind") != "" && isForeign(ctx, p.address) {
+		p.outer, p.address = p.address, ""
+	}
 	if err := p.checkFloating(); err != nil {
 		return p, err
 	}
@@ -126,12 +130,12 @@ func readPlan(ctx context.Context, args []string) (p plan, err error) {
 	}
 	p.tls = p.chooseTLS(formerTLS(p.dir))
 	if !slices.Contains(storedMembers(p.dir), before.Address) {
-		if p.self = before.Address; p.address != "" || len(p.memory().machines) < 2 { // otherwise the machines that the options name may be gone
+		if p.self = before.Address; p.outer+p.address != "" || len(p.memory().machines) < 2 { // otherwise the machines that the options name may be gone
 			p.self, err = p.findSelf(ctx)
 		}
 		return p, err
 	}
-	if p.self = cmp.Or(p.address, before.Address); p.record().identity() != before.identity() {
+	if p.self = cmp.Or(p.outer, p.address, before.Address); p.record().identity() != before.identity() {
 		return p, fmt.Errorf("the data in %s belongs to a machine with %s: use the same options, or another --dir", p.dir, before.identity())
 	}
 	return p, nil

@@ -52,6 +52,9 @@ func (l Listener) overlaps(other Listener) bool {
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
+// NotOwn follows a host on which this machine cannot listen.
+const NotOwn = "is no address of this machine: correct it or, behind NAT, give it as --announce-ip instead of --address"
+
 // CheckFree returns an error if a component would be unable to listen now.
 func (all Listeners) CheckFree() error {
 	_, err := all.firstTaken()
@@ -62,7 +65,10 @@ func (all Listeners) firstTaken() (Listener, error) {
 	for _, l := range all {
 		ln, err := net.Listen("tcp", l.Addr)
 		if err != nil {
-			_, port := l.split()
+			host, port := l.split()
+			if errors.Is(err, syscall.EADDRNOTAVAIL) {
+				return l, fmt.Errorf("%s cannot listen on port %s: %w; %s %s", l.Owner, port, err, host, NotOwn)
+			}
 			return l, fmt.Errorf("%s cannot listen on port %s: %w; stop what uses the port, %s", l.Owner, port, err, l.Advice)
 		}
 		ln.Close()
