@@ -91,7 +91,7 @@ func (c *configs) ports(more ...string) []string {
 
 // checkFiles returns an error if a component could not open its log or its ACL file.
 func (c *configs) checkFiles() error {
-	const appendTo = os.O_CREATE | os.O_WRONLY | os.O_APPEND
+	const appendTo = os.O_WRONLY | os.O_APPEND
 	for _, f := range []struct {
 		kind      conf.Part
 		key, name string
@@ -103,7 +103,11 @@ func (c *configs) checkFiles() error {
 		{conf.Sentinel, "logfile", c.sentinel.LogFile, appendTo},
 		{conf.Proxy, "logfile", c.proxy.LogFile, appendTo},
 	} {
-		if err := tryOpen(f.name, f.flag); err != nil && !conf.Unwritable(err) { // a component starts without its log on such a disk
+		err := tryOpen(f.name, f.flag)
+		if f.flag == appendTo && errors.Is(err, os.ErrNotExist) {
+			err = mayCreateIn(filepath.Dir(f.name), filepath.Dir(c.node.Dir))
+		}
+		if err != nil && !conf.Unwritable(err) { // a component starts without its log on such a disk
 			return fmt.Errorf("the %s cannot open its %s: %w", f.kind, f.key, err)
 		}
 	}

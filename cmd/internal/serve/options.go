@@ -34,7 +34,7 @@ var kinds = []conf.Part{conf.Sentinel, conf.Node, conf.Proxy}
 
 // Flags lists the main flags of `holdfast serve`, for shell completion.
 func Flags() []string {
-	return []string{"--peers", "--join", "--address", "--announce-ip", "--dir", "--group", "--port-offset", "--password-file", "--tls-group-ca", "--backup-url", "--metrics"}
+	return []string{"--peers", "--join", "--address", "--announce-ip", "--dir", "--group", "--port-offset", "--password-file", "--tls-group-ca", "--backup-url", "--metrics", "--check"}
 }
 
 // parse reads the arguments: an optional TOML file, and then flags, which override the file.

@@ -159,7 +159,7 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 	if !exists(File(p.dir, conf.Node)) {
 		s = nodeEmptied
 	}
-	lost := slices.DeleteFunc(p.membership(entrance{machines: members}), func(s supervise.Setting) bool { return exists(File(p.dir, s.Kind)) })
+	lost := p.lostMembership(members)
 	cfg, err := m.preflight(ctx, lost)
 	if err != nil {
 		return nil, 0, err

@@ -1,0 +1,16 @@
+package check
+
+import (
+	"cmp"
+
+	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/rename"
+	"holdfast/conf"
+)
+
+// NodeRules returns an error if a node would not start with the users, ACL file or renamed commands of c.
+func NodeRules(c *conf.NodeConfig) error {
+	_, errUsers := groupsetup.UsersIn(c).All()
+	_, errRenames := rename.New(c.RenameCommands)
+	return cmp.Or(errUsers, errRenames)
+}
