@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"time"
 
 	"holdfast/backend/acl"
@@ -225,7 +226,7 @@ func (l *denialLog) addRequest(s *session, c *command.Command, args [][]byte, d 
 	if d.Reason != acl.DeniedCommand {
 		object = string(args[d.Arg])
 	}
-	l.add(acl.Entry{Reason: d.Reason, Context: where, Object: object, User: s.user.Name(), Client: s.describe(), Created: l.Now})
+	l.add(acl.Entry{Reason: d.Reason, Context: where, Object: object, User: s.user.Name(), Client: s.describeSender(), Created: l.Now})
 }
 
 func (l *denialLog) addLogin(s *session, command, name []byte) {
@@ -233,7 +234,8 @@ func (l *denialLog) addLogin(s *session, command, name []byte) {
 	if s.multi != nil {
 		where = acl.InMulti
 	}
-	l.add(acl.Entry{Reason: acl.DeniedAuth, Context: where, Object: string(command), User: string(name), Client: s.describe(), Created: l.Now})
+	from, _ := s.sender()
+	l.add(acl.Entry{Reason: acl.DeniedAuth, Context: where, Object: cmp.Or(from.Login, string(command)), User: string(name), Client: s.describeSender(), Created: l.Now})
 }
 
 // noteFailedLogin adds a failed login on the control port to the ACL log. The control port must not block,

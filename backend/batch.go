@@ -110,8 +110,8 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		if len(x.Out)-start+x.Splices.Bytes() > batchOutput || s.batch.yields {
 			return took, true
 		}
-		if in[took] != '*' && s.linkID != "" {
-			if size := s.takePipelines(in[took:]); size > 0 {
+		if in[took] != '*' && s.native {
+			if size := s.takeNotice(in[took:]); size > 0 {
 				took, expected = took+size, 0
 				continue
 			}
@@ -174,6 +174,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 // countRequest assigns the next sequence number to a request from a proxy, before the request is
 // executed or refused.
 func (s *session) countRequest() {
+	s.senders.Next()
 	if s.linkID != "" {
 		s.request++
 		s.node.Mu.SetRequest(s.request)

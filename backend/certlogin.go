@@ -44,7 +44,7 @@ func nativeLogin(s *session, x *commands.Ctx) {
 func assumeUser(s *session, name string) bool {
 	user := s.node.users.Find(name)
 	if user == nil || !user.Enabled() {
-		s.node.denials.add(acl.Entry{Reason: acl.DeniedCertificate, User: name, Client: s.describe(), Created: s.lastActive})
+		s.node.denials.add(acl.Entry{Reason: acl.DeniedCertificate, User: name, Client: s.describeSender(), Created: s.lastActive})
 		return false
 	}
 	s.become(user, acl.Login{User: name})

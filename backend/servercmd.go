@@ -45,25 +45,30 @@ func monitor(s *session, x *commands.Ctx) {
 }
 
 // feedMonitors sends a command to MONITOR clients in Redis's format. It omits the handshake commands
-// that a proxy sends on a new connection, before HOLDFAST LINK.
+// that a proxy sends on a new connection, before HOLDFAST LINK, and the proxy's own requests.
 func (t *clientTable) feedMonitors(s *session, inScript bool, c *command.Command, args [][]byte) {
 	if c.Has(command.Admin) || c.Has(command.SkipMonitor) && c.Name != "exec" && c.Cats&command.CatScripting == 0 || s.native && s.linkID == "" {
 		return
 	}
-	from := s.addr
+	from, internal := s.sender()
+	if internal {
+		return
+	}
 	if inScript {
-		from = "lua"
+		from.Addr = "lua"
 	}
 	var b strings.Builder
 	now := time.Now().UnixMicro()
-	fmt.Fprintf(&b, "+%d.%06d [%d %s]", now/1e6, now%1e6, s.db, from)
+	fmt.Fprintf(&b, "+%d.%06d [%d %s]", now/1e6, now%1e6, s.db, from.Addr)
 	for i := range args {
 		b.WriteByte(' ')
 		b.WriteString(quote(redact.Word(c, args, i)))
 	}
 	b.WriteString("\r\n")
 	for m := range t.monitors {
-		m.push([]byte(b.String()))
+		if !m.native || !s.isHousekeeping(c) {
+			m.push([]byte(b.String()))
+		}
 	}
 }
 

@@ -53,7 +53,8 @@ type session struct {
 	noEvict,
 	noTouch bool // set by CLIENT NO-EVICT and CLIENT NO-TOUCH
 
-	keeper *replycache.Keeper // replies that a later write on this proxy connection may overtake; nil until HOLDFAST PIPELINES
+	keeper  *replycache.Keeper // replies that a later write on this proxy connection may overtake; nil until HOLDFAST PIPELINES
+	senders protocol.Senders   // the clients behind the requests on this proxy connection
 
 	proxy           proxyRights
 	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS

@@ -80,8 +80,9 @@ func (t *timing) logSlowCall(s *session, h *handler, args [][]byte, ns int64) {
 
 // noteSlow adds a request to the slow log.
 func (t *timing) noteSlow(s *session, c *command.Command, args [][]byte, took time.Duration) {
+	from, _ := s.sender()
 	t.slowlog.Add(t.Config().SlowlogMaxLen, latency.Entry{
-		At: t.Now / 1000, Took: took, Addr: s.addr, Name: s.name,
+		At: t.Now / 1000, Took: took, Addr: from.Addr, Name: from.Name,
 		Args: latency.Clip(len(args), func(i int) []byte { return redact.Word(c, args, i) }),
 	})
 }

@@ -214,7 +214,7 @@ func (a *access) askPermission(urgent bool, form ...string) {
 		case frame == nil && !urgent:
 			a.refusal = a.client.queues.anyMaster().unavailableReply()
 		}
-	}, form...)
+	}, form...).client = a.client
 }
 
 // killedUsers returns a CLIENT KILL with only the USER filters of args, so that the master can check that

@@ -42,6 +42,6 @@ func certificateLogin(c *client) func() {
 			case eng.source.SetError("certificate login", string(frame)):
 				eng.log.Warn("tls-auth-clients-user has no effect, so clients have to use AUTH", "user", cred.User, "err", string(bytes.TrimSpace(frame[1:])))
 			}
-		}, cred.AuthArgs()...)
+		}, cred.AuthArgs()...).client = c
 	}
 }

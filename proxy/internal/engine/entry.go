@@ -87,6 +87,8 @@ type extra struct {
 	onReply       func(frame []byte) (instead []byte, replace bool) // sees each reply before it is forwarded
 	onMarkReply   func(frame []byte)                                // sees the reply to the mark that precedes a WAIT
 	issuedAt      uint32                                            // when a blocking command was issued, on the proxy's clock in ms
+	origin        origin                                            // zero unless it differs from what the entry suggests (senders.go)
+	notice        []byte                                            // goes to the node ahead of the request, if that knows senderNotices
 	streamEnd     *streamEnd                                        // the stream whose last ID this request queries
 	detour        *detour                                           // the redirects of a request on a dedicated connection in a cluster
 	refusedScript *refusedScript                                    // set if the request is a script that was answered with -READONLY

@@ -14,7 +14,7 @@ import (
 	"holdfast/proxy/internal/route"
 )
 
-// INFO, SLOWLOG and LATENCY report a server's activity. Clients see the group as one server, but replicas
+// INFO, SLOWLOG, ACL LOG and LATENCY report a server's activity. Clients see the group as one server, but replicas
 // do part of the work. So the proxy queries:
 //
 //  1. the master, on the client's behalf. If it returns an error, that is the reply;
@@ -37,8 +37,8 @@ type groupQuery struct {
 // groupAnswers holds the functions that build merged replies, by command ID. They run outside the event
 // loop.
 var groupAnswers = byID(map[string]func(q *groupQuery) []byte{
-	"info": answerInfo, "config|resetstat": answerResetStat,
-	"slowlog|get": answerSlowlog, "slowlog|len": answerSlowlogLen, "slowlog|reset": answerSlowlogReset,
+	"info": answerInfo, "config|resetstat": answerResetStat, "acl|log": answerACLLog,
+	"slowlog|get": answerSlowlog, "slowlog|len": answerSlowlogLen, "slowlog|reset": answerLogReset,
 	"latency|latest": mergedBy(aggregate.LatencyLatest), "latency|history": mergedBy(aggregate.LatencyHistory),
 	"latency|histogram": answerHistogram, "latency|reset": mergedBy(aggregate.LatencyReset),
 })
@@ -46,7 +46,13 @@ var groupAnswers = byID(map[string]func(q *groupQuery) []byte{
 // aggregates reports whether the proxy merges its own or the replicas' statistics into the master's
 // reply to cmd. cmd may be nil.
 func (sh *shard) aggregates(cmd *command.Command) bool {
-	return cmd != nil && groupAnswers[cmd.ID] != nil && (cmd == infoCommand || sh.loop.engine.readsAtReplicas(sh.topology))
+	switch {
+	case cmd == nil || groupAnswers[cmd.ID] == nil:
+		return false
+	case cmd == aclLogCommand, sh.isGroup() && cmd.Parent != nil && cmd.Parent.Name == "slowlog": // other proxies may read at replicas
+		return sh.isGroup() && sh.topology != nil && len(sh.topology.Replicas) > 0
+	}
+	return cmd == infoCommand || sh.loop.engine.readsAtReplicas(sh.topology)
 }
 
 // readsAtReplicas reports whether the topology t has replicas and the read policy lets them serve
@@ -67,6 +73,9 @@ func (c *client) askGroup(pool *queuePool, cmd *command.Command, args [][]byte, 
 	}
 	eng, muted := c.loop.engine, c.muted()
 	q := &groupQuery{engine: eng, as: c.queues.key.cred, proto: c.proto(), args: copyArgs(args)}
+	if _, counts := integer(args[len(args)-1]); cmd == aclLogCommand && (len(args) == 2 || len(args) == 3 && counts) {
+		frame = resp.AppendCommand(nil, wholeACLLog...) // an older entry may add to the count of a replica's newer one
+	}
 	c.suspend()
 	x := &extra{showsNoData: true, onFail: c.proceed, onReply: func(frame []byte) ([]byte, bool) {
 		var err error
@@ -154,17 +163,31 @@ func answerResetStat(q *groupQuery) []byte {
 	return ok
 }
 
-func answerSlowlogReset(q *groupQuery) []byte {
+func answerLogReset(q *groupQuery) []byte {
 	q.askReplicas(q.args...)
 	return ok
 }
 
-func answerSlowlog(q *groupQuery) []byte {
+// limit returns how many entries SLOWLOG GET or ACL LOG asks for.
+func (q *groupQuery) limit() int {
 	limit := int64(10)
 	if len(q.args) > 2 {
-		limit, _ = integer([]byte(q.args[2])) // the master has validated it
+		limit, _ = integer([]byte(q.args[2])) // it has been validated
 	}
-	return aggregate.Slowlog(q.askAll("SLOWLOG", "GET", "-1"), int(limit), q.proto)
+	return int(limit)
+}
+
+func answerSlowlog(q *groupQuery) []byte {
+	return aggregate.Slowlog(q.askAll("SLOWLOG", "GET", "-1"), q.limit(), q.proto)
+}
+
+var aclLogCommand, wholeACLLog = command.Named("acl|log"), []string{"ACL", "LOG", "2147483647"}
+
+func answerACLLog(q *groupQuery) []byte {
+	if q.master.Kind == '+' {
+		return answerLogReset(q)
+	}
+	return aggregate.GroupACLLog(q.askAll(wholeACLLog...), q.limit(), q.proto)
 }
 
 func answerSlowlogLen(q *groupQuery) []byte {

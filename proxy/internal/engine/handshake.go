@@ -32,6 +32,7 @@ type handshake struct {
 	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
 	numbering    bool                   // the last phase has begun
 	outcomes     *protocol.LinkOutcomes // what the node knows of the requests of the previous connection; may be nil
+	applicant    int64                  // ID of the client to which the node attributes the login
 	generation   generation             // of the session's user, as the node has reported it
 	deletions    login.Deletions        // of a plain master, before the login
 }
@@ -81,6 +82,7 @@ func (qc *queueConn) logInAsSessionUser() {
 		qc.loginFailed(nodeconn.NoCertificateLogin)
 		return
 	}
+	h.nameApplicant(qc)
 	h.add(func(qc *queueConn, v resp.Value) string {
 		if key.cred.User == "" && qc.nodeQueue.set.sessions > 0 && strings.HasPrefix(v.Text, "ERR AUTH <password> called without any password") {
 			h.next = (*queueConn).logInAsDefaultUser
@@ -284,6 +286,9 @@ func (qc *queueConn) loginFailed(text string) {
 			e.giveUpOwn()
 			continue
 		}
+		if c := e.client; strings.HasPrefix(text, "WRONGPASS ") && c.queues != nq.set && c.id != qc.handshake.applicant && !e.origin().internal {
+			logRefusedLogin(c, nq.set.key.cred.UserName()) // several clients have shared one attempt
+		}
 		if deleted && e.number() > 0 && !e.routed && e.client.queues == nq.set {
 			e.client.closeUnanswered()
 		}
@@ -396,6 +401,7 @@ func takeHello(qc *queueConn, v resp.Value) string {
 func (qc *queueConn) learnNode(hello protocol.HelloReply) {
 	qc.native, qc.node.native, qc.hello = true, true, hello
 	qc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
+	qc.senders.wanted = hello.Can(protocol.CapRelease030)
 	qc.knowsRounds = hello.Can(protocol.CapFresh)
 	qc.node.knowsRounds = qc.knowsRounds
 	qc.node.noteProcess(qc.nodeQueue.loop.engine, hello.RunID)

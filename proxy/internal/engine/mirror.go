@@ -74,11 +74,14 @@ func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *
 	if !c.claim() {
 		return
 	}
-	nq := c.dedicated
+	nq, muted := c.dedicated, c.muted()
 	nq.beginChange()
-	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
+	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
+		nq.noteSetting(cmd, request, on, to, reply)
+		return nil, cmd.Name == "monitor" && !muted && c.taps.delayOK()
+	}}
 	c.loop.stats.countRequest(nq, route.MasterRead)
-	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: muted}, request)
 }
 
 // noteSetting records the node's reply to MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING. to is the REDIRECT target.

@@ -268,7 +268,7 @@ func (t *transaction) end() {
 // BUSY error and monitors see the attempt.
 func (t *transaction) execAborted() bool {
 	c := t.client
-	nq, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.active(c.loop.engine)
+	nq, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.seesAll(c.loop.engine)
 	if asks && c.pendingOutside(nq) {
 		return false
 	}
@@ -364,6 +364,7 @@ func (t *transaction) endWatch() {
 	c := t.client
 	if t.watching() && c.dedicated != nil {
 		c.dedicated.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
+		c.dedicated.fifo.last().ownExtra().origin = origin{c, c.lastCommand != unwatchCommand}
 	}
 	t.watched.End()
 	t.watchedKeys, t.pin = 0, slotPin{}

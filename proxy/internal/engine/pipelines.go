@@ -20,12 +20,14 @@ type pipelineNotices struct {
 	checked  bool   // wanted has been determined
 	wanted   bool   // the node is a master that knows the notice
 	answered uint64 // fifo.answered at the last notice
+	offered  bool   // next has just returned a notice
 	sent     bool   // the node has had a notice, and so keeps replies
 }
 
 // next returns the notice for the next n unsent entries of qc's queue, or nil if none is needed.
 func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
 	nq := qc.nodeQueue
+	p.offered = false
 	if !p.checked {
 		p.checked, p.wanted = true, qc.link.Numbered() && nq.leadsToMaster() && qc.hello.Can(protocol.CapPipelines)
 	}
@@ -37,11 +39,12 @@ func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
 	if len(l.pipelines) == 0 && p.sent && nq.fifo.answered-p.answered < noticeInterval {
 		return nil
 	}
+	p.offered = true
 	l.notice = protocol.Pipelines{Answered: nq.fifo.answered, List: l.pipelines}.AppendTo(l.notice[:0])
 	return l.notice
 }
 
-// write sends a batch behind a notice, which may be nil. Its result is that of queueConn.write.
+// write sends a batch behind the notices of both kinds, which may be nil. Its result is that of queueConn.write.
 func (p *pipelineNotices) write(qc *queueConn, notice []byte, b batch) bool {
 	if notice == nil {
 		return qc.write(b)
@@ -55,7 +58,9 @@ func (p *pipelineNotices) write(qc *queueConn, notice []byte, b batch) bool {
 	if !qc.nc.Send(notice) {
 		return false
 	}
-	p.sent, p.answered = true, answered
+	if qc.senders.unsent = nil; p.offered {
+		p.sent, p.answered = true, answered
+	}
 	return joined || qc.nodeQueue == nil || qc.write(b) // a failed write has requeued the batch already
 }
 

@@ -80,8 +80,10 @@ func (nq *nodeQueue) takeMessage(frame []byte) bool {
 			return true
 		}
 	case '+':
-		if nq.mirror.Monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
-			nq.deliverMessage(frame)
+		if nq.mirror.Monitoring && isMonitorLine(frame) {
+			if nq.owner != nil && !nq.owner.taps.starting() {
+				nq.deliverMessage(frame)
+			}
 			return true
 		}
 	}

@@ -114,6 +114,7 @@ func (s *subscriptionChange) send() {
 	}, func() {
 		s.client.loop.io.Post(func() { s.retry(b.nq.login.RefusedAfter(lastRefusal, b.nq.loop.engine.clock.now())) })
 	})
+	b.nq.fifo.last().extra.origin.client = s.client
 }
 
 func (s *subscriptionChange) refused(reply []byte) {
@@ -200,6 +201,9 @@ func (s *subscriptionChange) unsubscribe() {
 			s.leave()
 		}
 	})
+	if len(asked) > 0 && !asked[0].closed {
+		asked[0].fifo.last().extra.origin = origin{s.client, true}
+	}
 }
 
 // probe returns a request without effect that needs the same permission as the client's command.

@@ -19,11 +19,13 @@ const queryTimeout = 500 * time.Millisecond
 // ask sends the command args to a node on behalf of the client, which must have no pending requests.
 // The client's current request is suspended, and is processed again when the node's reply arrives. If
 // urgent is true, it is processed after queryTimeout even without a reply.
-func (c *client) ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args ...string) {
+// The caller sets the client in the result if ACL LOG is to attribute a denial to it.
+func (c *client) ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args ...string) *origin {
 	q := &query{c, c.loop.engine.clock.now(), answer}
 	c.query = q
 	c.suspend()
 	x := &extra{
+		origin:      origin{internal: true},
 		showsNoData: true,
 		onFail:      func() { q.answered(nil) },
 		onReply: func(frame []byte) ([]byte, bool) {
@@ -34,11 +36,12 @@ func (c *client) ask(nq *nodeQueue, urgent bool, answer func(frame []byte), args
 	e := entry{client: c, repliesLeft: 1, kind: kindRead, extra: x, noReply: true}
 	c.sendCheck(bypassGate(c, nq), e, args)
 	if !urgent {
-		return
+		return &x.origin
 	}
 	if c.loop.urgentQueries = append(c.loop.urgentQueries, q); len(c.loop.urgentQueries) == 1 {
 		c.loop.io.After(queryTimeout, c.loop.expireQueries)
 	}
+	return &x.origin
 }
 
 // answered passes the node's reply to the query's callback and resumes the client. It does nothing if

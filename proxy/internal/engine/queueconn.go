@@ -45,6 +45,7 @@ type queueConn struct {
 
 	link    link.Link
 	notices pipelineNotices
+	senders senderNotices
 	resend  *resend // nil until the node refuses a request; from then on nothing more is sent
 
 	process  string // run ID of the master at the other end, if the shard has terms; empty if unknown
@@ -259,6 +260,8 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 	}
 	switch {
 	case frame[0] == '>' && qc.native && qc.takePush(frame):
+	case nq.tapOf != nil && isMonitorLine(frame):
+		nq.tapOf.forward(nq, frame)
 	case nq.mirror != nil && nq.takeMessage(frame):
 	case nq.broadcast != nil && nq.broadcast.takeMessage(frame):
 	case frame[0] == '>' && nq.set.key.tracker != nil:

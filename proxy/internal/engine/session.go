@@ -89,6 +89,9 @@ func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 	if !cmd.ArityOK(len(args)) {
 		return c.tx.reject(cmd, wrongArity(cmd))
 	}
+	if cmd == setNameCommand && c.current != nil && c.current.fifo.hasUnsent() { // earlier requests go out under the old name
+		return false
+	}
 	if refusal, known := c.access.checkPermission(cmd, args); refusal != nil {
 		return c.tx.reject(cmd, refusal)
 	} else if !known {
@@ -132,7 +135,7 @@ func onlySubscribersCommands(args [][]byte) []byte {
 // busy, it forwards PING to the master instead, which may answer -BUSY.
 func (c *client) ping(args [][]byte) bool {
 	sh := c.loop.busyOrAnyShard()
-	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.active(c.loop.engine) {
+	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.seesAll(c.loop.engine) {
 		return c.send(c.queues.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
 	} else if n != nil && c.current == nil {
 		x := &extra{onReply: observe(func(frame []byte) { n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY ")) })}
@@ -216,6 +219,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	var verdict loginVerdict
 	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
 	case loginRejected:
+		logRefusedLogin(c, "default")
 		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
 	case loginAccepted:
 		if c.dedicated != nil && key.cred != c.queues.key.cred {
