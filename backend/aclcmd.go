@@ -13,31 +13,37 @@ import (
 )
 
 var aclRows = []row{
-	{"acl|cat", aclCat},
+	{"acl|cat", aclInspect},
 	{"acl|deluser", aclDelUser},
-	{"acl|dryrun", aclDryRun},
-	{"acl|genpass", aclGenPass},
-	{"acl|getuser", aclGetUser},
-	{"acl|list", aclList((*acl.User).Listed)},
+	{"acl|dryrun", aclInspect},
+	{"acl|genpass", aclInspect},
+	{"acl|getuser", aclInspect},
+	{"acl|list", aclInspect},
 	{"acl|load", aclLoad},
 	{"acl|log", aclLog},
 	{"acl|save", aclSave},
 	{"acl|setuser", aclSetUser},
-	{"acl|users", aclList((*acl.User).Name)},
-	{"acl|whoami", aclWhoAmI},
+	{"acl|users", aclInspect},
+	{"acl|whoami", aclInspect},
 }
 
-func aclCat(_ *session, x *commands.Ctx) {
-	var known []*command.Command
-	for _, c := range command.All {
-		known = append(append(known, c), c.Subs...)
+func aclInspect(s *session, x *commands.Ctx) {
+	known := func() (all []*command.Command) {
+		for _, c := range command.All {
+			all = append(append(all, c), c.Subs...)
+		}
+		return all
 	}
-	names, err := acl.Cat(x.Args, known)
-	if err != nil {
+	find := func(request [][]byte) *command.Command {
+		if h := s.node.commands.lookup(request); h != nil {
+			return h.cmd
+		}
+		return nil
+	}
+	out, err := acl.Inspector{Users: s.node.users, Caller: s.user, Known: known, Find: find}.Append(x.Out, x.Proto, x.Args)
+	if x.Out = out; err != nil {
 		x.Err(err.Error())
-		return
 	}
-	x.Strings(names)
 }
 
 func aclSetUser(s *session, x *commands.Ctx) {
@@ -98,53 +104,6 @@ func (n *Node) killUser(caller *session, user *acl.User) {
 
 // nativeUser implements HOLDFAST USER, by which a proxy tells a user from a deleted one of the same name.
 func nativeUser(s *session, x *commands.Ctx) { x.Int(int64(s.node.setup.Generation(s.user.Name()))) }
-
-func aclGetUser(s *session, x *commands.Ctx) {
-	user := s.node.users.Find(string(x.Args[2]))
-	if user == nil {
-		x.Null()
-		return
-	}
-	x.Out = acl.AppendUserFor(x.Out, x.Proto, user, s.user)
-}
-
-func aclList(text func(*acl.User) string) func(*session, *commands.Ctx) {
-	return func(s *session, x *commands.Ctx) {
-		var lines []string
-		for _, u := range s.node.users.All() {
-			lines = append(lines, text(u))
-		}
-		x.Strings(lines)
-	}
-}
-
-func aclWhoAmI(s *session, x *commands.Ctx) { x.BulkString(s.user.Name()) }
-
-func aclGenPass(_ *session, x *commands.Ctx) {
-	password, err := acl.NewPassword(x.Args)
-	if err != nil {
-		x.Err(err.Error())
-		return
-	}
-	x.BulkString(password)
-}
-
-func aclDryRun(s *session, x *commands.Ctx) {
-	denied, err := s.node.users.DryRun(x.Args, func(request [][]byte) *command.Command {
-		if h := s.node.commands.lookup(request); h != nil {
-			return h.cmd
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		x.Err(err.Error())
-	case denied != "":
-		x.BulkString(denied)
-	default:
-		x.OK()
-	}
-}
 
 // aclLoad implements ACL LOAD. It disconnects the clients of users that the file does not define, and
 // subscribers that have lost a channel.

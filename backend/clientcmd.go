@@ -3,6 +3,7 @@ package backend
 import (
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/types"
 	"holdfast/backend/resp"
@@ -29,15 +30,6 @@ func appendText(x *commands.Ctx, text string) []byte {
 	return resp.AppendVerbatim(x.Out, x.Proto, "txt", text)
 }
 
-func validName(name []byte) bool {
-	for _, c := range name {
-		if c < '!' || c > '~' {
-			return false
-		}
-	}
-	return true
-}
-
 func clientGetName(s *session, x *commands.Ctx) {
 	if s.name == "" {
 		x.Null()
@@ -47,8 +39,8 @@ func clientGetName(s *session, x *commands.Ctx) {
 }
 
 func clientSetName(s *session, x *commands.Ctx) {
-	if !validName(x.Args[2]) {
-		x.Err(errClientName)
+	if err := command.CheckClientName(x.Args[2]); err != nil {
+		x.Err(err.Error())
 		return
 	}
 	s.name = string(x.Args[2])
@@ -60,7 +52,7 @@ func clientSetInfo(s *session, x *commands.Ctx) {
 	switch {
 	case which != "lib-name" && which != "lib-ver":
 		x.Err("ERR Unrecognized option '" + string(x.Args[2]) + "'")
-	case !validName(x.Args[3]):
+	case command.CheckClientName(x.Args[3]) != nil:
 		x.Err("ERR " + string(x.Args[2]) + " cannot contain spaces, newlines or special characters.")
 	case which == "lib-name":
 		s.libs[0] = string(x.Args[3])

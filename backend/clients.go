@@ -3,15 +3,16 @@ package backend
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/netio/admission"
 )
 
 // clientTable tracks the connected clients and their memory use. The engine lock guards its non-atomic
@@ -111,30 +112,12 @@ func (s *session) queuedBytes() int {
 }
 
 func clientList(s *session, x *commands.Ctx) {
-	match := func(*session) bool { return true }
-	switch {
-	case len(x.Args) == 4 && strings.EqualFold(string(x.Args[2]), "type"):
-		test, problem := ofType(string(x.Args[3]))
-		if problem != "" {
-			x.Err(problem)
-			return
-		}
-		match = test
-	case len(x.Args) > 3 && strings.EqualFold(string(x.Args[2]), "id"):
-		ids := make(map[int64]bool)
-		for _, word := range x.Args[3:] {
-			id, err := strconv.ParseInt(string(word), 10, 64)
-			if err != nil {
-				x.Err("ERR Invalid client ID")
-				return
-			}
-			ids[id] = true
-		}
-		match = func(c *session) bool { return ids[c.id] }
-	case len(x.Args) != 2:
-		x.Err(errSyntax)
+	f, err := command.ParseClientList(x.Args[2:])
+	if err != nil {
+		x.Err(err.Error())
 		return
 	}
+	match := matcher(f, s)
 	var b strings.Builder
 	for _, c := range byID(append(s.node.clients.byID(), s.node.replConns()...)) {
 		if match(c) {
@@ -145,119 +128,47 @@ func clientList(s *session, x *commands.Ctx) {
 	x.Out = appendText(x, b.String())
 }
 
-// ofType returns a predicate for the TYPE option of CLIENT LIST and CLIENT KILL, or an error text if
-// the type is unknown.
-func ofType(name string) (test func(*session) bool, problem string) {
-	switch strings.ToLower(name) {
-	case "normal":
-		return func(c *session) bool { return c.subs == nil && c.replConn == nil }, ""
-	case "pubsub":
-		return func(c *session) bool { return c.subs != nil }, ""
-	case "master", "primary":
-		return func(c *session) bool { return c.replConn != nil && c.replConn.flags == masterFlag }, ""
-	case "replica", "slave":
-		return func(c *session) bool { return c.replConn != nil && c.replConn.flags == replicaFlag }, ""
-	}
-	return nil, "ERR Unknown client type '" + name + "'"
-}
-
 // clientKill implements CLIENT KILL, with either a single address (the old form) or filters.
 func clientKill(s *session, x *commands.Ctx) {
-	if len(x.Args) == 3 {
-		addr := string(x.Args[2])
-		match := func(c *session) bool { return c.addr == addr }
-		if s.node.clients.kill(s, match)+s.node.killReplConns(match) == 0 {
-			x.Err("ERR No such client")
-			return
-		}
-		x.OK()
+	f, err := command.ParseClientKill(x.Args[2:], func(name string) bool { return s.node.users.Find(name) != nil })
+	if err != nil {
+		x.Err(err.Error())
 		return
 	}
-	f, problem := killFilter(s, x.Args[2:])
-	if problem != "" {
-		x.Err(problem)
-		return
-	}
-	x.Int(int64(s.node.clients.kill(s, f.match) + s.node.killReplConns(f.match)))
-}
-
-// filter selects the clients that CLIENT KILL closes.
-type filter struct {
-	tests []func(*session) bool
-	spare *session // client that is never killed: the caller with SKIPME yes, otherwise nil
-}
-
-func (f *filter) match(c *session) bool {
-	if c == f.spare {
-		return false
-	}
-	for _, test := range f.tests {
-		if !test(c) {
-			return false
-		}
-	}
-	return true
-}
-
-func killFilter(s *session, options [][]byte) (f filter, problem string) {
-	f.spare = s
-	if len(options)%2 != 0 {
-		return f, errSyntax
-	}
-	for i := 0; i < len(options); i += 2 {
-		if problem := f.option(s, strings.ToLower(string(options[i])), string(options[i+1])); problem != "" {
-			return f, problem
-		}
-	}
-	return f, ""
-}
-
-func (f *filter) option(s *session, name, value string) (problem string) {
-	test := func(*session) bool { return true }
-	switch name {
-	case "id":
-		id, err := strconv.ParseInt(value, 10, 64)
-		if err != nil || id <= 0 {
-			return "ERR client-id should be greater than 0"
-		}
-		test = func(c *session) bool { return c.id == id }
-	case "addr":
-		test = func(c *session) bool { return c.addr == value }
-	case "laddr":
-		test = func(c *session) bool { return c.localAddr == value }
-	case "user":
-		user := s.node.users.Find(value)
-		if user == nil {
-			return "ERR No such user '" + value + "'"
-		}
-		test = func(c *session) bool { return c.user == user }
-	case "type":
-		if test, problem = ofType(value); problem != "" {
-			return problem
-		}
-	case "maxage":
-		age, err := strconv.ParseInt(value, 10, 64)
-		if err != nil {
-			return "ERR maxage is not an integer or out of range"
-		}
-		if age <= 0 {
-			return "ERR maxage should be greater than 0"
-		}
-		test = func(c *session) bool { return (s.node.Now-c.created)/1000 >= age }
-	case "skipme":
-		switch strings.ToLower(value) {
-		case "yes":
-			f.spare = s
-		case "no":
-			f.spare = nil
-		default:
-			return errSyntax
-		}
+	match := matcher(f, s)
+	switch killed := s.node.clients.kill(s, match) + s.node.killReplConns(match); {
+	case !f.OldForm:
+		x.Int(int64(killed))
+	case killed == 0:
+		x.Err("ERR No such client")
 	default:
-		return errSyntax
+		x.OK()
 	}
-	f.tests = append(f.tests, test)
-	return ""
+}
+
+// matcher returns the test for the options of a caller's CLIENT LIST or CLIENT KILL.
+func matcher(f command.ClientFilter, caller *session) func(*session) bool {
+	return func(c *session) bool {
+		return (!f.Local || c.isApplication()) && f.Matches(command.Client{ID: c.id, Age: (caller.node.Now - c.created) / 1000,
+			Addr: c.addr, LocalAddr: c.localAddr, User: c.userName(), Type: c.clientType(), IsCaller: c == caller})
+	}
+}
+
+// isApplication is false for the connections of proxies, replicas and sentinels.
+func (s *session) isApplication() bool {
+	return s.replConn == nil && !s.native && s.slot.Class() == admission.Client
+}
+
+func (s *session) clientType() string {
+	switch {
+	case s.subs != nil:
+		return "pubsub"
+	case s.replConn == nil:
+		return "normal"
+	case s.replConn.flags == masterFlag:
+		return "master"
+	}
+	return "replica"
 }
 
 // kill closes the matching clients, each on its own event loop, and removes them from the node's

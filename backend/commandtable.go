@@ -213,9 +213,8 @@ func (t *commandTable) runs(c *command.Command) bool {
 
 // Redis error texts that several commands of this package share.
 const (
-	errSyntax     = "ERR syntax error"
-	errNotInt     = "ERR value is not an integer or out of range"
-	errClientName = "ERR Client names cannot contain spaces, newlines or special characters."
+	errSyntax = "ERR syntax error"
+	errNotInt = "ERR value is not an integer or out of range"
 )
 
 func errUnknownSub(container, sub string) string {

@@ -1,9 +1,8 @@
 package backend
 
 import (
-	"strings"
-
 	"holdfast/backend/acl"
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/types"
@@ -59,44 +58,19 @@ func auth(s *session, x *commands.Ctx) {
 }
 
 func hello(s *session, x *commands.Ctx) {
-	proto, name := s.proto, s.name
-	var login [][]byte // user and password; the last AUTH counts
-	rest := x.Args[1:]
-	if len(rest) > 0 {
-		v, ok := types.ParseInt(rest[0])
-		if !ok {
-			x.Err("ERR Protocol version is not an integer or out of range")
-			return
-		}
-		if v != 2 && v != 3 {
-			x.Err("NOPROTO unsupported protocol version")
-			return
-		}
-		proto, rest = int(v), rest[1:]
+	h, err := command.ParseHello(x.Args[1:], s.proto, s.name)
+	if err != nil {
+		x.Err(err.Error())
+		return
 	}
-	for len(rest) > 0 {
-		switch option := strings.ToLower(string(rest[0])); {
-		case option == "auth" && len(rest) >= 3:
-			login, rest = rest[1:3], rest[3:]
-		case option == "setname" && len(rest) >= 2:
-			if !validName(rest[1]) {
-				x.Err(errClientName)
-				return
-			}
-			name, rest = string(rest[1]), rest[2:]
-		default:
-			x.Err("ERR Syntax error in HELLO option '" + string(rest[0]) + "'")
-			return
-		}
-	}
-	if login != nil && !s.logIn(x, login[0], login[1]) {
+	if h.Login != nil && !s.logIn(x, h.Login[0], h.Login[1]) {
 		return
 	}
 	if !s.authed {
 		x.Err("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
 	}
-	s.proto, s.name, x.Proto = proto, name, proto
+	s.proto, s.name, x.Proto = h.Proto, h.Name, h.Proto
 	s.greet(x)
 }
 

@@ -17,19 +17,19 @@ var aclSubcommands map[string]func(c *conn, request [][]byte)
 
 func init() {
 	aclSubcommands = map[string]func(c *conn, request [][]byte){
-		"cat":     aclCat,
+		"cat":     aclInspect,
 		"deluser": aclDelUser,
-		"dryrun":  aclDryRun,
-		"genpass": aclGenPass,
-		"getuser": aclGetUser,
+		"dryrun":  aclInspect,
+		"genpass": aclInspect,
+		"getuser": aclInspect,
 		"help":    func(c *conn, _ [][]byte) { c.lines(command.HelpLines("acl", acl.Help)) },
-		"list":    aclList((*acl.User).Listed),
+		"list":    aclInspect,
 		"load":    aclLoad,
 		"log":     aclLog,
 		"save":    aclSave,
 		"setuser": aclSetUser,
-		"users":   aclList((*acl.User).Name),
-		"whoami":  func(c *conn, _ [][]byte) { c.out = resp.AppendBulkString(c.out, c.user.Name()) },
+		"users":   aclInspect,
+		"whoami":  aclInspect,
 	}
 }
 
@@ -60,13 +60,17 @@ func runs(c *command.Command) bool {
 	return commands[strings.ToUpper(parent.Name)] != nil
 }
 
-func aclCat(c *conn, request [][]byte) {
-	names, err := acl.Cat(request, known())
-	if err != nil {
-		c.fail(err.Error())
-		return
+func aclInspect(c *conn, request [][]byte) {
+	find := func(request [][]byte) *command.Command {
+		if cmd := command.FindAtSentinel(request); cmd != nil && runs(cmd) && !lacksSub(cmd, request) {
+			return cmd
+		}
+		return nil
 	}
-	c.bulks(names)
+	out, err := acl.Inspector{Users: c.server.Users, Caller: c.user, Known: known, Find: find}.Append(c.out, c.proto, request)
+	if c.out = out; err != nil {
+		c.fail(err.Error())
+	}
 }
 
 func aclDelUser(c *conn, request [][]byte) {
@@ -83,51 +87,6 @@ func aclDelUser(c *conn, request [][]byte) {
 	c.server.closeUsers(c, deleted...)
 	c.server.warnOfLockout()
 	c.out = resp.AppendInt(c.out, int64(len(deleted)))
-}
-
-func aclDryRun(c *conn, request [][]byte) {
-	denied, err := c.server.Users.DryRun(request, func(request [][]byte) *command.Command {
-		if cmd := command.FindAtSentinel(request); cmd != nil && runs(cmd) && !lacksSub(cmd, request) {
-			return cmd
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		c.fail(err.Error())
-	case denied != "":
-		c.out = resp.AppendBulkString(c.out, denied)
-	default:
-		c.ok()
-	}
-}
-
-func aclGenPass(c *conn, request [][]byte) {
-	password, err := acl.NewPassword(request)
-	if err != nil {
-		c.fail(err.Error())
-		return
-	}
-	c.out = resp.AppendBulkString(c.out, password)
-}
-
-func aclGetUser(c *conn, request [][]byte) {
-	user := c.server.Users.Find(string(request[2]))
-	if user == nil {
-		c.out = resp.AppendNull(c.out, c.proto)
-		return
-	}
-	c.out = acl.AppendUserFor(c.out, c.proto, user, c.user)
-}
-
-func aclList(text func(*acl.User) string) func(c *conn, _ [][]byte) {
-	return func(c *conn, _ [][]byte) {
-		var all []string
-		for _, u := range c.server.Users.All() {
-			all = append(all, text(u))
-		}
-		c.bulks(all)
-	}
 }
 
 // aclLoad handles ACL LOAD. It closes the connections of users that the file does not define.

@@ -6,11 +6,10 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"holdfast/backend/acl"
+	"holdfast/backend/command"
 	"holdfast/backend/resp"
 )
 
@@ -55,22 +54,18 @@ func clientGetName(c *conn, _ [][]byte) {
 
 // clientSetName handles CLIENT SETNAME.
 func clientSetName(c *conn, args [][]byte) {
-	if !c.rename(args[0]) {
-		c.fail("ERR Client names cannot contain spaces, newlines or special characters.")
+	if err := command.CheckClientName(args[0]); err != nil {
+		c.fail(err.Error())
 		return
 	}
+	c.rename(string(args[0]))
 	c.ok()
 }
 
-// rename sets the name of the connection, and returns false if that name is not allowed.
-func (c *conn) rename(name []byte) bool {
-	if slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' }) {
-		return false
-	}
+func (c *conn) rename(name string) {
 	c.server.mu.Lock() // CLIENT LIST reads the name from other goroutines
 	defer c.server.mu.Unlock()
-	c.name = string(name)
-	return true
+	c.name = name
 }
 
 func clientTracking(c *conn, args [][]byte) {
@@ -94,97 +89,35 @@ func (c *conn) clientType() string {
 	return "normal"
 }
 
-// parseClientType returns the type that a word names, or replies with an error and returns "".
-func (c *conn) parseClientType(word string) string {
-	if kind := strings.ToLower(word); slices.Contains([]string{"normal", "pubsub", "master", "primary", "replica", "slave"}, kind) {
-		return kind
-	}
-	c.fail("ERR Unknown client type '" + word + "'")
-	return ""
+// matches reports whether the options of a caller's CLIENT LIST or CLIENT KILL select c.
+func (c *conn) matches(f command.ClientFilter, caller *conn) bool {
+	return f.Matches(command.Client{ID: c.id, Age: int64(time.Since(c.since).Seconds()), Addr: c.nc.RemoteAddr().String(),
+		LocalAddr: c.nc.LocalAddr().String(), User: c.server.userOf(c).Name(), Type: c.clientType(), IsCaller: c == caller})
 }
 
-// parseMaxAge returns the seconds of the option MAXAGE, or replies with an error and returns 0.
-func (c *conn) parseMaxAge(word string) int64 {
-	switch age, err := strconv.ParseInt(word, 10, 64); {
-	case err != nil:
-		c.fail("ERR maxage is not an integer or out of range")
-	case age <= 0:
-		c.fail("ERR maxage should be greater than 0")
-	default:
-		return age
-	}
-	return 0
-}
-
-// clientList handles CLIENT LIST [TYPE type].
 func clientList(c *conn, args [][]byte) {
-	kind := ""
-	if len(args) == 2 && strings.EqualFold(string(args[0]), "TYPE") {
-		if kind = c.parseClientType(string(args[1])); kind == "" {
-			return
-		}
-	} else if len(args) > 0 {
-		c.fail("ERR syntax error")
+	f, err := command.ParseClientList(args)
+	if err != nil {
+		c.fail(err.Error())
 		return
 	}
 	var b strings.Builder
 	for _, other := range c.server.all() {
-		if kind == "" || kind == other.clientType() {
+		if other.matches(f, c) {
 			b.WriteString(other.line())
 		}
 	}
 	c.out = resp.AppendVerbatim(c.out, c.proto, "txt", b.String())
 }
 
-// clientKill handles CLIENT KILL addr, which answers OK, or CLIENT KILL with the options ADDR, LADDR, ID,
-// TYPE, USER, MAXAGE and SKIPME, which answers how many connections it closed.
 func clientKill(c *conn, args [][]byte) {
-	addr, local, id, kind, self := "", "", "", "", false
-	var user *acl.User
-	var age int64
-	if len(args) == 1 {
-		addr, self = string(args[0]), true
-	} else if len(args)%2 != 0 {
-		c.fail("ERR syntax error")
+	f, err := command.ParseClientKill(args, func(name string) bool { return c.server.Users.Find(name) != nil })
+	if err != nil {
+		c.fail(err.Error())
 		return
 	}
-	for i := 0; i+1 < len(args); i += 2 {
-		value := string(args[i+1])
-		switch option := strings.ToUpper(string(args[i])); {
-		case option == "ADDR":
-			addr = value
-		case option == "LADDR":
-			local = value
-		case option == "ID":
-			id = value
-		case option == "TYPE":
-			if kind = c.parseClientType(value); kind == "" {
-				return
-			}
-		case option == "USER":
-			if user = c.server.Users.Find(value); user == nil {
-				c.fail("ERR No such user '" + value + "'")
-				return
-			}
-		case option == "MAXAGE":
-			if age = c.parseMaxAge(value); age == 0 {
-				return
-			}
-		case option == "SKIPME" && (strings.EqualFold(value, "yes") || strings.EqualFold(value, "no")):
-			self = strings.EqualFold(value, "no")
-		default:
-			c.fail("ERR syntax error")
-			return
-		}
-	}
-	killed := c.server.kill(c, func(other *conn) bool {
-		return (other != c || self) && (addr == "" || addr == other.nc.RemoteAddr().String()) &&
-			(local == "" || local == other.nc.LocalAddr().String()) && (id == "" || id == strconv.FormatInt(other.id, 10)) &&
-			(kind == "" || kind == other.clientType()) && (user == nil || user == c.server.userOf(other)) &&
-			int64(time.Since(other.since).Seconds()) >= age
-	})
-	switch {
-	case len(args) > 1:
+	switch killed := c.server.kill(c, func(other *conn) bool { return other.matches(f, c) }); {
+	case !f.OldForm:
 		c.out = resp.AppendInt(c.out, int64(killed))
 	case killed > 0:
 		c.ok()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"holdfast/backend/acl"
@@ -139,38 +138,20 @@ func auth(c *conn, args [][]byte) {
 
 // hello handles HELLO [version [AUTH user password] [SETNAME name]].
 func hello(c *conn, args [][]byte) {
-	proto := c.proto
-	if len(args) > 0 {
-		v, err := strconv.Atoi(string(args[0]))
-		if err != nil || v < 2 || v > 3 {
-			c.fail("NOPROTO unsupported protocol version")
-			return
-		}
-		proto = v
+	h, err := command.ParseHello(args, c.proto, c.name)
+	if err != nil {
+		c.fail(err.Error())
+		return
 	}
-	for i := 1; i < len(args); i++ {
-		switch option := strings.ToUpper(string(args[i])); {
-		case option == "AUTH" && i+2 < len(args):
-			if !c.logIn("HELLO", args[i+1], args[i+2]) {
-				return
-			}
-			i += 2
-		case option == "SETNAME" && i+1 < len(args):
-			if !c.rename(args[i+1]) {
-				c.fail("ERR Client names cannot contain spaces, newlines or special characters.")
-				return
-			}
-			i++
-		default:
-			c.fail("ERR Syntax error in HELLO option '" + string(args[i]) + "'")
-			return
-		}
+	if h.Login != nil && !c.logIn("HELLO", h.Login[0], h.Login[1]) {
+		return
 	}
 	if !c.loggedIn() {
 		c.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
 	}
-	c.setProto(proto)
+	c.rename(h.Name)
+	c.setProto(h.Proto)
 	zone := c.server.Settings.Config().Zone
 	c.out = resp.AppendMap(c.out, c.proto, 7+bit(zone != ""))
 	for _, kv := range [][2]string{{"server", "redis"}, {"version", conf.NewestRedisVersion}} {
@@ -216,7 +197,7 @@ func reset(c *conn, _ [][]byte) {
 	c.channels, c.patterns = nil, nil
 	c.proto = 2
 	c.subs.Unlock()
-	c.rename(nil)
+	c.rename("")
 	c.tracking = false
 	c.logOut()
 	c.out = resp.AppendSimple(c.out, "RESET")

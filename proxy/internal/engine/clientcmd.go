@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/aggregate"
 	"holdfast/proxy/internal/multi"
@@ -26,8 +27,8 @@ func (s *session) clientGetName([][]byte) []byte {
 }
 
 func (s *session) clientSetName(args [][]byte) []byte {
-	if !validName(args[2]) {
-		return errBadName
+	if err := command.CheckClientName(args[2]); err != nil {
+		return appendError(err.Error())
 	}
 	s.Name = string(args[2])
 	return ok
@@ -38,7 +39,7 @@ func (s *session) clientSetInfo(args [][]byte) []byte {
 	switch {
 	case !isName && !is(args[2], "lib-ver"):
 		return appendError(fmt.Sprintf("ERR Unrecognized option '%s'", args[2]))
-	case !validName(args[3]):
+	case command.CheckClientName(args[3]) != nil:
 		return appendError(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", args[2]))
 	case isName:
 		s.LibName = string(args[3])

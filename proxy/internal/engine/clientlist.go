@@ -2,12 +2,12 @@ package engine
 
 import (
 	"context"
-	"net"
-	"slices"
+	"fmt"
 	"sort"
 	"strconv"
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/resp"
 )
 
@@ -44,9 +44,9 @@ func (c *client) clientList(args [][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	f, problem := parseList(args[2:])
-	if problem != nil {
-		return c.reply(problem)
+	f, err := command.ParseClientList(args[2:])
+	if err != nil {
+		return c.reply(appendError(err.Error()))
 	}
 	size := len(resp.AppendRequest(nil, args))
 	describe := func(x *client) string {
@@ -55,7 +55,7 @@ func (c *client) clientList(args [][]byte) bool {
 		}
 		return x.describe(0)
 	}
-	return c.askLoops(func(l *loop) []string { return l.matching(f, describe) }, func(lines []string) {
+	return c.askLoops(func(l *loop) []string { return l.matching(f, c, describe) }, func(lines []string) {
 		sort.Slice(lines, func(i, j int) bool { return lineID(lines[i]) < lineID(lines[j]) })
 		c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", strings.Join(append(lines, ""), "\n")))
 	})
@@ -66,70 +66,22 @@ func lineID(line string) int64 {
 	return id
 }
 
-// filter chooses clients, as CLIENT LIST and CLIENT KILL do. An empty field matches all.
-type filter struct {
-	ids               []int64
-	addr, laddr, user string
-	kind              string
-	age               int64 // minimum age of the connection, in seconds
-	not               *client
+// matches reports whether the options of a caller's CLIENT LIST or CLIENT KILL select c.
+func matches(f command.ClientFilter, c, caller *client) bool {
+	return f.Matches(command.Client{ID: c.id, Age: int64(c.loop.engine.clock.now()-c.connectedAt) / 1000, Addr: fmt.Sprint(c.conn.RemoteAddr()),
+		LocalAddr: fmt.Sprint(c.conn.LocalAddr()), User: c.queues.key.cred.UserName(), Type: c.kindName(), IsCaller: c == caller})
 }
-
-func (f *filter) matches(c *client) bool {
-	switch {
-	case c == f.not,
-		f.ids != nil && !slices.Contains(f.ids, c.id),
-		f.addr != "" && !sameAddr(c.conn.RemoteAddr(), f.addr),
-		f.laddr != "" && !sameAddr(c.conn.LocalAddr(), f.laddr),
-		f.user != "" && f.user != c.queues.key.cred.UserName(),
-		int64(c.loop.engine.clock.now()-c.connectedAt)/1000 < f.age,
-		f.kind != "" && f.kind != c.kindName():
-		return false
-	}
-	return true
-}
-
-func sameAddr(a net.Addr, text string) bool { return a != nil && a.String() == text }
 
 // matching calls the given function for each client of this loop that matches f, and returns the
 // results.
-func (l *loop) matching(f filter, what func(*client) string) []string {
+func (l *loop) matching(f command.ClientFilter, caller *client, what func(*client) string) []string {
 	var all []string
 	for _, c := range l.clients {
-		if f.matches(c) {
+		if matches(f, c, caller) {
 			all = append(all, what(c))
 		}
 	}
 	return all
-}
-
-func parseList(args [][]byte) (f filter, problem []byte) {
-	switch {
-	case len(args) == 0:
-		return f, nil
-	case is(args[0], "type") && len(args) == 2:
-		f.kind, problem = parseKind(args[1])
-		return f, problem
-	case is(args[0], "id") && len(args) > 1:
-		for _, a := range args[1:] {
-			id, okay := integer(a)
-			if !okay {
-				return f, appendError("ERR Invalid client ID")
-			}
-			f.ids = append(f.ids, id)
-		}
-		return f, nil
-	}
-	return f, errSyntax
-}
-
-func parseKind(word []byte) (string, []byte) {
-	for _, k := range []string{"normal", "master", "primary", "replica", "slave", "pubsub"} {
-		if is(word, k) {
-			return k, nil
-		}
-	}
-	return "", appendError("ERR Unknown client type '" + string(word) + "'")
 }
 
 // clientKill handles CLIENT KILL addr, or CLIENT KILL with options.
@@ -137,13 +89,9 @@ func (c *client) clientKill(args [][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	old := len(args) == 3
-	f := filter{not: c}
-	var problem []byte
-	if old {
-		f = filter{addr: string(args[2])}
-	} else if problem = f.parseKill(args[2:], c); problem != nil {
-		return c.reply(problem)
+	f, err := command.ParseClientKill(args[2:], func(string) bool { return true }) // the master has checked the user
+	if err != nil {
+		return c.reply(appendError(err.Error()))
 	}
 	itself := false // a client that kills itself is closed after the reply
 	kill := func(victim *client) string {
@@ -154,9 +102,9 @@ func (c *client) clientKill(args [][]byte) bool {
 		}
 		return ""
 	}
-	return c.askLoops(func(l *loop) []string { return l.matching(f, kill) }, func(killed []string) {
+	return c.askLoops(func(l *loop) []string { return l.matching(f, c, kill) }, func(killed []string) {
 		switch {
-		case !old:
+		case !f.OldForm:
 			c.reply(resp.AppendInt(nil, int64(len(killed))))
 		case len(killed) == 0:
 			c.reply(appendError("ERR No such client"))
@@ -167,50 +115,6 @@ func (c *client) clientKill(args [][]byte) bool {
 			c.closeWhenAnswered()
 		}
 	})
-}
-
-func (f *filter) parseKill(args [][]byte, self *client) []byte {
-	if len(args)%2 != 0 {
-		return errSyntax
-	}
-	for i := 0; i < len(args); i += 2 {
-		value := string(args[i+1])
-		switch {
-		case is(args[i], "id"):
-			id, okay := integer(args[i+1])
-			if !okay || id <= 0 {
-				return appendError("ERR client-id should be greater than 0")
-			}
-			f.ids = []int64{id}
-		case is(args[i], "addr"):
-			f.addr = value
-		case is(args[i], "laddr"):
-			f.laddr = value
-		case is(args[i], "user"):
-			f.user = value
-		case is(args[i], "type"):
-			kind, problem := parseKind(args[i+1])
-			if problem != nil {
-				return problem
-			}
-			f.kind = kind
-		case is(args[i], "maxage"):
-			age, okay := integer(args[i+1])
-			if !okay {
-				return appendError("ERR maxage is not an integer or out of range")
-			}
-			if f.age = age; age <= 0 {
-				return appendError("ERR maxage should be greater than 0")
-			}
-		case is(args[i], "skipme") && is(args[i+1], "no"):
-			f.not = nil
-		case is(args[i], "skipme") && is(args[i+1], "yes"):
-			f.not = self
-		default:
-			return errSyntax
-		}
-	}
-	return nil
 }
 
 // clientUnblock handles CLIENT UNBLOCK. The node knows the blocked client by the id of its dedicated

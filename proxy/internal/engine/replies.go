@@ -19,7 +19,6 @@ var (
 
 	errNoAuth    = appendError(noAuth)
 	errSyntax    = appendError("ERR syntax error")
-	errBadName   = appendError("ERR Client names cannot contain spaces, newlines or special characters.")
 	errAborted   = []byte(multi.Aborted)
 	errProtected = appendError("DENIED The proxy runs in protected mode because protected-mode is enabled and no password is set: it takes connections from the loopback interface only. Set requirepass, or protected-mode no.")
 	errMaxOpen   = appendError("ERR max number of clients reached")
@@ -41,12 +40,6 @@ func notThroughProxy(cmd *command.Command) []byte {
 // is reports whether an argument equals word, ignoring case.
 func is(b []byte, word string) bool {
 	return len(b) == len(word) && bytes.EqualFold(b, []byte(word))
-}
-
-// validName reports whether a client may have this name: printable and without blanks, since
-// CLIENT LIST is separated by them.
-func validName(name []byte) bool {
-	return !bytes.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
 }
 
 // sameSecret compares two passwords. The time that it takes gives away only their length.

@@ -249,42 +249,16 @@ func (c *client) hello(args [][]byte) bool {
 	if c.pending > 0 || awaitsIdentity(c) {
 		return false
 	}
-	proto := c.proto()
-	if len(args) > 1 {
-		v, okay := integer(args[1])
-		switch {
-		case !okay:
-			return c.reply(appendError("ERR Protocol version is not an integer or out of range"))
-		case v != 2 && v != 3:
-			return c.reply(appendError("NOPROTO unsupported protocol version"))
-		}
-		proto = int(v)
+	h, err := command.ParseHello(args[1:], c.proto(), c.Name)
+	if err != nil {
+		return c.reply(appendError(err.Error()))
 	}
-	var user, pass, name []byte
-	for i := 2; i < len(args); i++ {
-		switch left := len(args) - i - 1; {
-		case is(args[i], "auth") && left >= 2:
-			user, pass = args[i+1], args[i+2]
-			i += 2
-		case is(args[i], "setname") && left >= 1:
-			name = args[i+1]
-			if !validName(name) {
-				return c.reply(errBadName)
-			}
-			i++
-		default:
-			return c.reply(appendError("ERR Syntax error in HELLO option '" + string(args[i]) + "'"))
-		}
-	}
-	newName, hasName := string(name), name != nil
 	then := func() {
-		if hasName {
-			c.Name = newName
-		}
+		c.Name = h.Name
 		confirm(c, c.helloReply())
 	}
-	if user != nil {
-		return c.login(string(user), string(pass), proto, then)
+	if h.Login != nil {
+		return c.login(string(h.Login[0]), string(h.Login[1]), h.Proto, then)
 	}
 	if in, known := c.access.mayEnter(true); !known {
 		return false
@@ -292,7 +266,7 @@ func (c *client) hello(args [][]byte) bool {
 		return c.reply(appendError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"))
 	}
 	key := c.queues.key
-	key.Proto = proto
+	key.Proto = h.Proto
 	return c.changeProtocol(key, then)
 }
 
