@@ -56,9 +56,9 @@ const noAuth = "NOAUTH Authentication required."
 
 // opensLink reports whether c is a command that a proxy sends to set up a new connection. These
 // commands must work while a slow script runs, because the proxy may need the connection for SCRIPT
-// KILL.
+// KILL. CLIENT KILL passes too, so that an operator can end the sessions of the script's user.
 func (s *session) opensLink(c *command.Command) bool {
-	return s.native && (c.Name == "select" || c.Full == "client|id")
+	return s.native && (c.Name == "select" || c.Full == "client|id" || c.Full == "client|kill")
 }
 
 // refuseBusy replies that a slow script is running, and how to end it.

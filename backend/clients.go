@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/relay"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/admission"
 )
@@ -19,6 +20,7 @@ import (
 // fields.
 type clientTable struct {
 	all      map[int64]*session
+	proxies  relay.Relay
 	lastID   int64
 	monitors map[*session]struct{} // clients that have called MONITOR
 

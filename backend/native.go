@@ -18,6 +18,9 @@ var nativeRows = []row{
 	{"holdfast|alone", nativeAlone},
 	{"holdfast|linkpos", nativeLinkPos},
 	{"holdfast|settings", nativeSettings},
+	{"holdfast|enlist", nativeEnlist},
+	{"holdfast|gather", nativeGather},
+	{"holdfast|answer", nativeAnswer},
 	{"holdfast|lastid", nativeLastID},
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},

@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/relay"
 	"holdfast/backend/internal/replycache"
 	"holdfast/backend/internal/tracking"
 	"holdfast/backend/netio"
@@ -58,6 +59,8 @@ type session struct {
 
 	proxy           proxyRights
 	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
+
+	enlisted *relay.Proxy // nil unless a proxy has sent HOLDFAST ENLIST
 
 	multi    *transaction
 	watch    watchSet
@@ -240,6 +243,7 @@ func (s *session) forget() {
 	s.unsubscribeAll()
 	s.untrack()
 	s.endMulti()
+	n.clients.proxies.Remove(s.enlisted)
 	delete(n.clients.all, s.id)
 	delete(n.clients.monitors, s)
 	delete(n.scripts.stalled, s)

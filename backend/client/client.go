@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync"
 	"time"
 
 	"holdfast/backend/netio/resolver"
@@ -37,7 +38,7 @@ type Options struct {
 	SmallPackets bool // the connection must also work where large packets are dropped
 }
 
-// Conn is one connection. It is not safe for concurrent use, except for Close.
+// Conn is one connection. It is not safe for concurrent use, except for Close and Interject.
 type Conn struct {
 	nc       net.Conn
 	again    *os.File // duplicate of the socket's file descriptor, used by Ended; nil until Ended is called
@@ -48,6 +49,8 @@ type Conn struct {
 	consumed int    // length of the prefix of c.received that has already been parsed
 	broken   error  // the error that made the connection unusable, or nil
 	pending  int    // requests, written or not, whose replies were not received
+
+	interjecting sync.Mutex
 }
 
 // Dial connects to addr (host:port), does the TLS handshake and the AUTH that opt asks for, all
@@ -137,6 +140,16 @@ func (c *Conn) Send(args ...string) {
 // Tell buffers a request for which no reply is expected, such as UNSUBSCRIBE in RESP3, which is
 // answered with push messages only.
 func (c *Conn) Tell(args ...string) { c.unsent = resp.AppendCommand(c.unsent, args...) }
+
+// Interject writes a request while another goroutine only calls Receive, whose deadline applies. That goroutine gets
+// the reply, or an error if the write fails.
+func (c *Conn) Interject(args ...string) {
+	c.interjecting.Lock()
+	defer c.interjecting.Unlock()
+	if _, err := c.nc.Write(resp.AppendCommand(nil, args...)); err != nil {
+		c.nc.Close()
+	}
+}
 
 // Flush writes the buffered requests.
 func (c *Conn) Flush(ctx context.Context) error {

@@ -41,6 +41,7 @@ var sentinelCommands = []*Command{
 		native("introduce", -2, NoAuth), // the proof in the request replaces a login
 		native("lead", -3, 0),
 		native("outage", 4, 0),
+		native("proxies", 3, 0),
 		native("report", 3, 0),
 		native("verdict", 4, 0),
 		native("watch", -3, 0),

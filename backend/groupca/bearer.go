@@ -7,6 +7,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -22,6 +23,11 @@ const JoinProtocol = "holdfast-join"
 type Bearer struct {
 	Token string // the token's ID
 	Key   string // the Fingerprint of the proxy's certificate, which is also its password at the nodes
+}
+
+// ProxyID returns the ID under which sentinels and nodes list the proxy. The key lasts, but must not be shown.
+func (b Bearer) ProxyID() string {
+	return fmt.Sprintf("%s/%.8x", b.Token, sha256.Sum256([]byte(b.Key)))
 }
 
 // BearerOf returns the proxy that a certificate was issued to. It does not verify the certificate.

@@ -23,6 +23,7 @@ var proxyArrows = map[string][]string{
 	"discovery":     {"redissentinel"},
 	"nodeconn":      {"discovery"},
 	"settings":      {"nodeconn", "discovery"},
+	"peers":         {"nodeconn", "discovery"},
 	"monitor":       {"nodeconn", "discovery"},
 	"floating":      {"nodeconn"},
 	"functions":     {"nodeconn"},
@@ -31,7 +32,7 @@ var proxyArrows = map[string][]string{
 	"reload":        {"statuspage", "discovery"},
 	"link":          {"reload"},
 	"subscriber":    {"link", "reload"},
-	"engine":        {"floating", "link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
+	"engine":        {"floating", "peers", "link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
 }
 
 func TestProxyPackagesPointInOneDirection(t *testing.T) {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"encoding/json"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +27,9 @@ func holdfast(c *conn, args [][]byte) {
 		c.watch(string(args[1]), stringsOf(args[2:]))
 	case sub == "FAILOVERS" && len(args) == 2:
 		c.failovers(string(args[1]))
+	case sub == "PROXIES" && len(args) == 2:
+		name := string(args[1])
+		c.bulks(c.server.watchers.running.list(name, c.server.Local.Snapshot(name).Groups[name].Proxies))
 	case sub == "REPORT" && len(args) == 2:
 		c.report(args[1])
 	case sub == "VERDICT" && len(args) == 3:
@@ -87,12 +89,12 @@ func (c *conn) watch(name string, description []string) {
 	if !c.flush() {
 		return
 	}
-	from := &watcher{user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
+	from := &watcher{group: name, user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
 	s.watchers.set(name, from, true)
 	defer s.watchers.set(name, from, false)
 	gone := make(chan struct{})
 	c.feeding.Add(1)
-	go func() { defer c.feeding.Done(); defer close(gone); io.Copy(from, c.nc) }()
+	go func() { defer c.feeding.Done(); defer close(gone); s.watchers.running.follow(from, c.nc) }()
 	defer c.feeding.Wait()
 	defer c.nc.Close()
 	w := s.Machine.Watch(name)

@@ -15,7 +15,7 @@ import (
 // tokenCommands are all that such a proxy may run. The value says whether the first argument names a group.
 var tokenCommands = map[string]bool{
 	"ping": false, "info": false, "holdfast|hello": false,
-	"holdfast|watch": true, "holdfast|outage": true, "holdfast|failovers": true,
+	"holdfast|watch": true, "holdfast|proxies": true, "holdfast|outage": true, "holdfast|failovers": true,
 }
 
 // identify waits for the TLS handshake, and notes what it says about the peer. It reports whether to serve the peer.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,11 +27,13 @@ type watchers struct {
 	mu      sync.Mutex
 	byGroup map[string]map[*watcher]bool
 	lists   map[string]roster.List // caches the result of Server.LiveProxies
+	running runningProxies
 }
 
 // watcher is the sender of HOLDFAST WATCH.
 type watcher struct {
 	group.Proxy // zero for a tool, such as `holdfast status`
+	group       string
 	user        *acl.User
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
 }
@@ -73,7 +74,7 @@ func (c *conn) asBearer(p group.Proxy, g *group.Group) group.Proxy {
 		return p
 	}
 	_, port, _ := net.SplitHostPort(p.Addr)
-	p.ID = fmt.Sprintf("%s/%.8x", c.bearer.Token, sha256.Sum256([]byte(c.bearer.Key))) // the key lasts, but must not be shown
+	p.ID = c.bearer.ProxyID()
 	p.Token, p.Addr, p.Machine = c.bearer.Token, net.JoinHostPort(c.remoteHost(), port), ""
 	p.Sidecar = p.Sidecar || g.HasToken(p.Token) && g.Tokens[protocol.TokenName(p.Token)].Reusable
 	if version.Compare("go"+p.Version, "go"+protocol.CapRelease030) < 0 {

@@ -144,7 +144,7 @@ func (a *access) mayWait(cmd *command.Command) (refusal []byte, known bool) {
 	if cmd.Name == "waitaof" {
 		request = []string{"WAITAOF", "0", "0", "0"}
 	}
-	a.askPermission(false, request...)
+	a.askPermission(a.client.queues.anyMaster(), false, request...)
 	return nil, false
 }
 
@@ -163,7 +163,7 @@ var permissionProbes = map[string][]string{
 
 // concernsOthers reports whether a command inspects or affects other clients.
 func concernsOthers(cmd *command.Command) bool {
-	return cmd.Full == "client|kill" || cmd.Full == "client|list" || cmd.Full == "client|unblock"
+	return gathered[cmd.Full].merge != nil
 }
 
 // checkedElsewhere reports whether the proxy can skip asking the master if the user may run a command,
@@ -198,15 +198,44 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 	case cmd.Full == "client|kill":
 		form = append(killedUsers(args), form[2:]...)
 	}
-	a.askPermission(!others, form...)
+	at := a.client.queues.anyMaster()
+	if eng := at.loop.engine; others && at.isDown() && eng.peers.Name() != "" {
+		if a.isAdministrator() {
+			return nil, true
+		}
+		at = standIn(at)
+	}
+	a.askPermission(at, !others, form...)
 	return nil, false
+}
+
+// isAdministrator reports, without a node, whether the user may do everything: the master has said so lately, or the
+// client has the password of the default user as which the proxy itself logs in.
+func (a *access) isAdministrator() bool {
+	set, eng := a.client.queues, a.client.loop.engine
+	if !a.authenticated || set.rights.known && !set.rights.all {
+		return false
+	}
+	lately := probedRight{askedAt: set.rights.askedAt, userChanges: set.rights.userChanges}.isFresh(eng)
+	return set.rights.all && lately || set.key.cred == eng.own && eng.own.UserName() == "default"
+}
+
+// standIn returns a replica that can test a user's rights while the master is down, or else the master.
+func standIn(master *nodeQueue) *nodeQueue {
+	for _, nq := range master.pool.replicas {
+		if nq.ready() {
+			return nq
+		}
+		nq.dialReplica()
+	}
+	return master
 }
 
 // askPermission finds out whether the session's user may make the current request, by sending a test
 // command to the master. The form argument holds that command's words. If the master does not answer,
 // the request is permitted only if urgent is true.
-func (a *access) askPermission(urgent bool, form ...string) {
-	a.client.ask(a.client.queues.anyMaster(), urgent, func(frame []byte) {
+func (a *access) askPermission(at *nodeQueue, urgent bool, form ...string) {
+	a.client.ask(at, urgent, func(frame []byte) {
 		a.permissionKnown = true
 		switch {
 		case refusesUser(frame), bytes.HasPrefix(frame, []byte("-ERR No such user ")):
@@ -221,11 +250,10 @@ func (a *access) askPermission(urgent bool, form ...string) {
 // these users exist.
 func killedUsers(args [][]byte) []string {
 	form := []string{"CLIENT", "KILL"}
-	for i := 2; i+1 < len(args); i += 2 {
-		if is(args[i], "user") {
-			form = append(form, "USER", string(args[i+1]))
-		}
-	}
+	_, _ = command.ParseClientKill(args[2:], func(user string) bool { // mergeKill reports the error
+		form = append(form, "USER", user)
+		return true
+	})
 	return form
 }
 

@@ -5,6 +5,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/rehearsal"
+	"holdfast/proxy/internal/reload"
 )
 
 // client is one application connection.
@@ -17,6 +18,7 @@ type client struct {
 	conn     *netio.Conn
 	requests resp.Requests
 	input    inputOffsets
+	totals   reload.Totals
 
 	router    *router          // sends requests to the shards of a cluster; nil without a cluster
 	rehearsal *rehearsal.Judge // nil unless cluster-rehearsal is on
@@ -106,6 +108,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				c.stall(len(in) - off)
 				break
 			}
+			c.totals.Commands++
 			c.access.queryUnanswered = false
 			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
 				c.lookup.release()
@@ -116,6 +119,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 			}
 		}
 		off += n
+		c.totals.NetIn += uint64(n)
 	}
 	if c.stalled || c.reserved != nil {
 		reserveLookup(c, in[off:])
@@ -137,6 +141,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 func (c *client) receive(qc *queueConn, b []byte, n int) {
 	if len(b) >= directReply && takesDirectReplies(c) {
 		c.conn.Forward(qc.nc, b)
+		c.totals.NetOut += uint64(len(b))
 		c.loop.memory.spend(len(b))
 	} else if len(b) > 0 {
 		c.write(b)
@@ -210,6 +215,7 @@ func (c *client) write(b []byte) {
 		c.completion.reply = append(c.completion.reply, b...)
 	default:
 		c.conn.Write(b)
+		c.totals.NetOut += uint64(len(b))
 	}
 	c.loop.memory.spend(len(b))
 }

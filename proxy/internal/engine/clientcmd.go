@@ -50,7 +50,11 @@ func (s *session) clientSetInfo(args [][]byte) []byte {
 }
 
 func (c *client) clientInfo(args [][]byte) bool {
-	return c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", c.describe(len(resp.AppendRequest(nil, args)))+"\n"))
+	size := len(resp.AppendRequest(nil, args))
+	c.totals.NetIn += uint64(size) // as in Redis, the bytes include this request, which Data counts later
+	line := c.describe(size)
+	c.totals.NetIn -= uint64(size)
+	return c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", line+"\n"))
 }
 
 func (s *session) clientNoEvict(args [][]byte) []byte {
@@ -100,8 +104,8 @@ func (s *session) clientHelp([][]byte) []byte {
 		"GETNAME", "    Return the name of the current connection.",
 		"ID", "    Return the ID of the current connection.",
 		"INFO", "    Return information about the current client connection.",
-		"KILL <option> ...", "    Kill connections made to this proxy. Options are ADDR, LADDR, ID, USER, TYPE, MAXAGE, SKIPME.",
-		"LIST [options ...]", "    Return information about the clients of this proxy. Options are TYPE and ID.",
+		"KILL [LOCAL] <option> ...", "    Kill connections; with LOCAL, only at this proxy. Options are ADDR, LADDR, ID, USER, TYPE, MAXAGE, SKIPME.",
+		"LIST [LOCAL] [options ...]", "    Describe the clients; with LOCAL, only those of this proxy. Options are TYPE and ID.",
 		"REPLY (ON|OFF|SKIP)", "    Control the replies sent to the current connection.",
 		"SETNAME <name>", "    Assign the name <name> to the current connection.",
 		"HELP", "    Print this help.",
@@ -174,11 +178,17 @@ func (c *client) describe(asking int) string {
 	if c.lastCommand != nil {
 		cmd = c.lastCommand.Full
 	}
+	proxy := c.loop.engine.peers.Name()
+	if proxy != "" {
+		proxy = " proxy=" + proxy
+	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
-		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
+		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s"+
+		" tot-net-in=%d tot-net-out=%d tot-cmds=%d%s",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.Name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
 		c.queues.key.DB, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
-		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion)
+		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion,
+		c.totals.NetIn, c.totals.NetOut, c.totals.Commands, proxy)
 }
 
 // flagLetters returns the flags field of CLIENT LIST.

@@ -1,159 +1,103 @@
 package engine
 
 import (
-	"context"
+	"cmp"
 	"fmt"
-	"sort"
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/peers"
 )
 
-// askLoops calls part(l) on every event loop l. It then calls answer(all) with the combined results,
-// on the client's own loop. The client's further requests wait until then.
-func (c *client) askLoops(part func(l *loop) []string, answer func(all []string)) bool {
-	loops := c.loop.engine.allLoops()
-	parts := make(chan []string, len(loops))
-	for _, l := range loops {
-		l.io.Post(func() { parts <- part(l) })
-	}
-	c.suspend()
-	c.loop.engine.tasks.Go(func(ctx context.Context) {
-		var all []string
-		for range loops {
-			select {
-			case some := <-parts:
-				all = append(all, some...)
-			case <-ctx.Done():
-				return
+// minClientID is far above the IDs of 0.2.0, which counts from 1.
+const minClientID = 1 << 40
+
+// firstClientID returns where a proxy begins to count. Two proxies with a million connections each overlap with a
+// probability below 1e-9, and neither a missing nor a new master affects that. IDs stay below 2^53, so they fit a double.
+func firstClientID() int64 {
+	id := minClientID + rand.Int64N(1<<52)
+	return id - id%840 // remainders choose links and replicas, which should not vary from start to start
+}
+
+// matching calls line for each client that f selects, on that client's loop, and joins the results.
+func (eng *Engine) matching(f command.ClientFilter, caller *client, line func(*client) string) string {
+	var mu sync.Mutex
+	var all []string
+	eng.sumLoops(func(l *loop) int {
+		var lines strings.Builder
+		now := eng.clock.now()
+		for _, c := range l.clients {
+			if !c.conn.Closed() && f.Matches(command.Client{ID: c.id, Age: int64(now-c.connectedAt) / 1000, Addr: fmt.Sprint(c.conn.RemoteAddr()),
+				LocalAddr: fmt.Sprint(c.conn.LocalAddr()), User: c.queues.key.cred.UserName(), Type: c.kindName(), IsCaller: c == caller}) {
+				lines.WriteString(line(c))
 			}
 		}
-		c.loop.io.Post(func() {
-			c.proceed()
-			answer(all)
-		})
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, lines.String())
+		return 0
 	})
-	return true
+	mu.Lock()
+	defer mu.Unlock()
+	return strings.Join(all, "")
 }
 
-// clientList handles CLIENT LIST [TYPE type] [ID id …]. The reply covers the clients of all event
-// loops.
-func (c *client) clientList(args [][]byte) bool {
-	if c.pending > 0 {
-		return false
-	}
-	f, err := command.ParseClientList(args[2:])
+func listPart(eng *Engine, q peers.Question, caller *client) string {
+	f, err := command.ParseClientList(byteArgs(q.Args[2:]))
 	if err != nil {
-		return c.reply(appendError(err.Error()))
-	}
-	size := len(resp.AppendRequest(nil, args))
-	describe := func(x *client) string {
-		if x == c {
-			return x.describe(size)
-		}
-		return x.describe(0)
-	}
-	return c.askLoops(func(l *loop) []string { return l.matching(f, c, describe) }, func(lines []string) {
-		sort.Slice(lines, func(i, j int) bool { return lineID(lines[i]) < lineID(lines[j]) })
-		c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", strings.Join(append(lines, ""), "\n")))
-	})
-}
-
-func lineID(line string) int64 {
-	id, _ := strconv.ParseInt(strings.TrimPrefix(line[:strings.IndexByte(line, ' ')], "id="), 10, 64)
-	return id
-}
-
-// matches reports whether the options of a caller's CLIENT LIST or CLIENT KILL select c.
-func matches(f command.ClientFilter, c, caller *client) bool {
-	return f.Matches(command.Client{ID: c.id, Age: int64(c.loop.engine.clock.now()-c.connectedAt) / 1000, Addr: fmt.Sprint(c.conn.RemoteAddr()),
-		LocalAddr: fmt.Sprint(c.conn.LocalAddr()), User: c.queues.key.cred.UserName(), Type: c.kindName(), IsCaller: c == caller})
-}
-
-// matching calls the given function for each client of this loop that matches f, and returns the
-// results.
-func (l *loop) matching(f command.ClientFilter, caller *client, what func(*client) string) []string {
-	var all []string
-	for _, c := range l.clients {
-		if matches(f, c, caller) {
-			all = append(all, what(c))
-		}
-	}
-	return all
-}
-
-// clientKill handles CLIENT KILL addr, or CLIENT KILL with options.
-func (c *client) clientKill(args [][]byte) bool {
-	if c.pending > 0 {
-		return false
-	}
-	f, err := command.ParseClientKill(args[2:], func(string) bool { return true }) // the master has checked the user
-	if err != nil {
-		return c.reply(appendError(err.Error()))
-	}
-	itself := false // a client that kills itself is closed after the reply
-	kill := func(victim *client) string {
-		if victim == c {
-			itself = true
-		} else {
-			victim.conn.Close()
-		}
 		return ""
 	}
-	return c.askLoops(func(l *loop) []string { return l.matching(f, c, kill) }, func(killed []string) {
-		switch {
-		case !f.OldForm:
-			c.reply(resp.AppendInt(nil, int64(len(killed))))
-		case len(killed) == 0:
-			c.reply(appendError("ERR No such client"))
-		default:
-			c.reply(ok)
+	return eng.matching(f, caller, func(c *client) string {
+		if c == caller {
+			return c.describe(len(resp.AppendCommand(nil, q.Args...))) + "\n"
 		}
-		if itself {
-			c.closeWhenAnswered()
-		}
+		return c.describe(0) + "\n"
 	})
 }
 
-// clientUnblock handles CLIENT UNBLOCK. The node knows the blocked client by the id of its dedicated
-// connection.
-func (c *client) clientUnblock(args [][]byte) bool {
-	if c.pending > 0 {
-		return false
+// mergeList answers CLIENT LIST with the clients of the proxies that answer in time.
+func mergeList(g *gathering) []byte {
+	f, err := command.ParseClientList(byteArgs(g.args[2:]))
+	if err != nil {
+		return appendError(err.Error())
 	}
-	if len(args) > 4 {
-		return c.reply(appendError("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try CLIENT HELP."))
-	}
-	if len(args) == 4 && !is(args[3], "timeout") && !is(args[3], "error") {
-		return c.reply(appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
-	}
-	rest := copyArgs(args[3:])
-	id, okay := integer(args[2])
-	if !okay {
-		return c.reply(appendError("ERR value is not an integer or out of range"))
-	}
-	var round *waitRound // set by the victim's loop
-	find := func(l *loop) []string {
-		victim := l.clients[id]
-		if victim == nil || victim.current == nil || !victim.current.dedicated || victim.current.conn == nil {
-			return nil
+	g.alone = g.alone || f.Local
+	return g.engine.lists.Do(fmt.Sprint(g.proto, g.alone, f), func() []byte {
+		r := g.askEnlisted("")
+		if r.TooLarge {
+			return appendError("ERR the list of the group's clients is too large for this proxy's memory limit. Use TYPE, ID or CLIENT LIST LOCAL")
 		}
-		round = victim.wait.round
-		return []string{itoa(int(victim.current.conn.clientID)), itoa(victim.current.shard.index)}
-	}
-	return c.askLoops(find, func(found []string) {
-		if len(found) == 0 {
-			c.reply(resp.AppendInt(nil, 0))
-			return
+		var text strings.Builder
+		for _, line := range clientLines(r) {
+			text.WriteString(line.text)
 		}
-		request := append([]string{"CLIENT", "UNBLOCK", found[0]}, rest...)
-		shard, _ := integer([]byte(found[1]))
-		if int(shard) >= len(c.queues.pools) { // this loop has not seen the shard yet
-			c.reply(resp.AppendInt(nil, 0))
-			return
-		}
-		c.enqueue(c.queues.pools[shard].master, entry{client: c, repliesLeft: 1, kind: kindRead, extra: round.noticeUnblock()}, resp.AppendCommand(nil, request...))
+		return resp.AppendVerbatim(nil, g.proto, "txt", text.String())
 	})
+}
+
+// clientLine is a line of a proxy's answer that begins with a client's ID.
+type clientLine struct {
+	id   int64
+	text string
+	from *peers.Answer
+}
+
+// clientLines returns the lines of all answers by rising ID. A client that both processes of a reload report has one.
+func clientLines(r peers.Result) (lines []clientLine) {
+	for i, a := range r.Answers {
+		for text := range strings.Lines(a.Text) {
+			field, _, _ := strings.Cut(text, " ")
+			if id, err := strconv.ParseInt(strings.TrimPrefix(field, "id="), 10, 64); err == nil {
+				lines = append(lines, clientLine{id, text, &r.Answers[i]})
+			}
+		}
+	}
+	order := func(a, b clientLine) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.from.ID, b.from.ID)) }
+	slices.SortFunc(lines, order)
+	return slices.CompactFunc(lines, func(a, b clientLine) bool { return order(a, b) == 0 })
 }

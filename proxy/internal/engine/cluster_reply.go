@@ -153,11 +153,13 @@ func (r *router) deliver(reply []byte, qc *queueConn) {
 	case muted || len(reply) == 0:
 	case len(reply) >= directReply && qc != nil && takesDirectReplies(c):
 		c.conn.Forward(qc.nc, reply)
+		c.totals.NetOut += uint64(len(reply))
 		c.loop.memory.spend(len(reply))
 	case r.queued > 0 && takesDirectReplies(c):
 		// Other nodes may answer the rest of the pipeline in this loop iteration. One write then carries
 		// all the replies.
 		c.conn.SetBufLater(append(bufpool.Grow(c.conn.Buf(), len(reply)), reply...))
+		c.totals.NetOut += uint64(len(reply))
 		c.loop.memory.spend(len(reply))
 	default:
 		c.write(reply)

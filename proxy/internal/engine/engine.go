@@ -15,6 +15,7 @@ import (
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/peers"
 	"holdfast/proxy/internal/rehearsal"
 	"holdfast/proxy/internal/route"
 	"holdfast/proxy/internal/scripts"
@@ -71,6 +72,10 @@ type Engine struct {
 	lastActivity lastActivity
 	quiescing    atomic.Bool // see QuiesceFloating
 
+	peers      peers.Peers
+	lists      peers.Shared // of CLIENT LIST
+	groupCount groupCount
+
 	masterOnly     masterOnly
 	newSubscribers atomic.Int32  // number of new subscribers still connecting to the master; PUBLISH waits for them (pubsub_resubscription.go)
 	hubs           atomic.Int32  // number of hubs in all loops
@@ -104,6 +109,10 @@ func New(s Shared) *Engine {
 	}
 	// Requests that wait for a master get at most half of the clients' memory, so that they alone cannot cause evictions.
 	eng.hold.maxBytes, eng.hold.maxCommands = min(cfg.HoldMaxBytes, eng.clientBudgets()[processBudget]/2), int64(cfg.HoldMaxCommands)
+	eng.nextID.Store(firstClientID())
+	eng.peers.Nodes = s.Nodes
+	eng.peers.Answer = func(q peers.Question) string { return eng.partAfterArrivals(q, nil) }
+	eng.peers.Budget = func() int64 { return eng.clientBudgets()[processBudget] / 4 } // merging makes three copies
 	s.Settings.OnChange, s.Settings.OnPause = eng.applySettings, eng.notePause
 	return eng
 }

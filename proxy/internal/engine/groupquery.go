@@ -26,12 +26,13 @@ import (
 // groupQuery is a client's request for statistics, such as INFO, whose reply has to cover the master
 // and all replicas. The replicas are queried after the master has replied.
 type groupQuery struct {
-	engine *Engine
-	group  *topology.Topology
-	as     nodeconn.Credentials
-	proto  int
-	args   []string
-	master resp.Value // the master's reply
+	engine  *Engine
+	group   *topology.Topology
+	as      nodeconn.Credentials
+	proto   int
+	args    []string
+	proxies *gathering
+	master  resp.Value // the master's reply
 }
 
 // groupAnswers holds the functions that build merged replies, by command ID. They run outside the event
@@ -84,6 +85,7 @@ func (c *client) askGroup(pool *queuePool, cmd *command.Command, args [][]byte, 
 			c.proceed()
 			return nil, false
 		}
+		q.proxies = newGathering(c, byteArgs(q.args[:1]))
 		eng.tasks.Go(func(context.Context) {
 			reply := groupAnswers[cmd.ID](q)
 			c.loop.io.Post(func() {
@@ -153,6 +155,7 @@ func answerInfo(q *groupQuery) []byte {
 	if q.engine.readsAtReplicas(q.group) {
 		info = q.engine.monitor.Totals.Complete(info)
 	}
+	info = q.engine.groupCount.addTo(info, q.proxies)
 	return resp.AppendVerbatim(nil, q.proto, "txt", q.engine.describeClients(info, q.engine.takeCensus()))
 }
 

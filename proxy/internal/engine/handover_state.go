@@ -21,7 +21,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	now, key := c.loop.engine.clock.now(), c.queues.key
 	s := &reload.Client{
 		ID: c.id, Key: key.state(c.loop.engine),
-		Authenticated: c.access.authenticated, Options: c.Options,
+		Authenticated: c.access.authenticated, Options: c.Options, Totals: c.totals,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
 		Watching: c.tx.watching(), WatchLost: c.tx.watched == multi.Lost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
 		UserGeneration: uint64(c.generation),
@@ -89,7 +89,7 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *client {
 	eng, now := l.engine, l.engine.clock.now()
 	c := newClient(l, nc, now-s.ConnectedMS)
-	c.lastActive = now - s.IdleMS
+	c.lastActive, c.totals = now-s.IdleMS, s.Totals
 	if !eng.reload.otherData {
 		c.reads.observe(l.anyShard(), s.Seen)
 	}

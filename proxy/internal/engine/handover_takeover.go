@@ -15,7 +15,9 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
 	eng.masterOnly.otherProcess.Store(true)
 	eng.reload.adopting.Store(true)
 	eng.reload.lastID, eng.reload.otherData, eng.reload.otherKind = w.NextID, otherData, (w.Cluster != nil) != eng.sharded
-	eng.nextID.Store(w.NextID)
+	if w.NextID >= minClientID {
+		eng.nextID.Store(w.NextID)
+	}
 	eng.counters.store(w.Counters)
 	eng.scripts.Restore(w.Scripts)
 	if w.PausedMS > 0 {

@@ -154,6 +154,7 @@ func (d *delayedMessages) deliver(n int) {
 	c := d.client
 	if n > 0 && !c.closed {
 		c.conn.Write(d.frames[:n])
+		c.totals.NetOut += uint64(n)
 	}
 	if d.frames, d.covered = d.frames[n:], 0; len(d.frames) == 0 && c.delayed == d {
 		c.delayed, d.frames = nil, nil

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"sync/atomic"
 
@@ -98,14 +99,15 @@ func (x *trackingChange) findTarget(apply func()) bool {
 	}
 	var found atomic.Pointer[client]
 	c, id := x.client, x.to.id
-	find := func(l *loop) []string {
+	find := func(l *loop) int {
 		if to := l.clients[id]; to != nil {
 			to.isRedirectTarget = true
 			found.Store(to)
 		}
-		return nil
+		return 0
 	}
-	return c.askLoops(find, func([]string) {
+	finish := func() {
+		c.proceed()
 		switch x.to.target = found.Load(); {
 		case c.closed:
 		case x.to.target == nil:
@@ -113,7 +115,13 @@ func (x *trackingChange) findTarget(apply func()) bool {
 		default:
 			apply()
 		}
+	}
+	c.suspend()
+	c.loop.engine.tasks.Go(func(context.Context) {
+		c.loop.engine.sumLoops(find)
+		c.loop.io.Post(finish)
 	})
+	return true
 }
 
 // send queues the request on the client's dedicated connection.

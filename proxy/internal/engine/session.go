@@ -46,9 +46,9 @@ var handlers = byID(map[string]func(c *client, args [][]byte) bool{
 	"client":    onSession((*session).clientUnknown),
 	"client|id": onSession((*session).clientID), "client|getname": onSession((*session).clientGetName),
 	"client|setname": onSession((*session).clientSetName), "client|setinfo": onSession((*session).clientSetInfo),
-	"client|info": (*client).clientInfo, "client|list": (*client).clientList, "client|kill": (*client).clientKill,
+	"client|info":  (*client).clientInfo,
 	"client|reply": onSession((*session).clientReply), "client|no-evict": onSession((*session).clientNoEvict), "client|help": onSession((*session).clientHelp),
-	"client|unblock": (*client).clientUnblock, "client|capa": onSession((*session).clientCapa),
+	"client|capa": onSession((*session).clientCapa),
 })
 
 // onSession adapts a function that needs only the session to the signature used in the handlers table.
@@ -101,7 +101,10 @@ func (c *client) answer(cmd *command.Command, args [][]byte) bool {
 		return true
 	}
 	c.loop.stats.Local++
-	return handlers[cmd.ID](c, args)
+	if handle := handlers[cmd.ID]; handle != nil {
+		return handle(c, args)
+	}
+	return c.pending == 0 && newGathering(c, args).start(gathered[cmd.Full].merge)
 }
 
 // whileSubscribed answers a command from a subscribed RESP2 client, which may run only a few commands.

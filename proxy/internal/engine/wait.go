@@ -46,19 +46,6 @@ type waitRound struct {
 	unblocked atomic.Bool // CLIENT UNBLOCK, from any event loop, has ended one of the round's requests
 }
 
-// noticeUnblock returns the reply hook for a CLIENT UNBLOCK of the round's client. With byOffsets, the master ends
-// only one poll, and the proxy has to end the round. w may be nil.
-func (w *waitRound) noticeUnblock() *extra {
-	if w == nil {
-		return nil
-	}
-	return &extra{onReply: observe(func(reply []byte) {
-		if string(reply) == ":1\r\n" {
-			w.unblocked.Store(true)
-		}
-	})}
-}
-
 // unconfirmedReplies holds the replies that confirm nothing, by command ID. It is nil for other commands.
 var unconfirmedReplies = byID(map[string][]byte{"wait": []byte(":0\r\n"), "waitaof": []byte("*2\r\n:0\r\n:0\r\n")})
 

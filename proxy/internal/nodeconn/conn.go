@@ -53,6 +53,9 @@ func (c *Conn) Do(ctx context.Context, args ...string) (resp.Value, error) {
 // Receive returns a further reply to the last request.
 func (c *Conn) Receive(ctx context.Context) (resp.Value, error) { return c.conn.Receive(ctx) }
 
+// Client returns the connection that Connect has opened.
+func (c *Conn) Client() *client.Conn { return c.conn }
+
 // IsOpen reports whether the last use of the connection has left it intact.
 func (c *Conn) IsOpen() bool { return c.conn != nil && c.conn.Broken() == nil }
 

@@ -33,24 +33,9 @@ func (s *Settings) Run(ctx context.Context, group *topology.Watch, nodes *nodeco
 		if t != nil && t.Serves() {
 			following.Go(func() { s.follow(term, nodes.To(t.Master.Addr, nodes.Own)) })
 		}
-		awaitOtherMaster(term, group, t)
+		discovery.AwaitOtherMaster(term, group, t)
 		cancel()
 		following.Wait()
-	}
-}
-
-// awaitOtherMaster waits until a master is serving that was not serving in the topology last, or ctx is done.
-func awaitOtherMaster(ctx context.Context, group *topology.Watch, last *topology.Topology) {
-	for {
-		t, changed := group.Next()
-		if t != nil && t.Serves() && (last == nil || !last.Serves() || !discovery.SameMaster(t, last)) {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 

@@ -17,11 +17,11 @@ import (
 const (
 	anybody    = "auth quit reset "
 	anyUser    = anybody + "hello "
-	onAnyLink  = "holdfast|alone holdfast|cursors holdfast|epoch holdfast|head holdfast|hello holdfast|reach holdfast|replay holdfast|resume holdfast|settings holdfast|user holdfast|watch "
+	onAnyLink  = "holdfast|alone holdfast|answer holdfast|enlist holdfast|cursors holdfast|epoch holdfast|head holdfast|hello holdfast|reach holdfast|replay holdfast|resume holdfast|settings holdfast|user holdfast|watch "
 	ownQueries = "acl|getuser client|id info ping role select "
 	atControl  = "auth holdfast|hello holdfast|watch info ping"
 
-	tokenAtSentinel = "holdfast|failovers holdfast|hello holdfast|outage holdfast|watch info ping "
+	tokenAtSentinel = "holdfast|failovers holdfast|hello holdfast|outage holdfast|proxies holdfast|watch info ping "
 	userAtSentinel  = anyUser + tokenAtSentinel + "acl|getuser client|id holdfast|introduce role sentinel|ckquorum sentinel|master"
 )
 
@@ -29,6 +29,7 @@ const (
 var arguments = map[string]string{
 	"acl|getuser": "default", "info": "everything", "sentinel|master": "mymaster", "sentinel|ckquorum": "mymaster", "sentinel|raft": "REMOVE s1",
 	"holdfast|failovers": "mymaster", "holdfast|outage": "mymaster {}", "holdfast|lastid": "app:key",
+	"holdfast|proxies": "mymaster", "holdfast|gather": "key ticket step CLIENT UNBLOCK 1",
 }
 
 var (

@@ -1,0 +1,79 @@
+package engine
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/backend/resp"
+	"holdfast/proxy/internal/peers"
+)
+
+// mergeUnblock answers CLIENT UNBLOCK. It asks the other proxies only about a client that this one does not have.
+func mergeUnblock(g *gathering) []byte {
+	args := byteArgs(g.args)
+	switch _, isID := integer(args[2]); {
+	case len(args) > 4:
+		return appendError("ERR unknown subcommand or wrong number of arguments for '" + g.args[1] + "'. Try CLIENT HELP.")
+	case len(args) == 4 && !is(args[3], "timeout") && !is(args[3], "error"):
+		return appendError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+	case !isID:
+		return appendError("ERR value is not an integer or out of range")
+	}
+	outcome := unblockAs(g.engine, g.args, g)
+	if outcome == "" && !g.alone {
+		r := g.ask("")
+		outcome = slices.MaxFunc(r.Answers, func(a, b peers.Answer) int { return strings.Compare(a.Text, b.Text) }).Text
+		if gaps := gapsIn(r); outcome == "" && gaps != nil {
+			outcome = strings.Join(gaps, "; ")
+		}
+	}
+	switch outcome {
+	case "", "0":
+		return resp.AppendInt(nil, 0)
+	case "1":
+		return resp.AppendInt(nil, 1)
+	}
+	return appendError("ERR the client may still be blocked: " + outcome)
+}
+
+func unblockPart(eng *Engine, q peers.Question, _ *client) string {
+	return unblockAs(eng, q.Args, nil)
+}
+
+// unblockAs has the node end a client's wait, on a link of the asker or, if that is nil, of the proxy. It returns the
+// node's count or error, or "" if this process does not have the client.
+func unblockAs(eng *Engine, args []string, asker *gathering) string {
+	id, _ := integer([]byte(args[2]))
+	var l *loop
+	var shard int
+	var round *waitRound
+	var idAtNode int64 // the node knows the client by its dedicated connection
+	found := eng.sumLoops(func(at *loop) int {
+		c := at.clients[id]
+		if c == nil {
+			return 0
+		}
+		if nq := c.current; nq != nil && nq.dedicated && nq.conn != nil {
+			l, shard, round, idAtNode = at, nq.shard.index, c.wait.round, nq.conn.clientID
+		}
+		return 1
+	})
+	if found == 0 {
+		return ""
+	} else if l == nil {
+		return "0"
+	}
+	key := sessionKey{Selection: defaults, cred: eng.own}
+	if asker != nil && shard < asker.shards {
+		l, key = asker.caller.loop, asker.key
+	}
+	via := func() *nodeQueue { return l.shards[shard].poolFor(key).master }
+	v, err := l.request(eng.tasks.Context(), via, append([]string{"CLIENT", "UNBLOCK", itoa(int(idAtNode))}, args[3:]...)...)
+	if err != nil {
+		return err.Error()
+	}
+	if v.Int == 1 && round != nil {
+		round.unblocked.Store(true)
+	}
+	return itoa(int(v.Int))
+}

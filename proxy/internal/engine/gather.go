@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"holdfast/backend/command"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/peers"
+	"holdfast/proxy/internal/tasks"
+)
+
+// gatheredCommand is a command whose reply covers all proxies of a group. Both functions run outside the event loops.
+type gatheredCommand struct {
+	// part returns one process's answer. caller is the asking client at its own proxy, and nil at the others.
+	part func(eng *Engine, q peers.Question, caller *client) string
+	// merge runs at the caller's proxy once the caller's rights are checked. It calls ask, and returns the reply.
+	merge func(g *gathering) []byte
+}
+
+// gathered holds these commands by full name. route.exceptions must give those with a merge function the class Session.
+var gathered map[string]gatheredCommand
+
+func init() {
+	gathered = map[string]gatheredCommand{
+		"client|list":    {part: listPart, merge: mergeList},
+		"client|kill":    {part: killPart, merge: mergeKill},
+		"client|unblock": {part: unblockPart, merge: mergeUnblock},
+		"info":           {part: countPart},
+	}
+}
+
+const (
+	// gatherWait is how long the proxies have to answer. It leaves time to reply within a second.
+	gatherWait = 850 * time.Millisecond
+	// arrivalWait is how long the new process of a reload delays its answer while the old one runs. The old one answers
+	// at once, so a client on its way between them is seen by one of them or by both.
+	arrivalWait = 400 * time.Millisecond
+)
+
+// gathering is one client's request to all proxies.
+type gathering struct {
+	engine   *Engine
+	caller   *client // only its loop may use the fields
+	callerID int64
+	args     []string
+	proto    int
+	key      sessionKey
+	group    *topology.Topology
+	shards   int // how many the caller's loop knows
+
+	wait       time.Duration // for the proxies, and again for the sentinels
+	alone      bool          // only this process is asked: the back end relays nothing, or the caller wants it so
+	masterDown bool
+	hangsUp    bool // the caller is closed after the reply
+}
+
+func newGathering(c *client, args [][]byte) *gathering {
+	nq := c.queues.anyMaster()
+	relays := c.loop.engine.source.GroupID() != "" || c.loop.engine.peers.Name() != ""
+	if nq.ready() {
+		relays = nq.conn.hello.Can(protocol.CapRelease030)
+	}
+	return &gathering{engine: c.loop.engine, caller: c, callerID: c.id, args: copyArgs(args), proto: c.proto(), key: c.queues.key,
+		group: nq.shard.topology, shards: len(c.loop.shards), wait: gatherWait, alone: !relays, masterDown: nq.isDown()}
+}
+
+// start replies with the result of merge. The caller, which must have no pending requests, waits until then.
+func (g *gathering) start(merge func(*gathering) []byte) bool {
+	c := g.caller
+	c.suspend()
+	g.engine.tasks.Go(func(context.Context) {
+		reply := merge(g)
+		c.loop.io.Post(func() {
+			c.proceed()
+			if c.reply(reply); g.hangsUp {
+				c.closeWhenAnswered()
+			}
+		})
+	})
+	return true
+}
+
+// ask returns the answers of all proxies to the caller's request, and names those without one.
+func (g *gathering) ask(step string) peers.Result {
+	r := g.askEnlisted(step)
+	if !g.alone {
+		ctx, cancel := context.WithTimeout(g.engine.tasks.Context(), g.wait)
+		defer cancel()
+		g.engine.peers.AddAbsent(ctx, g.engine.cfg.Group, &r)
+	}
+	return r
+}
+
+// askEnlisted is ask without the sentinels, so it overlooks the proxies that the master does not know.
+func (g *gathering) askEnlisted(step string) peers.Result {
+	eng, q := g.engine, peers.Question{Step: step, Args: g.args}
+	if g.alone {
+		return eng.peers.Alone(eng.partOf(q, g.caller))
+	}
+	own := func() string { return eng.partAfterArrivals(q, g.caller) }
+	if g.masterDown {
+		r := eng.peers.Alone(own())
+		r.Err = peers.ErrNoMaster
+		return r
+	}
+	ctx, cancel := context.WithTimeout(eng.tasks.Context(), g.wait)
+	defer cancel()
+	return eng.peers.Ask(ctx, g.send, q, own)
+}
+
+// send is the peers.Sender. It uses the caller's link, because its password may no longer be valid for a new one.
+func (g *gathering) send(ctx context.Context, args ...string) (resp.Value, error) {
+	l := g.caller.loop
+	return l.request(ctx, func() *nodeQueue { return l.queueSetFor(g.key).anyMaster() }, args...)
+}
+
+// request sends args at most once on the node queue that via returns, and waits for the reply. Only via runs on the loop.
+func (l *loop) request(ctx context.Context, via func() *nodeQueue, args ...string) (resp.Value, error) {
+	ctx, fail := context.WithTimeout(ctx, max(l.engine.cfg.HoldTimeout, gatherWait))
+	defer fail()
+	replies := make(chan resp.Value, 1)
+	l.io.Post(func() {
+		via().pushOwn(resp.AppendCommand(nil, args...), 1, func(frame []byte) {
+			v, _ := resp.Parse(frame)
+			tasks.TrySend(replies, v)
+		}, fail)
+	})
+	select {
+	case v := <-replies:
+		return v, v.Err()
+	case <-ctx.Done():
+		return resp.Value{}, errors.New("the master did not answer")
+	}
+}
+
+// AnswerPeers answers the questions of the other proxies of a group until ctx is done.
+func (eng *Engine) AnswerPeers(ctx context.Context, group *topology.Watch) { eng.peers.Run(ctx, group) }
+
+func (eng *Engine) partAfterArrivals(q peers.Question, caller *client) string {
+	for began := time.Now(); eng.reload.adopting.Load() && q.Step != countStep && time.Since(began) < arrivalWait; {
+		time.Sleep(arrivalRetry)
+	}
+	return eng.partOf(q, caller)
+}
+
+func (eng *Engine) partOf(q peers.Question, caller *client) string {
+	if cmd := command.Find(byteArgs(q.Args)); cmd != nil && gathered[cmd.Full].part != nil {
+		return gathered[cmd.Full].part(eng, q, caller)
+	}
+	return ""
+}
+
+func byteArgs(words []string) (args [][]byte) {
+	for _, w := range words {
+		args = append(args, []byte(w))
+	}
+	return args
+}
