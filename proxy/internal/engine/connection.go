@@ -82,6 +82,7 @@ func (nq *nodeQueue) connected() {
 	nq.closeAtLinkGap(nq.conn, "the proxy was not connected to a master")
 	nq.closeAfterGap(nq.attempts.reason)
 	nq.attempts.noteOpen()
+	nq.applicant = nil
 	if nq.leadsToMaster() {
 		nq.shard.unreachable = false
 		nq.shard.noteMasterProcess(nq.conn)

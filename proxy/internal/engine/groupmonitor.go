@@ -22,6 +22,7 @@ type groupMonitor struct {
 	taps     map[string]*tap // by address
 	timer    *netio.Timer
 	okBy     time.Time // zero once the client has its OK
+	quiet    bool      // the master runs 0.2.0, so rule 3 does not apply
 	complete bool      // rule 4 does not apply; counted in masterOnly.tapped
 }
 
@@ -86,11 +87,12 @@ func (m *groupMonitor) check() {
 		defer c.proceed()
 		c.write(ok)
 	}
+	if own.ready() {
+		m.quiet = !own.conn.senders.wanted
+	}
 	m.report(&m.master, own, own.ready() && !own.restorer.Missing())
 	for _, t := range m.taps {
-		if !t.old {
-			m.report(&t.coverage, t.nq, t.live)
-		}
+		m.report(&t.coverage, t.nq, t.live)
 	}
 	m.okBy = time.Time{}
 }
@@ -153,7 +155,7 @@ func (m *groupMonitor) report(told *coverage, nq *nodeQueue, live bool) {
 		now, text = coverage{conn: nq.conn}, "the commands at this node are shown from now on; earlier ones may be missing"
 	}
 	first := live && *told == coverage{} && (m.starting() || told == &m.master) // a reload keeps the master's connection
-	if at := time.Now().UnixMicro(); now != *told && !first && m.complete {
+	if at := time.Now().UnixMicro(); now != *told && !first && !m.quiet {
 		m.client.writeMessage(fmt.Appendf(nil, "+%d.%06d [0 %s] \"HOLDFAST\" \"NOTICE\" %q\r\n", at/1e6, at%1e6, nq.addr(), text))
 	}
 	*told = now

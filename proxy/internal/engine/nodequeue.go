@@ -43,6 +43,7 @@ type nodeQueue struct {
 	arriving   bool         // a reload is in progress, and the old proxy process is handing the connection over
 	graceTimer *netio.Timer // limits how long a replaced master may still answer the requests in flight
 	login      login.Status
+	applicant  *client          // whose login has begun the connection attempt, even if it has left since; nil once connected
 	rights     login.Comparison // used only for a replica
 
 	// The subscriptions (pubsub_restore.go).

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"strconv"
 
 	"holdfast/backend/command"
@@ -114,16 +115,16 @@ func (s *senderNotices) number(c *client) int {
 	return now.number
 }
 
-// nameApplicant attributes the handshake's next request, a login, to the first client that waits for the connection.
+// nameApplicant attributes the handshake's next request, a login, to the last client that has asked for the connection.
 func (h *handshake) nameApplicant(qc *queueConn) {
-	nq := qc.nodeQueue
+	nq, c := qc.nodeQueue, qc.nodeQueue.applicant
 	for _, e := range nq.fifo.entries {
-		if c := e.origin().client; c != nil && qc.senders.wanted && nq.set.key.cred.Login {
-			h.applicant = c.id
-			b := append(senderOf(c).AppendIntroduction(qc.nc.Buf(), 1), '@')
-			qc.nc.SetBufLater(append(protocol.AppendSenderRun(b, 1, true, 1), '\n'))
-			return
-		}
+		c = cmp.Or(e.origin().client, c)
+	}
+	if c != nil && qc.senders.wanted && nq.set.key.cred.Login {
+		h.applicant = c.id
+		b := append(senderOf(c).AppendIntroduction(qc.nc.Buf(), 1), '@')
+		qc.nc.SetBufLater(append(protocol.AppendSenderRun(b, 1, true, 1), '\n'))
 	}
 }
 

@@ -57,6 +57,9 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 		nq = bypassGate(c, c.loop.queueSetFor(key).anyMaster())
 		nq = nq.scriptWatch.bypass(nq)
 	}
+	if !nq.ready() {
+		nq.applicant = c
+	}
 	c.suspend()
 	x := &extra{
 		showsNoData: true,

@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
+
+var sharedSubscribers = flag.Bool("names.shared", false, "also test the names of subscribers past the first thousand, which share a connection")
 
 var operator = login{user: "default", password: secret}
 
@@ -102,7 +105,7 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t)
 	ports := []int{g.proxyWithToken("token").Port, g.proxyWithUser("user").Port}
-	strict := g.start("proxy", "group mymaster", "sentinels "+harness.Local(g.sentinel.Port), "password "+secret, "requirepass "+secret, "read-policy master")
+	strict := g.start("proxy", "group mymaster", "sentinels "+harness.Local(g.sentinel.Port), "password "+secret, "requirepass "+secret, "read-policy master", "event-loops 1")
 	for _, n := range g.nodes {
 		g.admin.dial(t, n.Port).want("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 100000 acllog-max-len 10000", "OK")
 	}
@@ -165,6 +168,29 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 	admin.want("SLOWLOG RESET", "OK").want("ACL LOG RESET", "OK").want("ACL LOG", "*0")
 	if strings.Contains(admin.do("SLOWLOG GET -1"), "app:reader") {
 		t.Error("SLOWLOG RESET has left an entry")
+	}
+
+	// Clients come and go, so that their numbers on the connection are used again.
+	clients = nil
+	for i := range 150 {
+		c := dialNamed(t, app, strict.Port, 2, fmt.Sprint("brief-", i))
+		c.want("GET app:"+c.name, "$-1").Close()
+		clients = append(clients, c)
+	}
+	awaitLogs(admin, clients, nil)
+
+	if *sharedSubscribers {
+		for range 1000 {
+			app.dial(t, strict.Port).Inline("SUBSCRIBE app:news")
+		}
+		admin.await("PUBSUB NUMSUB app:news", ":1000")
+		clients = []named{dialNamed(t, app, strict.Port, 2, "shared-1"), dialNamed(t, app, strict.Port, 2, "shared-2")}
+		for _, c := range clients {
+			c.send("SUBSCRIBE app:news;" + kinds["subscriber"])
+		}
+		awaitLogs(admin, clients, clients)
+		admin.want("PUBSUB NUMSUB app:news", ":1001")
+		wantShownOnce(t, g.linesUntilNow(monitor, g.nodes...), clients...)
 	}
 
 	// Similar denials are one entry, which names one of the latest clients.
