@@ -50,7 +50,7 @@ func configSet(s *session, x *commands.Ctx) {
 		x.Err(loadingText)
 		return
 	}
-	if err := n.changeSettings(changes, s.isTrusted(n.Config().EnableProtectedConfigs)); err != nil {
+	if err := n.changeSettings(changes, s.isTrusted(n.Config().EnableProtectedConfigs), conf.FromCommand); err != nil {
 		x.Err("ERR " + err.Error())
 		return
 	}
@@ -59,18 +59,20 @@ func configSet(s *session, x *commands.Ctx) {
 			n.Log.Warn("CONFIG SET " + why)
 		}
 	}
+	n.Settings.NoteCommand(changes...)
 	if s.native && n.setup.SetEndpointSettings(changes) {
 		reportSettings(n)
 	}
 	x.OK()
 }
 
-// changeSettings changes directives all together or not at all. The caller holds the engine lock.
-func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool) error {
+// changeSettings changes directives all together or not at all. Only the values of a command become the
+// group's. The caller holds the engine lock.
+func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool, from conf.Source) error {
 	if err := n.locksOutBySettings(changes); err != nil {
 		return err
 	}
-	before := n.setup.BeforeSettings(changes)
+	before := n.setup.BeforeSettings(changes, from)
 	if err := n.Settings.Set(mayProtected, changes...); err != nil {
 		return err
 	}

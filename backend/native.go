@@ -21,6 +21,7 @@ var nativeRows = []row{
 	{"holdfast|enlist", nativeEnlist},
 	{"holdfast|gather", nativeGather},
 	{"holdfast|answer", nativeAnswer},
+	{"holdfast|config", notForTokens(nativeConfig)},
 	{"holdfast|lastid", nativeLastID},
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},

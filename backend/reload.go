@@ -10,8 +10,8 @@ import (
 	"holdfast/conf"
 )
 
-// Reread reads the configuration file and the ACL file again, and makes their changes as CONFIG SET and ACL
-// SETUSER would. It logs what has changed, and what a restart is needed for. If there is a mistake in one
+// Reread reads the configuration file and the ACL file again, and applies their changes, except to settings
+// for which the group has a value. It logs what has changed, and what a restart is needed for. If there is a mistake in one
 // of the files, nothing changes.
 func (n *Node) Reread() { _ = Reload(n) }
 
@@ -75,8 +75,9 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	if err := n.locksOut(func(next *acl.Users) error { _, err := users.Apply(next); return err }); err != nil {
 		return nil, nil, err
 	}
+	changes = slices.DeleteFunc(changes, func(p conf.Pair) bool { return n.setup.Holds(p.Name) })
 	if len(changes) > 0 {
-		if err := n.changeSettings(changes, true); err != nil {
+		if err := n.changeSettings(changes, true, conf.FromFile); err != nil {
 			return nil, nil, err
 		}
 	}

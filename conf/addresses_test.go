@@ -150,7 +150,7 @@ func TestAnEditThatAFlagOverridesIsReported(t *testing.T) {
 	file := write(t, "node.toml", "hz = 30")
 	s, err := Load[NodeConfig](file, []string{"--hz", "20", "--maxmemory", "1kb"})
 	for _, step := range []struct{ text, want string }{
-		{"hz = 30", ""}, {"hz = 40", "hz is ignored"}, {"hz = 40", "hz is ignored"}, {"maxmemory = 1024", ""}, {"maxmemory = 5", "maxmemory is ignored"},
+		{"hz = 30", "hz is ignored"}, {"hz = 20", ""}, {"hz = 40", "hz is ignored"}, {"hz = 40", "hz is ignored"}, {"maxmemory = 1024", ""}, {"maxmemory = 5", "maxmemory is ignored"},
 	} {
 		if err = errors.Join(err, os.WriteFile(file, []byte(step.text), 0o600)); err == nil {
 			err = s.Reread(func(*NodeConfig, []Pair, []string) error { return nil })

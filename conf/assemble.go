@@ -32,6 +32,7 @@ type directiveSources struct {
 	at        Place // location of the last setting
 	key       string
 	texts     []string
+	shadowed  *string // the value in a file that a flag replaces
 }
 
 // allSources holds all directives that were set, in order of first appearance, with the resulting
@@ -42,8 +43,6 @@ type allSources struct {
 	monitors []*directiveSources // the setting that declared each monitored group, in order
 	warnings []Warning
 	problems problems
-
-	overridden []Pair // values in a file that a flag replaces
 
 	discovered Discovery // what redis-sentinel has saved about the sentinels
 
@@ -148,8 +147,8 @@ func (s *allSources) put(d *Directive, from *setting, text string) {
 		s.warnings = append(s.warnings, Warning{Place: from.at, Why: from.key + " is given more than once, and only its last value counts"})
 	}
 	if (v.syntax == inTOML) != (from.syntax == inTOML) || !adds {
-		if from.syntax == onCommandLine && v.at.Line > 0 && from.monitor == "" {
-			s.overridden = append(s.overridden, Pair{d.Name, combine(d, v.texts)})
+		if from.syntax == onCommandLine && v.at.Line > 0 {
+			v.shadowed = new(combine(d, v.texts))
 		}
 		v.texts = nil
 	}

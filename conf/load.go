@@ -59,11 +59,13 @@ func loadBy[C Config](r reader, file string, flags []string) (*Settings[C], erro
 		return nil, err
 	}
 	s := Of(*cfg)
-	s.file, s.flags, s.warnings, s.secretFiles, s.overridden = file, flags, said.warnings, said.secretFiles, said.overridden
+	s.file, s.flags, s.warnings, s.secretFiles = file, flags, said.warnings, said.secretFiles
 	if r.inLines {
 		s.inLines, s.byRedis, s.leftToDefault = true, r.byRedis, said.leftToDefault()
 	}
 	s.workDir, _ = os.Getwd() // on failure, relative names use the working directory at the time of use
+	s.origins.generated = r.generated
+	s.noteOrigins(said)
 	for _, v := range said.all {
 		if v.directive.Inert != "" {
 			s.now.Load().keepInert(v.directive, combine(v.directive, v.texts))

@@ -12,16 +12,17 @@ import (
 // reader parses the configuration files and flags of one component into settings, and collects the
 // errors that it finds.
 type reader struct {
-	part     Part
-	workDir  string // base directory of relative file names; empty: the working directory
-	stdin    io.Reader
-	edited   map[string]string // maps a file name to a text that is read instead of the file on disk
-	settings []setting
-	ignored  []Warning // warnings found while reading, such as for sentinel.conf lines without effect
-	problems problems
-	nesting  int
-	byRedis  bool // a file contains the marker line that Redis adds in CONFIG REWRITE
-	inLines  bool // at least one file is in redis.conf syntax rather than TOML
+	part      Part
+	workDir   string // base directory of relative file names; empty: the working directory
+	stdin     io.Reader
+	edited    map[string]string // maps a file name to a text that is read instead of the file on disk
+	settings  []setting
+	ignored   []Warning // warnings found while reading, such as for sentinel.conf lines without effect
+	problems  problems
+	nesting   int
+	generated bool // `holdfast serve` writes the file
+	byRedis   bool // a file contains the marker line that Redis adds in CONFIG REWRITE
+	inLines   bool // at least one file is in redis.conf syntax rather than TOML
 
 	discovered Discovery // what redis-sentinel has saved about the sentinels
 }

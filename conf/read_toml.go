@@ -46,6 +46,7 @@ func (r *reader) toml(name, data string) {
 	slices.SortStableFunc(r.settings[first:], func(a, b setting) int {
 		return cmp.Or(cmp.Compare(a.at.Line, b.at.Line), cmp.Compare(a.key, b.key))
 	})
+	r.generated = r.generated || strings.HasPrefix(data, generatedHeader)
 	if r.part == Proxy {
 		r.freshDefault(name, data)
 	}

@@ -3,6 +3,7 @@ package conf
 import (
 	"os"
 	"slices"
+	"strings"
 )
 
 // Reread loads the file again with the startup flags, and calls the take function to apply the
@@ -48,22 +49,24 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	taken := *is.cfg
 	s.asRead, s.unapplied, s.rereadWarnings = &snapshot[C]{cfg: &taken}, nil, read.warnings
 	for _, d := range differing {
-		if now.text(d) == s.now.Load().text(d) {
+		switch o, commanded := s.origins.of(d, ""); {
+		case now.text(d) != s.now.Load().text(d):
+			s.origins.put(d, o, false)
+		case commanded && !slices.Contains(fixed, d.Name): // the group's value stays, as it would at a restart
+		default:
 			field(&taken, d).Set(field(was.cfg, d))
-			s.unapplied = append(s.unapplied, d.Name)
+			s.unapplied, o.Pending = append(s.unapplied, d.Name), new(is.text(d))
+			read.origins.put(d, o, commanded)
 		}
 	}
-	for _, p := range read.overridden {
-		d := Lookup(s.part, p.Name) // a component may have written its running value to the file
-		if v, err := d.Parse(p.Value, nil); err == nil && d.Format(v) != s.now.Load().text(d) && !slices.Contains(s.overridden, p) {
-			s.rereadWarnings = append(s.rereadWarnings, Warning{Place{File: s.File()}, p.Name, "a flag overrides it"})
-		}
-	}
+	s.origins.mu.Lock()
+	defer s.origins.mu.Unlock()
+	s.origins.lines, s.origins.generated = read.origins.lines, read.origins.generated
 	return nil
 }
 
-// Unapplied returns the directives whose changes in the file the last Reread has not applied, and the warnings
-// about the file that there were not at startup.
+// Unapplied returns the directives whose changes in the file the last Reread has not applied, the warnings
+// about the file that there were not at startup, and those about overridden lines.
 func (s *Settings[C]) Unapplied() (names, warnings []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,5 +75,6 @@ func (s *Settings[C]) Unapplied() (names, warnings []string) {
 			warnings = append(warnings, w.String())
 		}
 	}
-	return slices.Clone(s.unapplied), warnings
+	overridden := slices.DeleteFunc(s.NotInForce(), func(w string) bool { return strings.HasSuffix(w, awaitsRestart) })
+	return slices.Clone(s.unapplied), append(warnings, overridden...)
 }

@@ -74,10 +74,16 @@ func (s *Settings[C]) rewrite(which []*Directive, all bool) error {
 		return fmt.Errorf("rewriting %s: %w", s.file, err)
 	}
 	text, err := s.rewritten(original, which, all)
-	if err != nil || text == original {
+	if err == nil && text != original {
+		err = WriteText(s.File(), text)
+	}
+	if err != nil {
 		return err
 	}
-	return WriteText(s.File(), text)
+	for _, d := range which {
+		s.noteSaved(d)
+	}
+	return nil
 }
 
 // AfterRewrite returns the configuration that a restart with the same flags would load if the file were rewritten now.
@@ -106,6 +112,9 @@ func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (
 	for _, d := range which {
 		if isMonitorKey(d) || derived[d.Name] {
 			continue
+		}
+		if !d.Settable() && d.Type != Lines && d.Name != "replicaof" && slices.Contains(s.unapplied, d.Name) {
+			continue // the running value would undo an edit that waits for a restart
 		}
 		before, text := was.text(d), now.text(d)
 		if before == text && !(all && d.Type != Lines && d.Type != Renames) || d.Name == "dir" && samePath(before, text) {

@@ -21,7 +21,7 @@ type Settings[C Config] struct {
 	warnings []Warning
 
 	secretFiles []string // files that contain a password; see ExposedSecrets
-	overridden  []Pair   // values in the file that a flag has replaced at startup
+	origins     origins
 
 	inLines       bool     // a file is in redis.conf syntax; see InRedisSyntax
 	leftToDefault []Change // unset directives whose default differs in Redis; see OtherDefaults
@@ -50,6 +50,7 @@ type Pair struct{ Name, Value string }
 // Of wraps a configuration that was made by hand, as in tests. The struct is copied.
 func Of[C Config](cfg C) *Settings[C] {
 	s := &Settings[C]{part: partOf[C]()}
+	s.origins.lines, s.origins.commanded = map[originKey]Origin{}, map[string]bool{}
 	s.asRead = &snapshot[C]{cfg: &cfg}
 	s.now.Store(s.asRead)
 	return s

@@ -166,7 +166,7 @@ func TestSettingsAreReadAgain(t *testing.T) {
 		}
 	}
 	s.Reread()
-	if got := fmt.Sprint(s.Unapplied()); !strings.HasPrefix(got, "[logfile]") || !strings.Contains(got, "(failover-timeout)") {
+	if got := fmt.Sprint(s.Unapplied()); !strings.HasPrefix(got, "[logfile]") || !strings.Contains(got, "failover-timeout is ignored") {
 		t.Errorf("unapplied after a second reload: %s", got)
 	}
 }

@@ -19,7 +19,23 @@ func (s *Sentinel) Unapplied() (restart, notes []string) {
 	if read := s.reread.Load(); read != nil {
 		notes = slices.Concat(notes, s.unappliedMembers(read), s.unappliedGroups(read.Monitors))
 	}
-	return restart, notes
+	return restart, append(notes, s.overriddenInGroups()...)
+}
+
+// NotInForce returns a warning for each line of the configuration that is overridden or waits for a restart.
+func (s *Sentinel) NotInForce() []string {
+	return append(s.settings.NotInForce(), s.overriddenInGroups()...)
+}
+
+func (s *Sentinel) overriddenInGroups() (warnings []string) {
+	select {
+	case <-s.running:
+		for _, g := range s.machine.State().Groups {
+			warnings = append(warnings, conf.WarningsOf(s.server.ExplainGroup(g))...)
+		}
+	default:
+	}
+	return warnings
 }
 
 // unappliedMembers reports changes of bootstrapOnly, except those with which the file follows the raft log.
@@ -40,7 +56,7 @@ func (s *Sentinel) unappliedMembers(read *conf.SentinelConfig) (notes []string) 
 }
 
 // unappliedGroups reports the settings that have changed since a group's table was first read, and differ from
-// the raft log. The others may differ because of SENTINEL SET.
+// the raft log because their lines were deleted.
 func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 	state := s.machine.State()
 	for _, name := range state.Names() {
@@ -60,6 +76,11 @@ func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 		}
 		if is.AuthPass != was.AuthPass && is.AuthPass != valueOr(g.Settings.AuthPass, is.AuthPass) {
 			asked["auth-pass"] = nil
+		}
+		for _, v := range s.server.ExplainGroup(g) {
+			if v.Warning != "" {
+				delete(asked, v.Name)
+			}
 		}
 		if len(asked) > 0 {
 			notes = append(notes, fmt.Sprintf("The changed settings of %s in the configuration file have no effect (%s): use SENTINEL SET to change them on all sentinels",

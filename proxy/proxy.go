@@ -59,7 +59,8 @@ type Proxy struct {
 	memory       *memlimit.Limit
 	admin        net.Listener // the admin server's listener; may be nil
 
-	ready       func() // called once clients can connect; may be nil
+	ready       func()         // called once clients can connect; may be nil
+	warn        func([]string) // see UseSettings; may be nil
 	readiness   readiness
 	predecessor *predecessor  // the process that this one takes the clients from; nil if there is none
 	established chan struct{} // closed when the proxy serves and has all clients of the previous process
@@ -92,7 +93,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	p.monitor = monitor.New(cfg, log, &p.watch, &p.nodes, p.tasks)
 	p.report = &report.Report{
 		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
-		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates,
+		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates, NotInForce: p.settings.NotInForce,
 	}
 	if addr, err := netip.ParseAddr(cfg.FloatingAddress); err == nil {
 		p.floating = floating.NewClients(addr)
@@ -141,6 +142,9 @@ func (p *Proxy) open() error {
 	if err := p.inherit(); err != nil {
 		return err
 	}
+	if p.warn != nil {
+		p.warn(p.NotInForce())
+	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
 	p.tasks.Go(p.certificates.Watch)
 	if p.member != nil {
@@ -169,6 +173,22 @@ func (p *Proxy) discover(ctx context.Context) {
 		p.monitor.Follow(m)
 		p.report.History.NoteMasters(m.Shards, time.Now())
 	})
+}
+
+// UseSettings tells the proxy where its configuration came from. Before the proxy takes any client from a previous
+// process, it passes the result of NotInForce to warn. UseSettings must be called before Run.
+func (p *Proxy) UseSettings(loaded *conf.Settings[conf.ProxyConfig], warn func([]string)) {
+	p.settings.Loaded, p.warn = loaded, warn
+}
+
+// NotInForce returns a warning for each overridden line of the configuration, until another process takes over.
+func (p *Proxy) NotInForce() []string {
+	select {
+	case <-p.replaced:
+		return nil
+	default:
+		return p.settings.NotInForce()
+	}
 }
 
 // OnReady registers f to be called once clients can connect. It must be called before Run.

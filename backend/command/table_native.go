@@ -37,6 +37,7 @@ var nativeCommands = []*Command{
 		native("retain", -4, 0),
 		native("login", 3, Fast|AllowBusy),
 		native("tokens", -4, 0),
+		native("config", -2, 0),
 	}},
 }
 

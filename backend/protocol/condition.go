@@ -62,6 +62,13 @@ func (cs *Conditions) Noticef(kind, format string, args ...any) {
 	*cs = append(*cs, Condition{Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
+// NotInForce adds a notice for each warning about a line of the configuration. The group may be "".
+func (cs *Conditions) NotInForce(group string, warnings []string) {
+	for _, text := range warnings {
+		*cs = append(*cs, Condition{Kind: "not-in-force", Group: group, Text: text})
+	}
+}
+
 // InGroup sets the Group of every condition to name, and returns cs.
 func (cs Conditions) InGroup(name string) Conditions {
 	for i := range cs {

@@ -73,6 +73,7 @@ to replicas, and holds requests during a failover.`,
 			}
 			p, err := proxy.New(settings.Config(), log)
 			if err == nil {
+				p.UseSettings(settings, successor.Warn)
 				saving := new(conf.Retrier)
 				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
 				if machine := os.Getenv(serve.MachineEnv); machine != "" { // its supervisor knows the sentinels

@@ -29,7 +29,9 @@ func (g *Gate) AllowReleaseRules(rules string) error {
 	if level, _ := g.Levels(); level >= protocol.Release030Level || !g.leadsGroup() {
 		return nil
 	}
-	return refuseNames(rules, func(name string) bool { return name == "@holdfast-proxy" || name == "holdfast|tokens" },
+	return refuseNames(rules, func(name string) bool {
+		return name == "@holdfast-proxy" || name == "holdfast|tokens" || name == "holdfast|config"
+	},
 		"it needs Holdfast 0.3.0 or later on every component; confirm that with SENTINEL SET <group> feature-level 2")
 }
 

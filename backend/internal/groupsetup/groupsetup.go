@@ -53,6 +53,9 @@ type Setup struct {
 	last   uint64     // replication offset just after the last change to scripts, users or settings
 
 	deletions deletions
+
+	shared   string           // caches the result of SharedSettings
+	sharedOf *conf.NodeConfig // the configuration that shared describes
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
@@ -105,7 +108,7 @@ func (g *Setup) BeforeUsers(names ...string) Before {
 // BeforeSettings returns the current values of the group-wide settings that are about to be changed,
 // so that ShareChanges can later see what changed. A change of requirepass is replicated as the
 // default user's password hash.
-func (g *Setup) BeforeSettings(changes []conf.Pair) Before {
+func (g *Setup) BeforeSettings(changes []conf.Pair, from conf.Source) Before {
 	before := make(Before)
 	for _, p := range changes {
 		d := conf.Lookup(conf.Node, p.Name)
@@ -113,7 +116,7 @@ func (g *Setup) BeforeSettings(changes []conf.Pair) Before {
 		case d == nil:
 		case d.Name == "requirepass":
 			maps.Copy(before, g.BeforeUsers(acl.DefaultName))
-		case d.OfGroup:
+		case d.OfGroup && from == conf.FromCommand:
 			k := Key{Kind: Setting, Name: d.Name}
 			before[k] = g.currentText(k)
 		}
@@ -259,14 +262,19 @@ func (g *Setup) Adopt(content string) {
 func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
-	g.restoreLocal()
+	g.restoreLocal(false)
 	g.whole, g.last, g.deletions.kept = false, 0, nil
 }
 
 // restoreLocal restores the local value of each user and setting that the group no longer overrides.
-func (g *Setup) restoreLocal() {
+// If the group has dropped a setting, the copy that CONFIG REWRITE left in a generated file goes too.
+func (g *Setup) restoreLocal(dropped bool) {
 	for _, own := range g.values.Voided() {
-		g.put(own)
+		if own.Kind == User {
+			g.put(own)
+		} else if err := g.Settings.Reset([]string{own.Name}, dropped, g.Settings.Put); err != nil {
+			g.Log.Warn("Cannot return to the configured value", "setting", own.Name, "error", err)
+		}
 	}
 }
 
@@ -285,7 +293,7 @@ func (g *Setup) apply(content []byte) {
 	for _, c := range changes {
 		g.applyChange(c)
 	}
-	g.restoreLocal()
+	g.restoreLocal(true)
 	g.applySaves(changes)
 }
 
@@ -314,6 +322,9 @@ func (g *Setup) applyChange(c Change) {
 		own := g.currentText(c.Key)
 		g.put(c)
 		g.values.Put(c, own)
+		if c.Kind == Setting {
+			g.Settings.NoteCommand(conf.Pair{Name: c.Name})
+		}
 	}
 }
 

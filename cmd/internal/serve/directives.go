@@ -55,8 +55,11 @@ func (o *options) add(kind conf.Part, d *conf.Directive, text string, isFlag boo
 			separator = "\n"
 		}
 		text = earlier + separator + text
-	} else if isFlag && earlier != "" && earlier != text {
+	} else if isFlag && earlier != "" && earlier != text && o.flags.Value(kind, d.Name) == "" {
 		o.overridden.Add(kind, d.Name, earlier)
+	}
+	if isFlag {
+		o.flags.Add(kind, d.Name, text)
 	}
 	o.settings = slices.DeleteFunc(o.settings, func(s supervise.Setting) bool { return s.Kind == kind && s.Key == d.Name })
 	if text != "" || d.Name != floatingKey && d.Name != hookKey { // 0.2.0 would refuse even an empty value

@@ -35,6 +35,8 @@ type record struct {
 	Keys map[string][]string `json:"keys"`
 	// MaskedKeys is like Keys, for the directives that an earlier release would fail to delete (conf.IsMasked).
 	MaskedKeys map[string][]string `json:"masked_keys"`
+	// Origins tells the components, by component and directive, where their values came from. Package conf reads it.
+	Origins map[string]map[string]conf.Origin `json:"origins,omitempty"`
 }
 
 // written returns the directives that the supervisor may have written to a component's file. An earlier release
@@ -75,6 +77,7 @@ func (r record) identity() string {
 func (p plan) record() record {
 	r := record{Address: p.self, Group: p.group, PortOffset: p.portOffset, FreshDefault: true, Keys: map[string][]string{}, MaskedKeys: map[string][]string{}}
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
+	r.Origins = p.origins()
 	for _, s := range p.directives() {
 		keys := r.Keys
 		if conf.IsMasked(s.Key) {

@@ -25,6 +25,8 @@ type options struct {
 	metrics    bool // serve the metrics of all components at one port
 	settings   supervise.Settings
 	overridden supervise.Settings // values that a flag has replaced
+	flags      supervise.Settings // the settings that flags have given
+	postponed  supervise.Settings // values that a reload withholds from the components until a restart
 	users      supervise.SentinelUsers
 	warnings   []string
 }

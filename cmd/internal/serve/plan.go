@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 
@@ -40,6 +41,30 @@ func (p plan) directives() supervise.Settings {
 	all.Add(conf.Proxy, "port", p.port(proxyPort))
 	all.Add(conf.Proxy, "group", p.group)
 	return slices.Concat(all, p.listener(conf.Node, nodePort), p.listener(conf.Sentinel, sentinelPort), p.tlsDefaults(), p.settings, p.tlsDirectives())
+}
+
+// origins returns the source of each directive, without secrets, for the record.
+func (p plan) origins() map[string]map[string]conf.Origin {
+	all := map[string]map[string]conf.Origin{"node": {}, "sentinel": {}, "proxy": {}}
+	for _, s := range p.directives() {
+		d := conf.Lookup(s.Kind, s.Key)
+		o := conf.Origin{Source: conf.FromServe, Text: d.Shown(s.Text)}
+		if slices.Contains(p.flags, s) {
+			o.Source = conf.FromFlag
+		} else if slices.Contains(p.settings, s) {
+			o.Source = conf.FromFile
+		}
+		if inFile := p.overridden.Value(s.Kind, s.Key); inFile != "" {
+			o.Shadowed = new(d.Shown(inFile))
+		}
+		all[s.Kind.String()][s.Key] = o
+	}
+	for _, s := range p.postponed {
+		o := all[s.Kind.String()][s.Key]
+		o.Source, o.Pending = cmp.Or(o.Source, conf.FromDefault), &s.Text
+		all[s.Kind.String()][s.Key] = o
+	}
+	return all
 }
 
 // listener returns the port directives of the node or the sentinel. With tls-replication the usual port

@@ -75,11 +75,6 @@ func (p plan) unapplied(now plan) (notes []string) {
 	if list(p.peers) != list(now.peers) && list(now.peers) != list(listedMembers(p.dir)) || list(p.join) != list(now.join) && len(now.join) > 0 {
 		notes = append(notes, "The changed peers or join counts only at the first start: add a machine with its --join, and remove one with holdfast remove")
 	}
-	for _, s := range now.overridden {
-		if !slices.Contains(p.overridden, s) {
-			notes = append(notes, fmt.Sprintf("%s: %s in the file is ignored: a flag overrides it", s.Kind, s.Key))
-		}
-	}
 	return append(notes, slices.DeleteFunc(slices.Clone(now.warnings), func(w string) bool { return slices.Contains(p.warnings, w) })...)
 }
 

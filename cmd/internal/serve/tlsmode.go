@@ -124,6 +124,7 @@ func (p plan) tlsDirectives() (all supervise.Settings) {
 // and might then not reach the node and the sentinel.
 func (p plan) withCAOf(running plan) plan {
 	o := *p.options
+	o.postponed.Add(conf.Node, "tls-group-ca", p.caFile())
 	o.settings = slices.DeleteFunc(slices.Clone(o.settings), func(s supervise.Setting) bool { return s.Key == "tls-group-ca" })
 	for _, s := range running.settings {
 		if s.Key == "tls-group-ca" || s.Key == "tls-group-optional" && p.optional() == "" {

@@ -28,6 +28,7 @@ type parent struct {
 	serving  *process
 	next     *process         // the new process of the reload in progress; nil between reloads
 	rejected error            // why the serving process abandoned the handover to the new process
+	warnings []string         // from the new process
 	current  []reload.Request // requests that get the outcome of the reload in progress
 	queued   []reload.Request // requests for another reload, since the current one may have read an older configuration
 }
@@ -90,7 +91,9 @@ func (p *parent) run(ctx context.Context, requests <-chan reload.Request) error 
 			}
 			outcome := cmp.Or(p.serving.err, p.rejected)
 			p.serving = p.next
-			p.finish(cmp.Or(outcome, reload.Succeeded(p.server.Unapplied())))
+			restart, notes := p.server.Unapplied()
+			notes = slices.Compact(slices.Sorted(slices.Values(append(notes, p.warnings...))))
+			p.finish(cmp.Or(outcome, reload.Succeeded(restart, notes)))
 			debug.FreeOSMemory()
 		}
 	}
@@ -125,6 +128,8 @@ func (p *parent) enqueue(r reload.Request) {
 
 func (p *parent) takeReport(m message) {
 	switch {
+	case m.Warnings != nil:
+		p.warnings = m.Warnings
 	case m.Replace:
 		p.enqueue(reload.Unattended)
 	case m.Rejected != "" && p.next != nil && m.Next == p.next.pid:
@@ -170,5 +175,5 @@ func (p *parent) finish(outcome error) {
 	for _, answer := range p.current {
 		answer(outcome)
 	}
-	p.next, p.rejected, p.current = nil, nil, nil
+	p.next, p.rejected, p.current, p.warnings = nil, nil, nil, nil
 }

@@ -52,11 +52,12 @@ const (
 // message is sent between the parent process, which coordinates reloads, and a child process, which
 // serves clients.
 type message struct {
-	Replace  bool   // from the parent: hand the clients over through the attached socket; from the child: a request for a reload
-	Next     int    // the id of the new process that the handover goes to
-	Rejected string // why the child could not hand its clients to the new process; the child continues to serve
-	Retired  bool   // the child has passed its clients to the new process, and only relays connections for it
-	Fatal    string // the error because of which the child process is exiting
+	Replace  bool     // from the parent: hand the clients over through the attached socket; from the child: a request for a reload
+	Next     int      // the id of the new process that the handover goes to
+	Rejected string   // why the child could not hand its clients to the new process; the child continues to serve
+	Retired  bool     // the child has passed its clients to the new process, and only relays connections for it
+	Warnings []string // what the new process adds to the outcome of the reload
+	Fatal    string   // the error because of which the child process is exiting
 }
 
 // Started reports whether this process was started to take over from another one.
@@ -69,6 +70,9 @@ func Previous() (*unixmsg.Conn, error) {
 
 // Fail tells the parent, if there is one, why this process is about to exit.
 func Fail(err error) { tellParent(message{Fatal: err.Error()}) }
+
+// Warn has the parent, if there is one, add warnings to the outcome of the reload that started this process.
+func Warn(warnings []string) { tellParent(message{Warnings: warnings}) }
 
 // Run runs s, and the processes that replace it in reloads, until ctx is done or the process that is
 // serving fails.

@@ -14,7 +14,7 @@ const (
 )
 
 // MachineFile is the name of the file that marks a directory of `holdfast serve`.
-const MachineFile = "serve.json"
+const MachineFile = conf.MachineFile
 
 // Group describes a group when its components first start.
 type Group struct {

@@ -30,6 +30,8 @@ func holdfast(c *conn, args [][]byte) {
 	case sub == "PROXIES" && len(args) == 2:
 		name := string(args[1])
 		c.bulks(c.server.watchers.running.list(name, c.server.Local.Snapshot(name).Groups[name].Proxies))
+	case sub == "CONFIG" && len(args) >= 2:
+		c.inForce(args[1:])
 	case sub == "REPORT" && len(args) == 2:
 		c.report(args[1])
 	case sub == "VERDICT" && len(args) == 3:

@@ -54,5 +54,17 @@ func (f *File) Set(pairs []conf.Pair) error {
 	if err := f.settings.Put(pairs...); err != nil {
 		return err
 	}
-	return f.write(changes...)
+	f.settings.NoteCommand(pairs...)
+	err := f.write(changes...)
+	if err == nil && f.Exists() {
+		f.settings.NoteSaved(pairs...)
+	}
+	return err
+}
+
+// Reset undoes Set, unless that has changed the operator's own file.
+func (f *File) Reset(names []string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.settings.Reset(names, true, f.settings.Put)
 }

@@ -34,6 +34,7 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 		reportSlots(&cs, r.Monitor.Shards())
 	}
 	r.Rehearsed.Report(&cs)
+	cs.NotInForce("", r.NotInForce())
 	if warning, _ := r.Config.Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}

@@ -31,6 +31,7 @@ type Loops interface {
 // for concurrent use.
 type Report struct {
 	Config       *conf.ProxyConfig
+	NotInForce   func() []string
 	Policy       route.Policy
 	Started      time.Time
 	Source       *discovery.Source

@@ -44,6 +44,8 @@ type Settings struct {
 
 	OnPause func(protocol.Pause) // receives the group's CLIENT PAUSE with each of the master's reports; must be set before Run
 
+	Loaded *conf.Settings[conf.ProxyConfig] // knows where the startup values came from
+
 	startup   *conf.ProxyConfig
 	log       *slog.Logger
 	effective atomic.Pointer[Config]
@@ -58,7 +60,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Settings{Policy: policy, Loops: loopCount(cfg), startup: cfg, log: log}
+	s := &Settings{Policy: policy, Loops: loopCount(cfg), Loaded: conf.Of(*cfg), startup: cfg, log: log}
 	first, err := s.derive(nil)
 	s.effective.Store(first)
 	return s, err
@@ -172,3 +174,14 @@ func (c *Config) Show(name, atMaster string) string {
 	text, _ := conf.Of(shown).Value(name)
 	return text
 }
+
+// Commanded returns the values of CONFIG SET.
+func (c *Config) Commanded() (pairs []conf.Pair) {
+	for name, value := range c.Overrides {
+		pairs = append(pairs, conf.Pair{Name: name, Value: value})
+	}
+	return pairs
+}
+
+// NotInForce returns a warning for each line of the configuration that is overridden.
+func (s *Settings) NotInForce() []string { return s.Loaded.NotInForce(s.Current().Commanded()...) }

@@ -110,7 +110,7 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 				before, _ := os.ReadFile(s.Log)
 				_, outcome := reload.Ask(t.Context(), s.Process.PID)
 				after, _ := os.ReadFile(s.Log)
-				named := `[ "=(]` + regexp.QuoteMeta(name) + `\b`
+				named := `(?m:^|[ "=(])` + regexp.QuoteMeta(name) + `\b`
 				applied := regexp.MustCompile(`changed.*` + named + `.*needs-restart`).Match(after[len(before):])
 				if part == conf.Proxy { // its new process has read the whole file, but is the child of the first
 					applied = !slices.Contains([]string{"pidfile", "daemonize", "supervised"}, name)
@@ -173,9 +173,9 @@ func TestEditsOfAMachine(t *testing.T) {
 	harness.Execute(t, time.Minute, "ca", "create", m.dir+"/ca")
 	for range 2 {
 		reloadWith(fmt.Sprintf("backup-url = 'file://%s'\ntls-group-ca = 'ca'\nparallel-syncs = 2\nnode.hz = 40", t.TempDir()), 0,
-			"restart: backup-url", "tls-group-ca takes effect at a restart", "(parallel-syncs)", "hz in the file is ignored")
+			"restart: backup-url", "tls-group-ca takes effect at a restart", "SENTINEL SET mymaster parallel-syncs 2", "hz is ignored in the file")
 	}
-	reloadWith("node.hz = 30", 0)
+	reloadWith("node.hz = 20", 0)
 
 	for _, status := range []int{1, 0} { // only a port that the machine has never had is checked in advance
 		busy, err := net.Listen("tcp", m.at(9120))

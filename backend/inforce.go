@@ -1,0 +1,40 @@
+package backend
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"holdfast/backend/command"
+	"holdfast/backend/internal/commands"
+	"holdfast/conf"
+)
+
+// nativeConfig implements HOLDFAST CONFIG, which explains this node's settings, and HOLDFAST CONFIG RESET name …,
+// which undoes CONFIG SET. At the master that also ends the group's and the proxies' values.
+func nativeConfig(s *session, x *commands.Ctx) {
+	n, args := s.node, texts(x.Args[2:])
+	switch {
+	case len(args) == 0:
+		text, _ := json.Marshal(n.Settings.Explain()) // no field can fail to marshal
+		x.Bulk(text)
+	case len(args) < 2 || !strings.EqualFold(args[0], "reset") || slices.Contains(args, "requirepass"):
+		x.Err(errSyntax)
+	case !s.user.Check(configSetCommand, [][]byte{[]byte("config"), []byte("set"), x.Args[3], nil}).OK():
+		x.Err("NOPERM User " + s.user.Name() + " has no permissions to run the 'config|set' command")
+	case n.Loading.Load():
+		x.Err(loadingText)
+	default:
+		n.setup.Unset(args[1:])
+		err := n.Settings.Reset(slices.DeleteFunc(args[1:], n.setup.Holds), true, func(configured ...conf.Pair) error {
+			return n.changeSettings(configured, s.isTrusted(n.Config().EnableProtectedConfigs), conf.FromFile)
+		})
+		if reportSettings(n); err != nil {
+			x.Err("ERR " + err.Error())
+			return
+		}
+		x.OK()
+	}
+}
+
+var configSetCommand = command.Named("config|set")

@@ -1,0 +1,60 @@
+package inforce
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+)
+
+// Print writes a table for each kind of component, with one row for a setting in which all agree. The warnings and the
+// components that did not answer follow.
+func (r Report) Print(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	var notes []string
+	for _, kind := range slices.Sorted(maps.Keys(parts)) {
+		all := slices.DeleteFunc(slices.Clone(r.Components), func(c Component) bool { return c.Kind != kind })
+		names := map[string]bool{}
+		for _, c := range all {
+			for _, v := range c.Settings {
+				if names[v.Name] = true; v.Warning != "" {
+					notes = append(notes, fmt.Sprintf("%s %s: %s", kind, c.Addr, v.Warning))
+				}
+			}
+		}
+		if len(names) > 0 {
+			fmt.Fprintf(table, "%s SETTING\tAT\tFROM\tVALUE\n", strings.ToUpper(kind))
+			for _, name := range slices.Sorted(maps.Keys(names)) {
+				printSetting(table, name, all)
+			}
+			fmt.Fprintln(table)
+		}
+	}
+	table.Flush()
+	for _, note := range append(notes, r.Missing()...) {
+		fmt.Fprintln(w, Printable(note))
+	}
+}
+
+func printSetting(table io.Writer, name string, all []Component) {
+	first := all[0].value(name)
+	if !slices.ContainsFunc(all, func(c Component) bool { return c.Error != "" || c.value(name) != first }) && len(all) > 1 {
+		all = []Component{{Addr: fmt.Sprint("all ", len(all)), Settings: all[0].Settings}}
+	}
+	for _, c := range all {
+		if v := c.value(name); c.Error == "" {
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", Printable(name), Printable(c.Addr), Printable(string(v.Source)), Printable(v.Value))
+		}
+	}
+}
+
+// Printable quotes a text that is empty, or that a terminal might take for a command.
+func Printable(text string) string {
+	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return strconv.Quote(text)
+	}
+	return text
+}

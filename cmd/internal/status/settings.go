@@ -1,0 +1,69 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/inforce"
+	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// Components finds a group as Run does. It returns its components, and a context that logs in to them.
+func Components(ctx context.Context, o Options) (context.Context, *view.Group, error) {
+	t, err := o.locate()
+	if err == nil {
+		t, err = o.complete(t)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, g := t.loggedIn(ctx), &view.Group{}
+	if len(t.state.Sentinels) > 0 && !followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
+		return ctx, &askGroup(ctx, t).Group, nil
+	}
+	g.Proxies = view.All(t.proxies, func(addr string) view.Proxy { return view.DescribeProxy(ctx, addr) })
+	return ctx, g, nil
+}
+
+// loggedIn returns a context with the credentials for all components, including this machine's proxy.
+func (t target) loggedIn(ctx context.Context) context.Context {
+	access := t.access
+	access.At = map[string]view.Access{t.ownProxy: t.proxyAccess}
+	maps.Copy(access.At, t.access.At)
+	return view.WithAccess(ctx, access)
+}
+
+// Settings finds a group as Run does, and collects its settings.
+func Settings(ctx context.Context, o Options) (inforce.Report, error) {
+	ctx, g, err := Components(ctx, o)
+	if err != nil {
+		return inforce.Report{}, err
+	}
+	return inforce.Collect(ctx, g), nil
+}
+
+// addDifferences records a notice for each shared setting in which the nodes differ.
+func (all *findings) addDifferences(nodes []view.Node) {
+	for _, d := range conf.Directives(conf.Node) {
+		var values, places []string
+		for _, n := range nodes {
+			if shared := n.SharedSettings(); shared != nil && d.OfGroup {
+				value, set := shared[d.Name]
+				if !set {
+					value = d.DefaultText()
+				}
+				values, places = append(values, value), append(places, inforce.Printable(value)+" at "+n.Addr)
+			}
+		}
+		if len(slices.Compact(values)) > 1 {
+			all.add("the nodes", protocol.Condition{Kind: "settings-differ", Text: fmt.Sprintf("%s is %s, so a failover can change it: "+
+				"make the files agree and reload them; holdfast config shows where each value came from", d.Name, strings.Join(places, ", "))})
+		}
+	}
+}
