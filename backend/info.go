@@ -28,6 +28,7 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
+	shared      string      // see protocol.SharedSettingsField
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -55,8 +56,8 @@ func (n *Node) collectStats() {
 	stats := n.generalStats()
 	f := &infoStats{
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
-		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
-		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
+		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()}, shared: n.setup.SharedSettings(),
+		totals: n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
 	}
 	for i := range n.Store.Databases() {
 		if db := n.Store.DB(i); db.Len() > 0 {
@@ -203,7 +204,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
 		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
-		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
+		SharedSettings: s.f.shared, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
 	if n.Fitness.Fit() && !f.Link.Stalled {

@@ -71,7 +71,7 @@ func (s *Settings[C]) explain(which []*Directive, overrides []Pair) (all []Value
 		} else if text != o.Text {
 			source = FromComponent
 		}
-		if v := o.explain(d, text, source, ""); commanded || v.Warning != "" || text != d.normalized(d.Default) {
+		if v := o.explain(d, text, source, ""); commanded || v.Warning != "" || text != d.DefaultText() {
 			all = append(all, v)
 		}
 	}

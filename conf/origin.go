@@ -88,6 +88,9 @@ func (s *Settings[C]) noteOrigins(said *allSources) {
 	}
 }
 
+// DefaultText returns the default as CONFIG GET would show it.
+func (d *Directive) DefaultText() string { return d.normalized(d.Default) }
+
 // normalized returns a value as CONFIG GET would show it. An invalid one stays as it is.
 func (d *Directive) normalized(text string) string {
 	base, _ := d.Parse(d.Default, nil)
@@ -103,7 +106,7 @@ func (all *origins) of(d *Directive, monitor string) (_ Origin, commanded bool) 
 	defer all.mu.Unlock()
 	o, set := all.lines[originKey{d.Name, monitor}]
 	if !set {
-		o = Origin{Source: FromDefault, Text: d.normalized(d.Default)}
+		o = Origin{Source: FromDefault, Text: d.DefaultText()}
 	}
 	return o, all.commanded[d.Name]
 }
@@ -164,6 +167,9 @@ func (s *Settings[C]) noteRead(d *Directive, o Origin, commanded bool) {
 // Reset undoes CONFIG SET of the named directives: it passes the configured values of those that a command has
 // set to apply, all at once. With erase, it also undoes what CONFIG REWRITE has saved in a generated file.
 func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) error) error {
+	s.mu.Lock()
+	read := s.asRead
+	s.mu.Unlock()
 	var pairs []Pair
 	var edits []Change
 	next := map[*Directive]Origin{}
@@ -174,11 +180,13 @@ func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) erro
 		o, commanded := s.origins.of(d, "")
 		switch {
 		case erase && o.Source == FromRewrite:
-			edits, o = append(edits, Change{Key: d.Name, Remove: true}), Origin{Source: FromDefault, Text: d.normalized(d.Default)}
+			edits, o = append(edits, Change{Key: d.Name, Remove: true}), Origin{Source: FromDefault, Text: d.DefaultText()}
 		case erase && o.overwritten:
 			edits, o.overwritten = append(edits, Change{Key: d.Name, Text: o.Text}), false
 		case !commanded:
 			continue
+		case o.Source == FromDefault: // it may follow from other directives
+			o.Text = read.text(d)
 		}
 		pairs, next[d] = append(pairs, Pair{d.Name, o.Text}), o
 	}

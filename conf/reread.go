@@ -51,7 +51,7 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	for _, d := range differing {
 		switch o, commanded := s.origins.of(d, ""); {
 		case now.text(d) != s.now.Load().text(d):
-			s.origins.put(d, o, false)
+			s.origins.put(d, o, commanded && is.text(d) != s.now.Load().text(d))
 		case commanded && !slices.Contains(fixed, d.Name): // the group's value stays, as it would at a restart
 		default:
 			field(&taken, d).Set(field(was.cfg, d))

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/internal/inforce"
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
 )
 
@@ -57,4 +58,26 @@ else the default. A machine that is down drops the group's value when it returns
 		return inforce.Reset(ctx, g, names, cmd.OutOrStdout())
 	})
 	return cmd
+}
+
+// runOnGroup gives cmd the flags with which status selects a group. With byAddress, so does the argument.
+func runOnGroup(cmd *cobra.Command, byAddress bool, run func(o status.Options, args []string) error) {
+	group := new(reach.GroupFlags)
+	o := status.Options{Access: group.Access}
+	registerSelection(cmd.Flags(), &o, group)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var addr []string
+		if byAddress {
+			addr = args
+		}
+		if err := group.Resolve(cmd.Context(), 0, addr...); err != nil {
+			return err
+		}
+		selectGroup(&o, group, cmd.Flags())
+		err := group.Explain(cmd.Context(), run(o, args))
+		if errors.Is(err, status.ErrUnhealthy) {
+			return exitStatus(1)
+		}
+		return err
+	}
 }

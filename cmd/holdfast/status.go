@@ -61,13 +61,18 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 		},
 	}
 	f := cmd.Flags()
+	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
+	registerSelection(f, &o, group)
+	return cmd
+}
+
+// registerSelection adds the flags that selectGroup reads.
+func registerSelection(f *pflag.FlagSet, o *status.Options, group *reach.GroupFlags) {
 	f.StringVar(&o.File, "file", proxyFile, "proxy configuration that identifies the group, if none runs in the directory")
 	f.StringArrayVar(&group.Sentinels, "sentinel", nil, "query these sentinels (`addresses`) instead")
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
 	f.StringArrayVar(&group.Proxies, "proxy", nil, "also query these proxies (`addresses`)")
-	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	group.Register(f)
-	return cmd
 }
 
 // selectGroup completes o with what the flags have resolved.

@@ -32,9 +32,9 @@ func (g *Setup) Unset(names []string) {
 func (g *Setup) SharedSettings() string {
 	if cfg := g.Config(); cfg != g.sharedOf {
 		values := map[string]string{}
-		for _, v := range g.Settings.Explain() {
-			if conf.Lookup(conf.Node, v.Name).OfGroup {
-				values[v.Name] = v.Value
+		for _, d := range conf.Directives(conf.Node) {
+			if text, _ := g.Settings.Value(d.Name); d.OfGroup && text != d.DefaultText() {
+				values[d.Name] = text
 			}
 		}
 		text, _ := json.Marshal(values) // strings cannot fail to marshal

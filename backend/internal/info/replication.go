@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -41,9 +42,10 @@ type Replication struct {
 	Waits          ackgate.Waits
 	WaitingClients int64 // number of clients whose replies are waiting for replica acknowledgements
 
-	Refusal    string // why a master refuses writes; "" if it accepts them
-	DiskError  string // why the node cannot write to its disk; "" if it can
-	Conditions string // the node's health problems and notices, already formatted as INFO lines
+	Refusal        string // why a master refuses writes; "" if it accepts them
+	DiskError      string // why the node cannot write to its disk; "" if it can
+	SharedSettings string
+	Conditions     string // the node's health problems and notices, already formatted as INFO lines
 }
 
 // Backlog is the part of the replication stream that replicas can continue from.
@@ -107,6 +109,9 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
 	r.printObstacles(b)
+	if r.Group != "" {
+		b.field(protocol.SharedSettingsField, r.SharedSettings)
+	}
 	b.WriteString(r.Conditions)
 }
 

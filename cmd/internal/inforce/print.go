@@ -1,6 +1,7 @@
 package inforce
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"holdfast/conf"
 )
 
 // Print writes a table for each kind of component, with one row for a setting in which all agree. The warnings and the
@@ -17,17 +20,22 @@ func (r Report) Print(w io.Writer) {
 	var notes []string
 	for _, kind := range slices.Sorted(maps.Keys(parts)) {
 		all := slices.DeleteFunc(slices.Clone(r.Components), func(c Component) bool { return c.Kind != kind })
-		names := map[string]bool{}
+		rank := map[string]int{} // the operator's settings come before those that only Holdfast has set
 		for _, c := range all {
 			for _, v := range c.Settings {
-				if names[v.Name] = true; v.Warning != "" {
+				if _, known := rank[v.Name]; v.Source != conf.FromServe && v.Source != conf.FromComponent {
+					rank[v.Name] = 0
+				} else if !known {
+					rank[v.Name] = 1
+				}
+				if v.Warning != "" {
 					notes = append(notes, fmt.Sprintf("%s %s: %s", kind, c.Addr, v.Warning))
 				}
 			}
 		}
-		if len(names) > 0 {
+		if len(rank) > 0 {
 			fmt.Fprintf(table, "%s SETTING\tAT\tFROM\tVALUE\n", strings.ToUpper(kind))
-			for _, name := range slices.Sorted(maps.Keys(names)) {
+			for _, name := range slices.SortedFunc(maps.Keys(rank), func(a, b string) int { return cmp.Or(rank[a]-rank[b], cmp.Compare(a, b)) }) {
 				printSetting(table, name, all)
 			}
 			fmt.Fprintln(table)

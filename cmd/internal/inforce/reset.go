@@ -1,11 +1,11 @@
 package inforce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"cmp"
 	"time"
 
 	"holdfast/cmd/internal/poll"

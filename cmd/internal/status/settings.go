@@ -50,10 +50,14 @@ func Settings(ctx context.Context, o Options) (inforce.Report, error) {
 
 // addDifferences records a notice for each shared setting in which the nodes differ.
 func (all *findings) addDifferences(nodes []view.Node) {
+	reported := map[string]map[string]string{}
+	for _, n := range nodes {
+		reported[n.Addr] = n.SharedSettings()
+	}
 	for _, d := range conf.Directives(conf.Node) {
 		var values, places []string
 		for _, n := range nodes {
-			if shared := n.SharedSettings(); shared != nil && d.OfGroup {
+			if shared := reported[n.Addr]; shared != nil && d.OfGroup {
 				value, set := shared[d.Name]
 				if !set {
 					value = d.DefaultText()
