@@ -3,6 +3,7 @@ package groupsetup
 import (
 	"encoding/json"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -28,7 +29,7 @@ func (g *Setup) Unset(names []string) {
 	}
 }
 
-// SharedSettings returns the value of protocol.SharedSettingsField.
+// SharedSettings returns the line of INFO with protocol.SharedSettingsField.
 func (g *Setup) SharedSettings() string {
 	if cfg := g.Config(); cfg != g.sharedOf {
 		values := map[string]string{}
@@ -38,7 +39,7 @@ func (g *Setup) SharedSettings() string {
 			}
 		}
 		text, _ := json.Marshal(values) // strings cannot fail to marshal
-		g.sharedOf, g.shared = cfg, string(text)
+		g.sharedOf, g.shared = cfg, protocol.SharedSettingsField+":"+string(text)+"\r\n"
 	}
 	return g.shared
 }

@@ -8,7 +8,6 @@ import (
 
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -44,7 +43,7 @@ type Replication struct {
 
 	Refusal        string // why a master refuses writes; "" if it accepts them
 	DiskError      string // why the node cannot write to its disk; "" if it can
-	SharedSettings string
+	SharedSettings string // a line of INFO
 	Conditions     string // the node's health problems and notices, already formatted as INFO lines
 }
 
@@ -110,7 +109,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
 	r.printObstacles(b)
 	if r.Group != "" {
-		b.field(protocol.SharedSettingsField, r.SharedSettings)
+		b.WriteString(r.SharedSettings)
 	}
 	b.WriteString(r.Conditions)
 }
