@@ -158,7 +158,7 @@ func (s infoSource) cfg() *conf.NodeConfig { return s.n.Config() }
 
 func (s infoSource) Server() info.Server {
 	n, certs := s.n, s.n.ports.certificates().List()
-	return info.Server{TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
+	return info.Server{Edits: n.Settings.Edits(), TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
 		ShutdownAt: n.shutdown.waitsUntil.Load(), ControlPort: n.ports.control.Port(), Admin: n.ports.admin.Addr(), Supervisor: systemd.Supervisor(s.cfg().Supervised)}
 }
 

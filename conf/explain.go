@@ -17,7 +17,7 @@ type Value struct {
 
 // Shown returns a value of d without its secrets.
 func (d *Directive) Shown(text string) string {
-	if text != "" && (d.Has(Secret) || d.Type == Renames) {
+	if text != "" && d.Confidential() {
 		return "(hidden)"
 	}
 	return urlQuery.ReplaceAllString(HideURLPasswords(text), "${1}…")

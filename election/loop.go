@@ -201,6 +201,9 @@ func (l *loop) turn(now time.Time) {
 		l.start(l.restored.marker())
 	}
 	l.judge(state, now)
+	for name, g := range state.Groups {
+		l.groups[name].chronicle.update(l, g, now)
+	}
 	l.warnIfLeaderless(state, now)
 	if !l.leads() {
 		l.report(state, now)

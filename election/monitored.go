@@ -30,6 +30,7 @@ type monitored struct {
 	newcomers map[string]*newcomer // nodes that asked this leader to join, by address
 	strangers protocol.Strangers   // nodes of other groups found at this group's addresses
 	proxies   roster.Roster
+	chronicle chronicle
 	enrolling bool // a change of proxies is being committed
 }
 
@@ -292,7 +293,10 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 			news = a.Probed(w.addr, r.Probe, r.Err, r.At) || news
 		}
 	case probe.Informed:
-		w.informed(r.Text, r.At)
+		known := w.info[conf.EditsField]
+		if w.informed(r.Text, r.At); w.info[conf.EditsField] != known {
+			l.s.history.AddEdits(m.name, "node "+w.addr, w.info[conf.EditsField])
+		}
 	case probe.Answered:
 		l.answered(m, r)
 	}

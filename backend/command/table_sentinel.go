@@ -36,7 +36,7 @@ var sentinelCommands = []*Command{
 	}},
 	{Name: "holdfast", Arity: -2, Flags: Admin, Cats: CatHoldfast | CatAdmin | CatDangerous, Subs: []*Command{
 		native("config", -3, 0),
-		native("failovers", 3, 0),
+		native("failovers", -3, 0),
 		native("float", 4, 0),
 		native("hello", -3, Fast),
 		native("introduce", -2, NoAuth), // the proof in the request replaces a login

@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"holdfast/cmd/internal/journal"
 )
 
 // idleRule says when flags have no effect. Its fields are lists of flag names, in which COMMAND stands for the
@@ -87,7 +90,7 @@ func warnOfIdleFlags(cmd *cobra.Command, args []string) {
 	}
 }
 
-func warn(text string) { fmt.Fprintln(os.Stderr, "Warning:", text) }
+func warn(text string) { fmt.Fprintln(journal.At(os.Stderr, slog.LevelWarn), "Warning:", text) }
 
 // repeatedFlags describes the flags that take one value and were given several.
 func repeatedFlags(flags *pflag.FlagSet, args []string) (texts []string) {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/internal/journal"
 	"holdfast/conf"
 )
 
@@ -20,19 +21,50 @@ const levelVerbose = slog.Level(-2)
 // openLog creates the logger that cfg describes. role returns the process's current role letter in Redis's
 // log format (M, S, X …). level is called for every line, so CONFIG SET loglevel applies immediately.
 func openLog(cfg *conf.Common, role func() byte, level func() string) (*slog.Logger, io.Closer, error) {
-	var out io.WriteCloser = nopCloser{os.Stdout}
+	line := new(currentLine)
+	var out io.WriteCloser = nopCloser{journal.At(os.Stdout, line)}
 	if cfg.LogFile != "" {
 		f, err := openLogFile(cfg.LogFile)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot open the logfile: %w", err)
 		}
-		out = f
+		out, f.fallback = f, journal.At(os.Stderr, line)
 	}
 	if cfg.LogFormat == "json" {
 		h := slog.NewJSONHandler(out, &slog.HandlerOptions{Level: levelFunc(level)})
-		return slog.New(h).With("pid", os.Getpid()), out, nil
+		return slog.New(serialHandler{h, line}).With("pid", os.Getpid()), out, nil
 	}
-	return slog.New(&redisHandler{out: out, mu: new(sync.Mutex), role: role, level: levelFunc(level)}), out, nil
+	return slog.New(serialHandler{&redisHandler{out: out, role: role, level: levelFunc(level)}, line}), out, nil
+}
+
+// currentLine is the level of the line that a log is writing.
+type currentLine struct {
+	sync.Mutex
+	slog.LevelVar
+}
+
+// serialHandler writes one line at a time, and tells the log's writer its level, whatever the format.
+type serialHandler struct {
+	slog.Handler
+	line *currentLine
+}
+
+// Handle implements slog.Handler.
+func (h serialHandler) Handle(ctx context.Context, r slog.Record) error {
+	h.line.Lock()
+	defer h.line.Unlock()
+	h.line.Set(r.Level)
+	return h.Handler.Handle(ctx, r)
+}
+
+// WithAttrs implements slog.Handler.
+func (h serialHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return serialHandler{h.Handler.WithAttrs(attrs), h.line}
+}
+
+// WithGroup implements slog.Handler.
+func (h serialHandler) WithGroup(name string) slog.Handler {
+	return serialHandler{h.Handler.WithGroup(name), h.line}
 }
 
 type nopCloser struct{ io.Writer }
@@ -63,7 +95,6 @@ func (f levelFunc) Level() slog.Level {
 //
 // Attributes follow the message as name=value.
 type redisHandler struct {
-	mu    *sync.Mutex // serializes writes to out; shared by all handlers of one log
 	out   io.Writer
 	role  func() byte
 	level slog.Leveler
@@ -88,8 +119,6 @@ func (h *redisHandler) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	b = append(b, '\n')
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	_, err := h.out.Write(b)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"regexp"
@@ -18,6 +19,7 @@ import (
 
 	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
 )
@@ -45,6 +47,8 @@ func run(args []string) int {
 func execute(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
+	root.SetOut(journal.At(os.Stdout, slog.LevelInfo))
+	root.SetErr(journal.At(os.Stderr, slog.LevelWarn))
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfIdleFlags(cmd, args) }
 	err := root.ExecuteContext(ctx)
 	var status exitStatus
@@ -55,7 +59,7 @@ func execute(ctx context.Context, args []string) int {
 		return int(status)
 	}
 	text := regexp.MustCompile(`hf1_[\w-]{20,}`).ReplaceAllString(err.Error(), "hf1_…") // a token in the place of a file or a name
-	fmt.Fprintln(os.Stderr, "holdfast:", conf.HideURLPasswords(text))
+	fmt.Fprintln(journal.At(os.Stderr, slog.LevelError), "holdfast:", conf.HideURLPasswords(text))
 	return 1
 }
 
@@ -145,7 +149,7 @@ func addSubcommands(root *cobra.Command) {
 		root.AddCommand(commands...)
 	}
 	add("Run a group", upCommand(), serveCommand(), caCommand())
-	add("Inspect a group", statusCommand(), configCommand(), cliCommand(), healthCommand())
+	add("Inspect a group", statusCommand(), configCommand(), cliCommand(), healthCommand(), reportCommand())
 	add("Change a group", reloadCommand(), removeCommand(), tokenCommand())
 	add("Back up and repair", backupCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())

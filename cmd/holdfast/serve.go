@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
@@ -19,7 +21,7 @@ import (
 
 // exitForGood prints err, and returns the exit status that tells a supervisor not to restart the program.
 func exitForGood(err error) error {
-	fmt.Fprintln(os.Stderr, "holdfast:", err)
+	fmt.Fprintln(journal.At(os.Stderr, slog.LevelError), "holdfast:", err)
 	return exitStatus(serve.ExitForGood)
 }
 

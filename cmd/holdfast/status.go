@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ const proxyFile = "/etc/holdfast/proxy.toml"
 func statusCommand() *cobra.Command {
 	group := new(reach.GroupFlags)
 	o := status.Options{Access: group.Access}
+	var history, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status [ADDR]",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
@@ -35,6 +37,9 @@ upgrade is complete: all nodes, all sentinels and all proxies that are connected
 sentinels run the same version, and this program is not newer. None of these changes the
 exit status.
 
+With --history it lists the group's last events instead, oldest first: failovers, lowered
+write-acks, members and changed settings. That needs only one sentinel to answer.
+
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.
 Use --dir, --file, --sentinel or the address of a sentinel or proxy to select another
@@ -45,14 +50,21 @@ For a Redis or Valkey Cluster, Redis Sentinel or a fixed master, it shows the sh
 proxy sees them, and exits 0 if all slots are served. Select the proxy with --file or --proxy.`,
 		Example: `  holdfast status
   holdfast status --wait 1m
+  holdfast status --history
   holdfast status --proxy 127.0.0.1:6380
   holdfast status --sentinel 10.0.0.1:26379,10.0.0.2:26379,10.0.0.3:26379`,
 		Args: optionalAddress,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if asJSON && !history || history && o.Wait > 0 {
+				return seeHelp(cmd, errors.New("--json works only with --history, and --wait only without it"))
+			}
 			if err := group.Resolve(cmd.Context(), 0, args...); err != nil {
 				return err
 			}
 			selectGroup(&o, group, cmd.Flags())
+			if history {
+				return group.Explain(cmd.Context(), printHistory(cmd, o, asJSON))
+			}
 			err := group.Explain(cmd.Context(), status.Run(cmd.Context(), o, cmd.OutOrStdout()))
 			if errors.Is(err, status.ErrUnhealthy) {
 				return exitStatus(1)
@@ -62,6 +74,8 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 	}
 	f := cmd.Flags()
 	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
+	f.BoolVar(&history, "history", false, "list the group's last events")
+	f.BoolVar(&asJSON, "json", false, "print the history as JSON")
 	registerSelection(f, &o, group)
 	return cmd
 }
@@ -73,6 +87,18 @@ func registerSelection(f *pflag.FlagSet, o *status.Options, group *reach.GroupFl
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
 	f.StringArrayVar(&group.Proxies, "proxy", nil, "also query these proxies (`addresses`)")
 	group.Register(f)
+}
+
+func printHistory(cmd *cobra.Command, o status.Options, asJSON bool) error {
+	h, err := status.History(cmd.Context(), o)
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(h)
+	}
+	h.Print(cmd.OutOrStdout())
+	return nil
 }
 
 // selectGroup completes o with what the flags have resolved.

@@ -17,6 +17,7 @@ import (
 // Server holds the values of the INFO section Server.
 type Server struct {
 	TLS          string // the lines of the TLS section
+	Edits        string // see conf.Settings.Edits
 	UsesTLS      bool
 	Config       *conf.NodeConfig
 	ConfigFile   string // the path given at startup
@@ -70,6 +71,9 @@ func (s *Server) print(b *text) {
 	}
 	b.field("holdfast_control_port", s.ControlPort)
 	b.field("holdfast_admin", s.Admin)
+	if s.Edits != "" {
+		b.field(conf.EditsField, s.Edits)
+	}
 }
 
 // listeners describes the addresses that the node listens on (server.c, getListensInfoString). As

@@ -1,6 +1,7 @@
 package exporter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -83,4 +84,20 @@ func fetch(ctx context.Context, addr string) (families []*dto.MetricFamily, _ er
 		}
 		families = append(families, f)
 	}
+}
+
+// Print writes the metrics of the component with the given admin address as text.
+func Print(ctx context.Context, addr string, w io.Writer) error {
+	if addr == "" {
+		return errors.New("no admin address is known")
+	}
+	ctx, cancel := context.WithTimeout(ctx, view.Patience)
+	defer cancel()
+	families, err := fetch(ctx, addr)
+	for _, f := range families {
+		if _, err := expfmt.MetricFamilyToText(w, f); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(errors.Unwrap(err), err) // without the quoted URL
 }

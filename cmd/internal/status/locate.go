@@ -26,6 +26,7 @@ type target struct {
 	// These proxies describe the back end if it has no Holdfast sentinels.
 	proxies     []string
 	proxyAccess view.Access
+	proxyAdmin  string // the admin address of this machine's proxy, if known
 
 	ownProxy string // address of the proxy whose configuration was read; "" if none was, or it has no TCP port
 	required bool   // ownProxy must run: `holdfast serve` starts it, whereas a package installs its file everywhere
@@ -103,7 +104,7 @@ func (t *target) addProxy(cfg *conf.ProxyConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	t.ownProxy = localAddr(cfg)
+	t.ownProxy, t.proxyAdmin = localAddr(cfg), cfg.Admin
 	switch {
 	case len(t.proxies) > 0:
 	case t.ownProxy == "":

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"syscall"
 	"time"
 
+	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/poll"
 )
 
@@ -91,7 +93,7 @@ func (all Listeners) AwaitFree(ctx context.Context, wait time.Duration, out io.W
 			return err
 		}
 		if _, port := l.split(); passing && !told {
-			fmt.Fprintf(out, "waiting for port %s: an outgoing connection on this machine is using it; ports below 32768 avoid this\n", port)
+			fmt.Fprintf(journal.At(out, slog.LevelWarn), "waiting for port %s: an outgoing connection on this machine is using it; ports below 32768 avoid this\n", port)
 			told = true
 		}
 		if !poll.Sleep(ctx, 20*time.Millisecond) {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os/exec"
 	"sync/atomic"
 	"time"
 
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/poll"
 	"holdfast/conf"
 )
@@ -85,22 +87,22 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 			return
 		}
 		if r.After == 0 {
-			s.say("ended (%s); it is not started again", HowEnded(p))
+			s.say(slog.LevelError, "ended (%s); it is not started again", HowEnded(p))
 			return
 		}
 		delay := r.After
 		if r.Urgent && time.Since(since) > steadyAfter {
 			delay = 0
 		}
-		s.say("ended (%s); starting it again in %v", HowEnded(p), delay)
+		s.say(slog.LevelError, "ended (%s); starting it again in %v", HowEnded(p), delay)
 		if !poll.Sleep(ctx, delay) {
 			return
 		}
 		if err := r.Start(); err != nil {
-			s.say("%v", err) // the next iteration finds the same exited process and retries the start
+			s.say(slog.LevelError, "%v", err) // the next iteration finds the same exited process and retries the start
 			continue
 		}
-		s.say("started again, process %d", s.Current().PID)
+		s.say(slog.LevelInfo, "started again, process %d", s.Current().PID)
 	}
 }
 
@@ -121,12 +123,12 @@ func (s *Service) Stop(limit time.Duration) {
 	}
 	if s.kind == conf.Node {
 		limit = SaveWait
-		notice := time.AfterFunc(saveNotice, func() { s.say("still saving its data; see its log") })
+		notice := time.AfterFunc(saveNotice, func() { s.say(slog.LevelInfo, "still saving its data; see its log") })
 		defer notice.Stop()
 	}
 	p.Stop(context.Background(), limit)
 }
 
-func (s *Service) say(format string, args ...any) {
-	fmt.Fprintf(s.out, "%s: %s\n", s.name, fmt.Sprintf(format, args...))
+func (s *Service) say(level slog.Level, format string, args ...any) {
+	fmt.Fprintf(journal.At(s.out, level), "%s: %s\n", s.name, fmt.Sprintf(format, args...))
 }

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"holdfast/backend/client"
+	"holdfast/conf"
 )
 
 // Failover is an entry in a sentinel's failover history.
@@ -22,13 +22,7 @@ type Failover struct {
 // remembers; nil if there is none. Sentinels of an earlier release remember none.
 func LastFailover(ctx context.Context, sentinels []string, group string) (last *Failover) {
 	for _, all := range All(sentinels, func(addr string) (all []Failover) {
-		_ = askSentinel(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-			v, err := c.Do(ctx, "HOLDFAST", "FAILOVERS", group)
-			if err == nil {
-				err = json.Unmarshal([]byte(v.Text), &all)
-			}
-			return err
-		})
+		_ = AskJSON(ctx, addr, &all, "HOLDFAST", "FAILOVERS", group)
 		return all
 	}) {
 		if len(all) > 0 && (last == nil || all[0].Ended.After(last.Ended)) {
@@ -36,4 +30,13 @@ func LastFailover(ctx context.Context, sentinels []string, group string) (last *
 		}
 	}
 	return last
+}
+
+// AskJSON sends a command to the sentinel at addr, and decodes its reply.
+func AskJSON(ctx context.Context, addr string, reply any, command ...string) error {
+	text, err := Text(ctx, conf.Sentinel, addr, command...)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), reply)
 }

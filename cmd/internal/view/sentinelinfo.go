@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 )
 
 // Uptime returns for how many whole seconds the sentinel has run.
@@ -20,3 +21,6 @@ func (s Sentinel) Condition(kind string) string {
 	}
 	return ""
 }
+
+// Info returns the sentinel's reply to INFO.
+func (s Sentinel) Info() resp.Info { return s.info }

@@ -26,7 +26,9 @@ func holdfast(c *conn, args [][]byte) {
 	case sub == "WATCH" && (len(args) == 2 || len(args) == 4 || len(args) == 5):
 		c.watch(string(args[1]), stringsOf(args[2:]))
 	case sub == "FAILOVERS" && len(args) == 2:
-		c.failovers(string(args[1]))
+		c.records(c.server.History.Failovers(string(args[1])))
+	case sub == "FAILOVERS" && len(args) == 3 && strings.EqualFold(string(args[2]), "EVENTS"): // existing ACL users may run this
+		c.records(c.server.History.Events(string(args[1])))
 	case sub == "PROXIES" && len(args) == 2:
 		name := string(args[1])
 		c.bulks(c.server.watchers.running.list(name, c.server.Local.Snapshot(name).Groups[name].Proxies))
@@ -92,6 +94,7 @@ func (c *conn) watch(name string, description []string) {
 		return
 	}
 	from := &watcher{group: name, user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
+	s.watchers.edits.compare(s.History, name, from, description)
 	s.watchers.set(name, from, true)
 	defer s.watchers.set(name, from, false)
 	gone := make(chan struct{})
@@ -137,11 +140,10 @@ func (c *conn) watch(name string, description []string) {
 	}
 }
 
-// failovers replies with a group's failover history as JSON, newest first.
-func (c *conn) failovers(name string) {
-	all := c.server.History.Failovers(name)
+// records replies with a part of the history as JSON.
+func (c *conn) records(all any) {
 	b, err := json.Marshal(all)
-	if err != nil { // no field of a failover can fail to marshal
+	if err != nil { // no field of a record can fail to marshal
 		panic(err)
 	}
 	c.out = resp.AppendBulk(c.out, b)

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/election/internal/group"
+	"holdfast/election/internal/history"
 	"holdfast/election/internal/scripts"
 )
 
@@ -42,6 +43,7 @@ func (s *Server) splitScripts(options []group.Option) (local, others []group.Opt
 func (s *Server) setScripts(g *group.Group, options []group.Option) error {
 	for _, o := range options {
 		s.Scripts.Set(g.Name, o.Name, o.Value)
+		s.History.Add(g.Name, history.Event{At: time.Now(), Kind: "setting", Subject: "sentinel " + s.Machine.State().Sentinels[s.ID].Addr, Text: o.Name + " changed"})
 		s.Events.Publish(g.Name, "+set", fmt.Sprintf("%s %s %s", g.Instance(g.Master.Addr), o.Name, o.Value))
 	}
 	return s.File.SaveOptions(g.Name, options)

@@ -24,6 +24,8 @@ import (
 // watchers holds, for each group, the HOLDFAST WATCH connections of live proxies. Every proxy of the group keeps such
 // a connection to every sentinel.
 type watchers struct {
+	edits proxyEdits
+
 	mu      sync.Mutex
 	byGroup map[string]map[*watcher]bool
 	lists   map[string]roster.List // caches the result of Server.LiveProxies
@@ -43,9 +45,6 @@ var (
 	proxyID  = regexp.MustCompile(`^\w{1,40}$`)             // differs from the IDs of tokens, and from those that describeWatcher makes
 )
 
-// maxDescription limits the JSON of a protocol.ProxyMember.
-const maxDescription = 1200
-
 // describeWatcher describes the sender of HOLDFAST WATCH by the arguments after the group's name.
 func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
 	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.TLSStateOf(c.nc).HandshakeComplete}
@@ -55,7 +54,7 @@ func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
 	}
 	switch {
 	case len(args) == 3:
-		if len(args[2]) > maxDescription || json.Unmarshal([]byte(args[2]), &p.ProxyMember) != nil || !proxyID.MatchString(p.ID) {
+		if len(args[2]) > protocol.MaxDescription || json.Unmarshal([]byte(args[2]), &p.ProxyMember) != nil || !proxyID.MatchString(p.ID) {
 			return p, errors.New("ERR invalid description of a proxy: expected a short JSON object whose id is one word")
 		}
 	case len(args) == 0 && c.knowsVersions, c.bearer.Token != "":

@@ -51,6 +51,7 @@ func (m *Machine) Apply(entry []byte, replay bool) error {
 			m.history.Changed(was, g, caused)
 		}
 	}
+	m.history.Committed(group.TimeOf(entry), before, next, caused)
 	if !replay {
 		m.events.PublishCommitted(caused)
 	}

@@ -79,6 +79,12 @@ func Encode(group string, at time.Time, c Command) []byte {
 	return body
 }
 
+// TimeOf returns the time that a valid entry records.
+func TimeOf(b []byte) time.Time {
+	e, _, _ := decode(b)
+	return e.At
+}
+
 func decode(b []byte) (e entry, c Command, err error) {
 	if err := json.Unmarshal(b, &e); err != nil {
 		return e, nil, fmt.Errorf("group: cannot read an entry of %d bytes in the raft log: %w", len(b), err)

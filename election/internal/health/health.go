@@ -53,6 +53,9 @@ func (n *Node) Replied(runID string, now time.Time) {
 	n.replied, n.awaitingReplySince, n.runID, n.brokenInARow = now, time.Time{}, runID, 0
 }
 
+// HasReplied reports whether the node has replied since Start.
+func (n *Node) HasReplied() bool { return n.replied.After(n.started) }
+
 // Loss says how a connection ended.
 type Loss int
 

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -21,7 +22,8 @@ const version = 1
 type content struct {
 	Version   int                `json:"version"`
 	Groups    map[string]Summary `json:"groups"`
-	Failovers []Failover         `json:"failovers"` // oldest first
+	Failovers []Failover         `json:"failovers"`        // oldest first
+	Events    map[string][]Event `json:"events,omitempty"` // by group, oldest first; 0.2.0 drops them
 }
 
 // Open reads the failover history in dir. If the file cannot be read, it logs a warning and starts
@@ -29,7 +31,7 @@ type content struct {
 func Open(dir string, log *slog.Logger) *Log {
 	l := &Log{
 		path: filepath.Join(dir, FileName), log: log, underWay: map[string]*Failover{},
-		news: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
+		news: make(chan struct{}, 1), minor: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
 	text, err := conf.ReadText(l.path)
 	if err == nil {
@@ -48,6 +50,9 @@ func Open(dir string, log *slog.Logger) *Log {
 	if l.content.Groups == nil {
 		l.content.Groups = map[string]Summary{}
 	}
+	if l.content.Events == nil {
+		l.content.Events = map[string][]Event{}
+	}
 	go l.write()
 	return l
 }
@@ -55,16 +60,24 @@ func Open(dir string, log *slog.Logger) *Log {
 // saveRetry is the pause before another attempt to write the file.
 const saveRetry = 5 * time.Second
 
+// minorDelay gathers the events of an incident into one write, which would otherwise compete with raft for the disk.
+const minorDelay = time.Second
+
 // write writes the file whenever there is something new, and retries after a failure, until Close.
 func (l *Log) write() {
 	defer close(l.ended)
 	var retry <-chan time.Time // nil unless the last write failed
+	var soon <-chan time.Time  // nil unless events wait to be written
 	for closed := false; !closed; {
 		select {
 		case <-l.news:
+		case <-l.minor:
+			soon = cmp.Or(soon, time.After(minorDelay))
+			continue
+		case <-soon:
 		case <-retry:
 		case <-l.quit:
-			if closed = true; len(l.news) == 0 && retry == nil {
+			if closed = true; len(l.news)+len(l.minor) == 0 && soon == nil && retry == nil {
 				return
 			}
 		}
@@ -72,7 +85,7 @@ func (l *Log) write() {
 		if err != nil && retry == nil {
 			l.log.Warn("The history of failovers cannot be stored on disk, so a restart may lose its latest entries: check that this sentinel's dir is writable and has space", "error", err.Error())
 		}
-		if retry = nil; err != nil {
+		if retry, soon = nil, nil; err != nil {
 			retry = time.After(saveRetry)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package history records the failovers of the monitored groups and keeps them across restarts.
+// Package history records the failovers and other events of the monitored groups and keeps them across restarts.
 //
 // Failovers are derived from the state changes that raft entries cause, so they need no entries of their
 // own. All sentinels have the same history, except for failovers that a sentinel missed and received only
@@ -84,6 +84,7 @@ type Log struct {
 	log     *slog.Logger
 	foreign bool          // the history file is in a newer format, so this process does not overwrite it
 	news    chan struct{} // wakes the writer; capacity 1
+	minor   chan struct{} // like news, for events
 	quit    chan struct{}
 	ended   chan struct{} // closed when the writer has ended
 

@@ -49,9 +49,12 @@ func (r *Roster) known(g *group.Group) List {
 	return slices.Concat(r.held, r.held.lacks(slices.Collect(maps.Values(g.Proxies))))
 }
 
+// Confirmed reports whether a leader keeps the list.
+func (r *Roster) Confirmed(now time.Time) bool { return now.Sub(r.confirmedAt) < copyFor }
+
 // View returns the list. Without a leader that keeps it, only the sentinel's own connections count as live.
 func (r *Roster) View(g *group.Group, own List, now time.Time) List {
-	if now.Sub(r.confirmedAt) < copyFor {
+	if r.Confirmed(now) {
 		return r.held
 	}
 	unheard := own.lacks(r.known(g))

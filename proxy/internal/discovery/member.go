@@ -38,7 +38,13 @@ func (s *Source) watchArgs(capabilities []string, localHost string) []string {
 		args = append(args, conf.Version, ownAddr(s.cfg, localHost))
 	}
 	if slices.Contains(capabilities, protocol.CapRelease030) {
-		member, _ := json.Marshal(s.Member) // no field can fail to marshal
+		member, _ := json.Marshal(struct { // no field can fail to marshal
+			protocol.ProxyMember
+			Settings conf.Outline `json:"settings"`
+		}{s.Member, conf.OutlineOf(s.cfg)})
+		if len(member) > protocol.MaxDescription {
+			member, _ = json.Marshal(s.Member)
+		}
 		args = append(args, string(member))
 	}
 	return args

@@ -1,0 +1,156 @@
+// Package incident collects what an operator needs after an incident: the group's history, and the archive for a bug
+// report. It only reads, and works with whichever components answer.
+package incident
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// History is the merged history of a group. Scripts depend on the JSON names.
+type History struct {
+	Group   string   `json:"group"`
+	Events  []Event  `json:"events"`            // oldest first
+	Missing []string `json:"missing,omitempty"` // the sentinels whose events may be missing, and why
+}
+
+// Event is an entry of the history. Package history of the sentinel describes the fields.
+type Event struct {
+	At      time.Time `json:"at"`
+	Kind    string    `json:"kind"`
+	Subject string    `json:"subject,omitempty"`
+	Text    string    `json:"text"`
+	SeenBy  []string  `json:"seen_by,omitempty"` // the sentinels that have observed it; empty for a certain fact
+}
+
+// AskHistory merges what the sentinels and nodes remember.
+func AskHistory(ctx context.Context, g *view.Group) History {
+	h, all := History{Group: g.Name}, []Event{}
+	for _, s := range g.Sentinels {
+		err := s.Err
+		if slices.Contains(g.Answering(), s.Addr) {
+			all, err = appendEvents(ctx, all, s.Addr, g.Name)
+		}
+		if err != nil {
+			h.Missing = append(h.Missing, Scrub(fmt.Sprintf("sentinel %s: %v", s.Addr, err)))
+		}
+	}
+	for _, n := range g.Nodes { // the sentinels read these only every ten seconds
+		for at, text := range conf.ParseEdits(n.Edits) {
+			all = append(all, Event{At: at, Kind: "setting", Subject: "node " + n.Addr, Text: text})
+		}
+	}
+	h.Events = merge(all)
+	return h
+}
+
+func appendEvents(ctx context.Context, all []Event, sentinel, group string) ([]Event, error) {
+	var failovers []view.Failover
+	if err := view.AskJSON(ctx, sentinel, &failovers, "HOLDFAST", "FAILOVERS", group); err != nil {
+		return all, err
+	}
+	for _, f := range failovers {
+		text := fmt.Sprintf("from %s to %s in %v: %s", f.From, f.To, f.Ended.Sub(f.Began).Round(time.Millisecond), f.Reason)
+		if f.Loss != "" {
+			text = Scrub(text) + "; writes may be lost: " + f.Loss
+		}
+		all = append(all, Event{At: f.Ended, Kind: "failover", Text: text})
+	}
+	var told []struct {
+		Event
+		Seen bool
+	}
+	err := view.AskJSON(ctx, sentinel, &told, "HOLDFAST", "FAILOVERS", group, "EVENTS")
+	if err != nil && strings.Contains(err.Error(), "wrong number of arguments") {
+		return all, errors.New("up to 0.2.0 it records only failovers")
+	}
+	for _, e := range told {
+		if e.Seen {
+			e.SeenBy = []string{sentinel}
+		}
+		all = append(all, e.Event)
+	}
+	return all, err
+}
+
+// merge sorts the events of all components, and keeps each once.
+func merge(all []Event) []Event {
+	slices.SortStableFunc(all, func(a, b Event) int { return a.At.Compare(b.At) })
+	merged := []Event{}
+	for _, e := range all {
+		e.Text = Scrub(e.Text)
+		if i := original(merged, e); i < 0 {
+			merged = append(merged, e)
+		} else {
+			merged[i].SeenBy = slices.Compact(slices.Sorted(slices.Values(append(merged[i].SeenBy, e.SeenBy...))))
+		}
+	}
+	return fold(merged)
+}
+
+// sameMoment is how far apart sentinels may date one event.
+const sameMoment = 30 * time.Second
+
+// original returns the index of the event that e repeats, or -1.
+func original(merged []Event, e Event) int {
+	for i, o := range slices.Backward(merged) {
+		if o.Kind != e.Kind || o.Subject != e.Subject || (o.SeenBy == nil) != (e.SeenBy == nil) {
+			continue
+		}
+		switch same := o.Text == e.Text; {
+		case e.SeenBy == nil: // a sentinel that missed the beginning of a failover words it differently
+			if o.At.Equal(e.At) && (same || e.Kind == "failover") {
+				return i
+			}
+		case same && e.At.Sub(o.At) < sameMoment && !slices.Contains(o.SeenBy, e.SeenBy[0]):
+			return i
+		case e.Kind == "setting":
+		// A sentinel that was away learns late what the others know. But one that was cut off found all others down,
+		// which must not hide their real failure later.
+		case isUp(o) && isUp(e), same && (e.Text != "down" || len(o.SeenBy) > 1):
+			return i
+		default:
+			return -1
+		}
+	}
+	return -1
+}
+
+// fold makes one event of a change that reached several components, as a replicated CONFIG SET does.
+func fold(all []Event) []Event {
+	folded := []Event{}
+	for _, e := range all {
+		i := slices.IndexFunc(folded, func(o Event) bool {
+			return e.Kind == "setting" && o.Text == e.Text && e.At.Sub(o.At) < 2*time.Second && !strings.Contains(o.Subject+",", e.Subject+",")
+		})
+		if i < 0 {
+			folded = append(folded, e)
+		} else {
+			folded[i].Subject += ", " + e.Subject
+		}
+	}
+	return folded
+}
+
+func isUp(e Event) bool { return e.Text == "joined" || e.Text == "back" }
+
+// Print writes a line for each event.
+func (h History) Print(w io.Writer) {
+	for _, e := range h.Events {
+		if e.Text == "down" && len(e.SeenBy) == 1 {
+			e.Text += " (seen only by " + e.SeenBy[0] + ")"
+		}
+		fmt.Fprintf(w, "%s  %-10s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), e.Kind, strings.TrimPrefix(e.Subject+": "+e.Text, ": "))
+	}
+	for _, why := range h.Missing {
+		fmt.Fprintln(w, "events may be missing from", why)
+	}
+}

@@ -1,0 +1,46 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"holdfast/cmd/internal/exporter"
+	"holdfast/cmd/internal/incident"
+)
+
+// History returns the last events of the group that o selects.
+func History(ctx context.Context, o Options) (h incident.History, _ error) {
+	ctx, g, err := Components(ctx, o)
+	if err != nil {
+		return h, err
+	}
+	if len(g.Sentinels) == 0 {
+		return h, errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379")
+	}
+	if h = incident.AskHistory(ctx, g); len(h.Events) == 0 && g.Err != nil {
+		return h, fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err)
+	}
+	return h, nil
+}
+
+// Gather adds to r what it can learn about the group that o selects. It fails only if it finds no configuration.
+func Gather(ctx context.Context, o Options, r *incident.Report) error {
+	loggedIn, g, err := Components(ctx, o)
+	if err != nil {
+		return err
+	}
+	var text strings.Builder
+	if err := Run(ctx, o, &text); !errors.Is(err, ErrUnhealthy) {
+		r.Lacks("the status", err)
+	}
+	r.Add("status.txt", "the verdicts, and each component's version and state", func(w io.Writer) { fmt.Fprint(w, incident.Scrub(text.String())) })
+	r.AddGroup(loggedIn, g)
+	t, _ := o.locate() // it has just succeeded
+	r.Add("proxy.txt", "the metrics of this machine's proxy only", func(w io.Writer) {
+		r.Lacks("the proxy's metrics", exporter.Print(ctx, t.proxyAdmin, w))
+	})
+	return nil
+}

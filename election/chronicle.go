@@ -1,0 +1,92 @@
+package election
+
+import (
+	"time"
+
+	"holdfast/election/internal/group"
+	"holdfast/election/internal/health"
+	"holdfast/election/internal/history"
+)
+
+const (
+	chronicleEvery = 250 * time.Millisecond
+	// proxiesReturn is how long the proxies may need to find a sentinel that has just started.
+	proxiesReturn = 5 * time.Second
+)
+
+// chronicle adds to a group's history what this sentinel observes, and no raft entry says. It therefore works
+// without a leader. Only the main loop accesses it.
+type chronicle struct {
+	at    time.Time
+	last  map[subject]string // the text of the latest observation
+	edits string             // of this sentinel's settings, as last recorded
+}
+
+type subject struct{ kind, addr string }
+
+func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
+	if now.Sub(c.at) < chronicleEvery || l.tilt {
+		return
+	}
+	h := l.s.history
+	if c.at = now; c.last == nil {
+		c.last = map[subject]string{}
+		for _, e := range h.Events(g.Name) {
+			if e.Seen && e.Kind != "setting" && e.Text != "removed" {
+				c.last[subject{e.Kind, e.Subject}] = e.Text
+			} else if e.Text == "removed" {
+				delete(c.last, subject{e.Kind, e.Subject})
+			}
+		}
+		h.Add(g.Name, history.Event{At: l.s.started, Kind: "sentinel", Subject: l.s.announced(), Text: "started"})
+	}
+	if edits := l.s.settings.Edits(); edits != c.edits {
+		c.edits = edits
+		h.AddEdits(g.Name, "sentinel "+l.s.announced(), edits)
+	}
+	note := func(s subject, text string, at time.Time) {
+		if c.last[s] != text && (text != "back" || c.last[s] == "down") {
+			c.last[s] = text
+			h.Add(g.Name, history.Event{At: at, Kind: s.kind, Subject: s.addr, Text: text, Seen: true})
+		}
+	}
+	// The time is that of the last reply, so that a failure precedes the failover that it causes.
+	judge := func(s subject, down bool, n *health.Node) {
+		if at := now.Add(-n.Silence(now)); down {
+			note(s, "down", at)
+		} else if n.HasReplied() {
+			note(s, "back", at)
+		}
+	}
+	for addr, w := range l.groups[g.Name].nodes {
+		judge(subject{"node", addr}, w.down, &w.health)
+	}
+	for _, p := range l.peers {
+		judge(subject{"sentinel", p.addr}, p.down, &p.health)
+	}
+	c.updateProxies(l, g, note)
+}
+
+func (c *chronicle) updateProxies(l *loop, g *group.Group, note func(subject, string, time.Time)) {
+	settled, live := c.at.Sub(l.s.started) > proxiesReturn, map[subject]bool{}
+	for _, p := range l.proxiesOf(g, c.at) {
+		s := subject{"proxy", p.Addr}
+		live[s] = live[s] || !p.Gone()
+	}
+	for s, is := range live {
+		switch {
+		case is && c.last[s] == "":
+			note(s, "joined", c.at)
+		case is:
+			note(s, "back", c.at)
+		case settled:
+			note(s, "down", c.at)
+		}
+	}
+	for s := range c.last {
+		if _, listed := live[s]; s.kind == "proxy" && !listed && settled && l.groups[g.Name].proxies.Confirmed(c.at) {
+			note(s, "removed", c.at)
+			delete(c.last, s)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package history
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/election/internal/group"
+)
+
+func TestEventsSurviveFloodsRestartsAndReplays(t *testing.T) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	state := func(node string, acks int) *group.State {
+		return &group.State{Groups: map[string]*group.Group{"g": {Nodes: map[string]group.Node{node: {}},
+			Settings: group.Settings{WriteAcks: 1}, Holders: group.Holders{N: acks}, Degraded: acks == 0}}}
+	}
+	apply := func(l *Log) {
+		l.Committed(start, state("a:1", 1), state("b:1", 0), []group.Event{{Group: "g", Name: "-sentinel", Text: "sentinel id ::1 2 @ g a 1"}})
+		l.Committed(start, state("b:1", 0), state("b:1", 1), []group.Event{{Group: "g", Name: "+floating-address", Text: "g ip - #why"}})
+	}
+	l := Open(dir, log)
+	apply(l)
+	for i := range 2 * keptOfKind {
+		at := start.Add(time.Duration(i+1) * time.Second)
+		l.Add("g", Event{At: at, Kind: "node", Subject: "flapping", Text: "down"})
+		l.Add("g", Event{At: at, Kind: "proxy", Subject: fmt.Sprint(i), Text: "joined"})
+	}
+	l.Close()
+	want := []string{"[::1]:2 removed", "a:1 removed", "b:1 joined", " lowered to 0 instead of 1", "ip given to no machine (why)", " restored to 1"}
+	l = Open(dir, log)
+	defer l.Close()
+	for range 2 {
+		var got []string
+		for _, e := range l.Events("g") {
+			got = append(got, e.Subject+" "+e.Text)
+		}
+		if len(got) != len(want)+keptOfSubject+keptOfKind || !slices.Equal(got[:len(want)], want) {
+			t.Fatalf("got %d events: %q", len(got), got)
+		}
+		apply(l)
+	}
+}
