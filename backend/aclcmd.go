@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/protocol"
 )
 
 var aclRows = []row{
@@ -49,7 +50,7 @@ func aclInspect(s *session, x *commands.Ctx) {
 func aclSetUser(s *session, x *commands.Ctx) {
 	n, name := s.node, string(x.Args[2])
 	rules, before := texts(x.Args[3:]), n.setup.BeforeUsers(name)
-	err := n.locksOut(func(next *acl.Users) error { _, err := next.Set(name, rules); return err })
+	err := n.locksOut(false, func(next *acl.Users) error { _, err := next.Set(name, rules); return err })
 	if err == nil {
 		err = n.features.AllowRules(rulesAfter(n.users, name, rules))
 	}
@@ -75,7 +76,7 @@ func aclDelUser(s *session, x *commands.Ctx) {
 			return
 		}
 	}
-	err := s.node.locksOut(func(next *acl.Users) error {
+	err := s.node.locksOut(false, func(next *acl.Users) error {
 		for _, name := range names {
 			next.Delete(name)
 		}
@@ -118,7 +119,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		return
 	}
 	before := n.setup.BeforeUsers(n.userNames()...)
-	err := n.locksOut(func(next *acl.Users) error { _, err := groupsetup.UsersIn(n.Config()).Load(next); return err })
+	err := n.locksOut(true, func(next *acl.Users) error { _, err := groupsetup.UsersIn(n.Config()).Load(next); return err })
 	if err == nil {
 		err = n.allowACLFile()
 	}
@@ -208,6 +209,9 @@ func (s *controlSession) noteFailedLogin(command, name []byte) {
 }
 
 func (l *denialLog) add(e acl.Entry) {
+	if e.User == protocol.GroupUser && len(l.Config().Passwords) == 0 { // tools try that user first, and there is no password to guess
+		return
+	}
 	l.Counters.Denied[e.Reason]++
 	l.entries.Add(e, l.Config().ACLLogMaxLen)
 }

@@ -31,7 +31,7 @@ func (n *Node) linkConfig() repl.LinkConfig {
 	st := n.SharedRole.Load()
 	return repl.LinkConfig{
 		Group: st.GroupID(), Epoch: st.ActedEpoch, Follower: (*follower)(n), Clock: &n.clock.Clock,
-		Login:    func() (string, string) { cfg := n.Config(); return cfg.Login(cfg.MasterUser, cfg.MasterAuth) },
+		Login:    func() (string, string) { cfg := n.Config(); return cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth) },
 		Announce: func() (string, int) { return n.Config().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
 		RunID:    n.RunID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
 		Reads: n.readsToReport,

@@ -72,7 +72,7 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 		n.users.SetGroupPasswords(n.Config().Passwords, n.Config().PasswordRequired())
 		n.rulesChanged(n.users.Default())
 	}()
-	if err := n.locksOut(func(next *acl.Users) error { _, err := users.Apply(next); return err }); err != nil {
+	if err := n.locksOut(true, func(next *acl.Users) error { _, err := users.Apply(next); return err }); err != nil {
 		return nil, nil, err
 	}
 	changes = slices.DeleteFunc(changes, func(p conf.Pair) bool { return n.setup.Holds(p.Name) })

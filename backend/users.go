@@ -113,7 +113,8 @@ func (s *session) hasForbiddenSubscription() bool {
 // The sentinels and proxies of a group log in to the control port of every node, and replicas log in
 // to their master. An ACL change is replicated to all nodes at once, so it could lock all of these
 // components out and leave the group without a master. Such a change is refused: the new password must
-// be configured in all components before the old password is removed.
+// be configured in all components before the old password is removed. Components that log in as
+// protocol.GroupUser need no such care.
 
 // componentLogin describes the credentials with which a component of the group authenticates to a node.
 type componentLogin struct {
@@ -174,8 +175,10 @@ func (p *componentLogins) all() []componentLogin {
 // currently authenticate. To find out, it applies the change function to copies of the ACL users that
 // these components log in as. If that function fails, locksOut returns nil, because the real change
 // will report the same error.
-func (n *Node) locksOut(change func(*acl.Users) error) error {
-	if !n.setup.Leads() {
+//
+// A replica checks only changes from files. Nobody would notice their effect until it is promoted.
+func (n *Node) locksOut(fromFile bool, change func(*acl.Users) error) error {
+	if !n.setup.Leads() && !(fromFile && n.Role.Managed) {
 		return nil
 	}
 	logins, next := append(n.nodeLogins(), n.logins.all()...), n.users.Blank()
@@ -189,7 +192,8 @@ func (n *Node) locksOut(change func(*acl.Users) error) error {
 	}
 	for _, l := range logins {
 		if n.users.Admits(l.Login, l.needs...) && !next.Admits(l.Login, l.needs...) {
-			return fmt.Errorf("%s logs in as '%s' and would be locked out: first set %s to the new credentials", l.who, orDefault(l.User), l.remedy)
+			return fmt.Errorf("%s logs in as '%s' and would be locked out: first set %s to the new credentials, "+
+				"or restart it with the group's password and 0.3.0 or later", l.who, orDefault(l.User), l.remedy)
 		}
 	}
 	return nil
@@ -199,7 +203,7 @@ func (n *Node) locksOut(change func(*acl.Users) error) error {
 // have used.
 func (n *Node) nodeLogins() []componentLogin {
 	own, cfg := acl.Login{}, n.Config()
-	if user, password := cfg.Login(cfg.MasterUser, cfg.MasterAuth); password != "" {
+	if user, password := cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth); password != "" {
 		own = acl.LoginOf(orDefault(user), password)
 	}
 	all := []componentLogin{nodeLogin("this node, once it is a replica,", own)}
@@ -231,7 +235,7 @@ func (n *Node) locksOutBySettings(changes []conf.Pair) error {
 			if err := n.features.AllowReleaseRules(n.users.Default().Rules()); err != nil { // the replicas get all its rules
 				return err
 			}
-			return n.locksOut(func(next *acl.Users) error { next.SetPassword(p.Value); return nil })
+			return n.locksOut(false, func(next *acl.Users) error { next.SetPassword(p.Value); return nil })
 		}
 	}
 	return nil

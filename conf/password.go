@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"holdfast/backend/protocol"
 )
 
 // GroupPassword is the password that all components of a group share. It protects every port of a component,
@@ -30,6 +32,16 @@ func (g *GroupPassword) Login(user, password string) (string, string) {
 		return user, password
 	}
 	return cmp.Or(user, "default"), g.Passwords[0]
+}
+
+// ComponentLogin is like Login, but sends the group's password as protocol.GroupUser instead of the default user,
+// whom an ACL rule may have disabled.
+func (g *GroupPassword) ComponentLogin(user, password string) (string, string) {
+	user, password = g.Login(user, password)
+	if (user == "" || user == "default") && slices.Contains(g.Passwords, password) {
+		user = protocol.GroupUser
+	}
+	return user, password
 }
 
 // likeComment matches what people may mean as a comment, but what may also be a pass phrase.

@@ -96,7 +96,7 @@ func (s *Sentinel) knownNodes() (nodes []discovery.Node, quorum int) {
 func (s *Sentinel) withPending(monitors map[string]conf.Monitor) map[string]conf.Monitor {
 	cfg := s.settings.Config()
 	for name, m := range monitors {
-		m.AuthUser, m.AuthPass = cfg.Login(m.AuthUser, cmp.Or(m.AuthPass, cfg.DefaultAuthPass))
+		m.AuthUser, m.AuthPass = cfg.ComponentLogin(m.AuthUser, cmp.Or(m.AuthPass, cfg.DefaultAuthPass))
 		monitors[name] = m
 	}
 	if s.discovery == nil {

@@ -27,7 +27,7 @@ func nodeLogins(g *group.Group, table conf.Monitor, cfg *conf.SentinelConfig) (f
 	}
 	first.User = valueOr(g.Settings.AuthUser, fallback.User)
 	if g.AskedAt == "" {
-		fallback.User, fallback.Password = cfg.Login(table.AuthUser, cmp.Or(table.AuthPass, cfg.DefaultAuthPass))
+		fallback.User, fallback.Password = cfg.ComponentLogin(table.AuthUser, cmp.Or(table.AuthPass, cfg.DefaultAuthPass))
 	}
 	first.Password = valueOr(g.Settings.AuthPass, fallback.Password)
 	if first.Password == fallback.Password && first.User == table.AuthUser {

@@ -114,8 +114,12 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 // withLogins returns a copy of cfg in which the proxy's credentials for the nodes and for the
 // sentinels default to the password shared by the whole group.
 func withLogins(cfg conf.ProxyConfig) *conf.ProxyConfig {
-	cfg.AuthUser, cfg.AuthPass = cfg.Login(cfg.AuthUser, cfg.AuthPass)
-	cfg.SentinelUser, cfg.SentinelPass = cfg.Login(cfg.SentinelUser, cfg.SentinelPass)
+	login := cfg.ComponentLogin
+	if len(cfg.Sentinels) == 0 { // Redis would log each attempt as the group's user
+		login = cfg.Login
+	}
+	cfg.AuthUser, cfg.AuthPass = login(cfg.AuthUser, cfg.AuthPass)
+	cfg.SentinelUser, cfg.SentinelPass = login(cfg.SentinelUser, cfg.SentinelPass)
 	return &cfg
 }
 

@@ -78,7 +78,7 @@ func NewPassword(args [][]byte) (string, error) {
 // DryRun implements ACL DRYRUN user command [arg …]. It returns the reason for a denial, or "" if the request
 // is allowed. find returns a request's command, or nil if the command is unknown.
 func (u *Users) DryRun(args [][]byte, find func(request [][]byte) *command.Command) (denied string, err error) {
-	user, request := u.Find(string(args[2])), args[3:]
+	user, request := u.Resolve(string(args[2])), args[3:]
 	if user == nil {
 		return "", fmt.Errorf("ERR User '%s' not found", args[2])
 	}

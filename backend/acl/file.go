@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"holdfast/backend/protocol"
 )
 
 // Declare creates users from `user` directives, each given as its arguments. A user may be declared only
@@ -22,6 +24,8 @@ func (u *Users) Declare(lines [][]string) error {
 			return fmt.Errorf("Error in user declaration '%s': %w", withoutPassword(name), errDuplicate)
 		case hasBlank(name):
 			return ErrName
+		case name == protocol.GroupUser:
+			return errBuiltIn
 		}
 		seen[name] = true
 		if err := u.declare(name, words[1:]); err != nil {
@@ -155,6 +159,8 @@ func (f *fileReader) line(number int, line string) {
 		f.problem("%s:%d should start with user keyword followed by the username. ", f.file, number)
 	case hasBlank(words[1]):
 		f.problem("'%s:%d: username '%s' contains invalid characters. ", f.file, number, f.shownName(words[1]))
+	case words[1] == protocol.GroupUser:
+		f.problem("%s:%d: %s. ", f.file, number, errBuiltIn)
 	case f.users[words[1]] != nil:
 		f.problem("WARNING: Duplicate user '%s' found on line %d. ", f.shownName(words[1]), number)
 	default:

@@ -1,6 +1,21 @@
 package acl
 
-import "slices"
+import (
+	"errors"
+	"slices"
+
+	"holdfast/backend/protocol"
+)
+
+var errBuiltIn = errors.New("the user '" + protocol.GroupUser + "' is built in and cannot be changed: choose another name")
+
+// Resolve is like Find, but also knows protocol.GroupUser, who has only the passwords of SetGroupPasswords.
+func (u *Users) Resolve(name string) *User {
+	if name == protocol.GroupUser {
+		return u.component
+	}
+	return u.Find(name)
+}
 
 // groupPassword holds the passwords that the `password` directive adds to the default user. They are
 // not part of that user's ACL rules, so they are neither saved nor replicated. No ACL file, ACL
@@ -13,15 +28,15 @@ type groupPassword struct {
 // SetGroupPasswords makes the default user accept the given passwords in addition to the passwords in
 // its ACL rules. If required is true, clients need a password even if that user has the nopass rule.
 func (u *Users) SetGroupPasswords(passwords []string, required bool) {
-	if len(passwords) == 0 {
-		u.first.group.Store(nil)
-		return
+	var g *groupPassword
+	if len(passwords) > 0 {
+		g = &groupPassword{required: required}
 	}
-	g := &groupPassword{required: required}
 	for _, p := range passwords {
 		g.hashes = append(g.hashes, hash(p))
 	}
 	u.first.group.Store(g)
+	u.component.group.Store(g)
 }
 
 // Blank returns a new set that contains only the initial default user, with the same passwords from
@@ -29,6 +44,7 @@ func (u *Users) SetGroupPasswords(passwords []string, required bool) {
 func (u *Users) Blank() *Users {
 	blank := NewUsers()
 	blank.first.group.Store(u.first.group.Load())
+	blank.component.group.Store(u.first.group.Load())
 	return blank
 }
 

@@ -16,7 +16,7 @@ func LoginOf(user, password string) Login { return Login{user, hash(password)} }
 func (u *Users) Admits(l Login, commands ...*command.Command) bool {
 	user := u.first
 	if l != (Login{}) {
-		user = u.Find(l.User)
+		user = u.Resolve(l.User)
 	}
 	if user == nil {
 		return false

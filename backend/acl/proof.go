@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"holdfast/backend/command"
 )
@@ -33,14 +34,14 @@ const maxProofs = 64
 // with each password of each enabled user who may run command c, up to maxProofs in all.
 func (u *Users) Proofs(c *command.Command, group string, words ...string) []string {
 	all := []string{proof(group, "", words)}
-	for _, user := range u.All() {
+	for _, user := range append([]*User{u.component}, u.All()...) {
 		r := user.effective()
 		if !r.enabled || !user.Check(c, nil).OK() {
 			continue
 		}
 		for _, hash := range r.passwords {
-			if len(all) < maxProofs {
-				all = append(all, proof(group, hash, words))
+			if p := proof(group, hash, words); len(all) < maxProofs && !slices.Contains(all, p) {
+				all = append(all, p)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 type User struct {
 	name  string
 	now   atomic.Pointer[rights]
-	group atomic.Pointer[groupPassword] // passwords from the `password` directive; nil if there are none, and for all but the default user
+	group atomic.Pointer[groupPassword] // passwords from the `password` directive; nil if there are none, and for all but the default user and protocol.GroupUser
 }
 
 // rights holds a user's flags, passwords and selectors. It is immutable once a User points to it.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 )
 
 // DefaultName is the user that every connection belongs to before it logs in.
@@ -23,6 +24,7 @@ type Users struct {
 	mu           sync.RWMutex
 	byName       map[string]*User
 	first        *User
+	component    *User // protocol.GroupUser; not in byName, so it is never listed, saved or replicated
 	openChannels bool
 	named        func(full string) *command.Command
 	fileText     string // contents of the ACL file when it was last loaded or saved
@@ -31,8 +33,11 @@ type Users struct {
 // NewUsers returns a set that contains only the default user, who has all permissions and needs no
 // password.
 func NewUsers() *Users {
-	u := &Users{first: &User{name: DefaultName}, named: command.Named}
+	u := &Users{first: &User{name: DefaultName}, component: &User{name: protocol.GroupUser}, named: command.Named}
 	u.first.now.Store(defaultRights())
+	own := *u.first.now.Load()
+	own.noPass = false
+	u.component.now.Store(&own)
 	u.byName = map[string]*User{DefaultName: u.first}
 	return u
 }
@@ -77,7 +82,7 @@ func (u *Users) All() []*User {
 // Login returns the user whose name and password are given; nil when they are
 // wrong, or the user is off.
 func (u *Users) Login(name, password []byte) *User {
-	if user := u.Find(string(name)); user != nil && user.effective().accepts(password) {
+	if user := u.Resolve(string(name)); user != nil && user.effective().accepts(password) {
 		return user
 	}
 	return nil
@@ -90,6 +95,9 @@ var ErrName = errors.New("Usernames can't contain spaces or null characters")
 func (u *Users) Set(name string, words []string) (*User, error) {
 	if hasBlank(name) {
 		return nil, ErrName
+	}
+	if name == protocol.GroupUser {
+		return nil, errBuiltIn
 	}
 	rules, unclosed := join(words)
 	if unclosed != "" {

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -70,7 +72,7 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 		return nil, fmt.Errorf("client: TLS with %s: %w", addr, err)
 	}
 	c := New(nc, opt)
-	if err := c.auth(ctx); err != nil {
+	if _, err := c.LogIn(ctx, opt.User, opt.Password); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("client: AUTH at %s: %w", addr, err)
 	}
@@ -85,16 +87,21 @@ func New(nc net.Conn, opt Options) *Conn {
 	return &Conn{nc: nc, opt: opt}
 }
 
-func (c *Conn) auth(ctx context.Context) error {
+// LogIn sends AUTH, unless the password is empty. If the server refuses protocol.GroupUser, it tries the default user.
+func (c *Conn) LogIn(ctx context.Context, user, password string) (resp.Value, error) {
 	switch {
-	case c.opt.Password == "":
-		return nil
-	case c.opt.User == "":
-		_, err := c.Do(ctx, "AUTH", c.opt.Password)
-		return err
+	case password == "":
+		return resp.Value{}, nil
+	case user == "":
+		return c.Do(ctx, "AUTH", password)
 	}
-	_, err := c.Do(ctx, "AUTH", c.opt.User, c.opt.Password)
-	return err
+	v, err := c.Do(ctx, "AUTH", user, password)
+	if protocol.TriesDefault(user, v.Text) {
+		return c.Do(ctx, "AUTH", "default", password)
+	} else if user == protocol.GroupUser && strings.HasPrefix(v.Text, "ERR wrong number") { // a server without ACLs
+		return c.Do(ctx, "AUTH", password)
+	}
+	return v, err
 }
 
 // SameHost reports whether both ends of the connection have the same IP address, which means that the

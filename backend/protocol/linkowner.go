@@ -10,6 +10,8 @@ import (
 func LinkOwner(user, password string) string {
 	if user == TokenUser {
 		user += password
+	} else if user == GroupUser { // links keep their owner when a proxy is reloaded from or to 0.2.0
+		user = "default"
 	}
 	return LinkAlias(user)[:8]
 }

@@ -82,15 +82,10 @@ func (j *Joiner) ConnectAsReplica(ctx context.Context, addr string) (*client.Con
 		return nil, err
 	}
 	cfg := j.Config()
-	if user, password := cfg.Login(cfg.MasterUser, cfg.MasterAuth); password != "" {
-		login := []string{"AUTH", password}
-		if user != "" {
-			login = []string{"AUTH", user, password}
-		}
-		if _, err := conn.Do(ctx, login...); err != nil {
-			conn.Close()
-			return nil, fmt.Errorf("%s refuses this node's login (check the directives masteruser and masterauth, or password): %w", addr, err)
-		}
+	user, password := cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth)
+	if _, err := conn.LogIn(ctx, user, password); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("%s refuses this node's login (check the directives masteruser and masterauth, or password): %w", addr, err)
 	}
 	return conn, nil
 }

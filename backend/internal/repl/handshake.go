@@ -18,7 +18,7 @@ import (
 // format of the snapshot by it, and cannot send expiring hash fields to a replica that reports less.
 const valkeyVersion = "9.0.0"
 
-// handshake sends the requests that precede PSYNC (PING, AUTH and REPLCONF) in one write, and checks
+// handshake sends the requests that precede PSYNC (PING, AUTH and REPLCONF) together, and checks
 // the replies. Errors in reply to REPLCONF are ignored, since the master may not know an option, but a
 // failed AUTH ends the handshake.
 func (u *upstream) handshake() error {
@@ -26,6 +26,15 @@ func (u *upstream) handshake() error {
 	u.from = c.Follower.ResumePoint()
 	steps := []step{{"PING", pingReply, []string{"PING"}}}
 	switch user, password := c.login(); {
+	case user == protocol.GroupUser: // the reply decides whether another AUTH is needed
+		first := append(steps, step{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}})
+		steps = nil
+		if err := u.exchange(first); err != nil {
+			if !protocol.TriesDefault(user, err.Error()) {
+				return err
+			}
+			steps = []step{{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", "default", password}}}
+		}
 	case password != "" && user != "":
 		steps = append(steps, step{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}})
 	case password != "":

@@ -87,13 +87,13 @@ func (o *Options) unreachable(err error) error {
 // introduce performs the connection handshake. If the server requires no password, a password (for example
 // from REDISCLI_AUTH) causes only a warning.
 func (o *Options) introduce(ctx context.Context, c *client.Conn, errs io.Writer) error {
-	var steps [][]string
-	switch {
-	case o.Password != "" && o.User != "":
-		steps = append(steps, []string{"AUTH", o.User, o.Password})
-	case o.Password != "":
-		steps = append(steps, []string{"AUTH", o.Password})
+	switch v, err := c.LogIn(ctx, o.User, o.Password); {
+	case strings.Contains(v.Text, "without any password configured"):
+		fmt.Fprintf(errs, "AUTH failed: %s\n", v.Text)
+	case err != nil:
+		return fmt.Errorf("AUTH failed: %w", err)
 	}
+	var steps [][]string
 	if o.RESP3 {
 		steps = append(steps, []string{"HELLO", "3"})
 	}
@@ -101,11 +101,7 @@ func (o *Options) introduce(ctx context.Context, c *client.Conn, errs io.Writer)
 		steps = append(steps, []string{"SELECT", strconv.Itoa(o.DB)})
 	}
 	for _, step := range steps {
-		v, err := c.Do(ctx, step...)
-		switch {
-		case strings.Contains(v.Text, "without any password configured"):
-			fmt.Fprintf(errs, "AUTH failed: %s\n", v.Text)
-		case err != nil:
+		if _, err := c.Do(ctx, step...); err != nil {
 			return fmt.Errorf("%s failed: %w", step[0], err)
 		}
 	}

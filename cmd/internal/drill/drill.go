@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
@@ -169,7 +170,7 @@ func (d *run) startLoad(ctx context.Context, number int) error {
 	}
 	a := d.Access.For(proxies[0])
 	d.load, err = load.StartVerified(ctx, load.VerifiedOptions{
-		Login: load.Login{User: a.Nodes.User, Password: a.Nodes.Password, TLS: a.TLS}, Addrs: proxies, Clients: d.Writers, Pipeline: d.Pipeline, Reads: d.Reads,
+		Login: load.Login{User: cmp.Or(a.Nodes.User, protocol.GroupUser), Password: a.Nodes.Password, TLS: a.TLS}, Addrs: proxies, Clients: d.Writers, Pipeline: d.Pipeline, Reads: d.Reads,
 		Prefix: fmt.Sprintf("holdfast:drill:%d:%d:%d", os.Getpid(), time.Now().UnixMilli(), number),
 	})
 	return err

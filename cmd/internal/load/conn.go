@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -49,7 +50,11 @@ func Dial(ctx context.Context, addr string, as Login) (*Conn, error) {
 		defer c.SetDeadline(time.Time{}) // the deadline applies only to the handshake
 	}
 	for _, words := range as.commands() {
-		if v, err := c.Do(words...); err != nil || v.Err() != nil {
+		v, err := c.Do(words...)
+		if protocol.TriesDefault(as.User, v.Text) {
+			v, err = c.Do("AUTH", "default", as.Password)
+		}
+		if err != nil || v.Err() != nil {
 			c.Close()
 			return nil, fmt.Errorf("%s at %s: %w", words[0], addr, cmp.Or(err, v.Err()))
 		}

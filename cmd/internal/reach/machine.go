@@ -100,7 +100,7 @@ func readMachine(dir string) (*machine, error) {
 }
 
 func (m *machine) add(kind conf.Part, c *conf.Common, login view.Login) {
-	if user, password := c.Login("", ""); password != "" { // unlike the proxy's own user, it may run every command
+	if user, password := c.ComponentLogin("", ""); password != "" { // unlike the proxy's own user, it may run every command
 		login = view.Login{User: user, Password: password}
 	}
 	group := kind != conf.Proxy && c.TLS.GroupCA != ""

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -94,7 +95,9 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 		if s.Password, err = f.readPassword(); err != nil {
 			return s, err
 		}
-		if s.Password != "" && !f.redisCLI {
+		if f.isGroupPassword(s) {
+			s.User = cmp.Or(s.User, protocol.GroupUser)
+		} else if s.Password != "" && !f.redisCLI {
 			s.User = cmp.Or(s.User, "default") // a server without a password accepts AUTH only with a user
 		}
 	}
@@ -103,9 +106,9 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 		if found, err = p.tlsConfig(); err != nil && n.tls != "no" && !f.hasFiles() {
 			return s, fmt.Errorf("the TLS settings in %s: %w", m.dir, err)
 		}
-		ownUser := s.User == "" || s.User == cmp.Or(p.login.User, "default")
+		ownUser := s.User == "" || s.User == cmp.Or(p.login.User, "default") || s.User == "default" && p.login.User == protocol.GroupUser
 		if exposed := p.tls && n.tls == "no"; s.Password == "" && !f.typedPassword() && ownUser && !exposed {
-			s.Login = p.login
+			s.User, s.Password = cmp.Or(s.User, p.login.User), p.login.Password
 		}
 		nodes = m.access.TLS
 	}
@@ -124,6 +127,14 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 		s.TLS.ClientSessionCache = nil // it would let tls-group-optional fall back to a plain connection
 	}
 	return s, nil
+}
+
+// isGroupPassword reports whether the password comes from where components take theirs, or is this machine's. For
+// cli, -a and REDISCLI_AUTH always mean the default user, as they do for redis-cli.
+func (f *Flags) isGroupPassword(s Server) bool {
+	fromVariable := f.password+os.Getenv("REDISCLI_AUTH") == "" && s.Password == conf.PasswordInEnvironment()
+	ofMachine := !f.redisCLI && s.port != nil && s.Password == s.port.login.Password
+	return s.Password != "" && (f.passwordFile != "" || fromVariable || ofMachine)
 }
 
 // locate returns the address that a name means, and its port if that belongs to m's group. m may be nil.

@@ -20,7 +20,8 @@ type configs struct {
 	sentinel *conf.SentinelConfig
 	proxy    *conf.ProxyConfig
 	access   view.Access // the proxy's credentials, with which the supervisor queries the group
-	metrics  string      // the address of the machine's metrics, or ""
+	logins   supervise.Logins
+	metrics  string // the address of the machine's metrics, or ""
 }
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +

@@ -159,8 +159,10 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	if c.metrics, err = p.metricsAddr(c); err != nil {
 		return nil, err
 	}
+	var errLogins error
+	c.logins, errLogins = supervise.ReadLogins(node, sentinel, proxy)
 	c.access, err = view.ProxyAccess(c.proxy)
-	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), check.BackupSettings(c.node))
+	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), errLogins, check.BackupSettings(c.node))
 }
 
 // header begins a generated file. Package conf recognizes its first sentence.

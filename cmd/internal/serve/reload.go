@@ -115,7 +115,7 @@ func (m *machine) reload(ctx context.Context) error {
 			return m.rollBack(ctx, r, kinds[:i], err)
 		}
 	}
-	m.applied, m.ports = p, cfg.ports(m.ports...)
+	m.applied, m.logins, m.ports = p, cfg.logins, cfg.ports(m.ports...)
 	if err := m.exporter.Listen(cfg.metrics); err != nil { // all else is applied, so the reload has not failed
 		m.notes = append(m.notes, err.Error())
 	}
@@ -141,6 +141,9 @@ func (m *machine) reread(ctx context.Context) (p plan, _ *configs, err error) {
 		return p, nil, err
 	}
 	if err := p.checkReload(ctx, m.applied); err != nil {
+		return p, nil, err
+	}
+	if err := m.checkLogins(ctx, cfg.logins); err != nil {
 		return p, nil, err
 	}
 	if p.caFile() != m.applied.caFile() {

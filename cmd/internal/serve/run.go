@@ -49,9 +49,10 @@ type machine struct {
 	agent    *agent // nil without floating-address
 
 	// Once started is set, only reloads use these fields.
-	applied plan     // the plan that the components' files follow
-	ports   []string // the ports of every configuration so far; a component may hold one until it restarts
-	notes   []string // what the components have not applied in the current reload
+	applied plan             // the plan that the components' files follow
+	logins  supervise.Logins // as the components last read them; the files may have changed since
+	ports   []string         // the ports of every configuration so far; a component may hold one until it restarts
+	notes   []string         // what the components have not applied in the current reload
 }
 
 // ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved and
@@ -225,6 +226,7 @@ func (m *machine) preflight(ctx context.Context, membership supervise.Settings) 
 		return nil, err
 	}
 	m.access.Store(&cfg.access)
+	m.logins = cfg.logins
 	if err := cfg.listeners().AwaitFree(ctx, portWait, m.out); err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func (u *SentinelUsers) limited(line string, logins []string) string {
 	case !controls:
 		return line
 	case slices.Contains(logins, name):
-		format, rules = "user %s controls the sentinels, because the components log in as it: define it in node.user and sentinel.user, and give applications another user", ""
+		format, rules = "user %s controls the sentinels, because components may log in as it: define it in node.user and sentinel.user, and give applications another user", ""
 	}
 	if warning := fmt.Sprintf(format, name); !slices.Contains(u.Warnings, warning) {
 		u.Warnings = append(u.Warnings, warning)

@@ -42,7 +42,19 @@ func Plan(o Options) ([]Part, error) {
 	for i := range o.Proxies {
 		parts = append(parts, p.proxy(i))
 	}
-	return parts, cmp.Or(checkPorts(parts), o.checkBackup(parts[0].Dir))
+	return parts, cmp.Or(checkPorts(parts), o.checkBackup(parts[0].Dir), checkLogins(parts[0], parts[o.Nodes], parts[len(parts)-1]))
+}
+
+// checkLogins refuses users with which the components could not log in to each other.
+func checkLogins(node, sentinel, proxy Part) error {
+	n, errNode := conf.New[conf.NodeConfig](node.Args[1:]...)
+	s, errSentinel := conf.New[conf.SentinelConfig](sentinel.Args[1:]...)
+	p, errProxy := conf.New[conf.ProxyConfig](proxy.Args[1:]...)
+	if cmp.Or(errNode, errSentinel, errProxy) != nil {
+		return nil // the component reports it
+	}
+	_, err := supervise.ReadLogins(n.Config(), s.Config(), p.Config())
+	return err
 }
 
 // checkBackup refuses the backup's settings if the node in dir would. Keys in them thus reach no command line or log.

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -31,13 +33,14 @@ func (a Access) For(addr string) Access {
 	return a
 }
 
-// Login is a user name and password. An empty User means the default user.
+// Login is a user name and password. For an empty User, this package tries protocol.GroupUser and then the
+// default user.
 type Login struct{ User, Password string }
 
 // ProxyAccess returns the credentials and TLS configuration with which a proxy connects to its group.
 func ProxyAccess(cfg *conf.ProxyConfig) (a Access, err error) {
-	a.Nodes.User, a.Nodes.Password = cfg.Login(cfg.AuthUser, cfg.AuthPass)
-	a.Sentinels.User, a.Sentinels.Password = cfg.Login(cfg.SentinelUser, cfg.SentinelPass)
+	a.Nodes.User, a.Nodes.Password = cfg.ComponentLogin(cfg.AuthUser, cfg.AuthPass)
+	a.Sentinels.User, a.Sentinels.Password = cfg.ComponentLogin(cfg.SentinelUser, cfg.SentinelPass)
 	if cfg.TLS.Outgoing || cfg.TLS.GroupCA != "" {
 		a.TLS, err = netio.ClientTLS(&cfg.TLS)
 	}
@@ -81,12 +84,7 @@ func (a *Access) dial(ctx context.Context, addr string, as Login) (*client.Conn,
 	if err != nil || as.Password == "" {
 		return c, err
 	}
-	login := []string{"AUTH", as.Password}
-	if as.User != "" {
-		login = []string{"AUTH", as.User, as.Password}
-	}
-	v, err := c.Do(ctx, login...)
-	if err != nil && !strings.Contains(v.Text, "without any password configured") {
+	if _, err := c.LogIn(ctx, cmp.Or(as.User, protocol.GroupUser), as.Password); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -116,12 +114,18 @@ func askThrough(ctx context.Context, dial func(context.Context, string) (*client
 		defer c.Close()
 		err = questions(ctx, c)
 	}
-	reply, _ := errors.AsType[resp.Error](err)
-	if code, _, _ := strings.Cut(string(reply), " "); slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, code) {
+	if reply, _ := errors.AsType[resp.Error](err); IsRefusal(err) {
 		refused.Addrs, refused.Reply = []string{addr}, reply
 		return refused
 	}
 	return err
+}
+
+// IsRefusal reports whether err is a server's rejection of a login or of a user's request.
+func IsRefusal(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	code, _, _ := strings.Cut(string(reply), " ")
+	return slices.Contains([]string{"NOAUTH", "WRONGPASS", "NOPERM"}, code)
 }
 
 // Refused is the error for components that reject a user's login or query.
@@ -136,7 +140,7 @@ type Refused struct {
 // subcommands that query a group have these flags.
 func (r *Refused) Error() string {
 	who, verb := "the default user", "refuse"
-	if r.User != "" {
+	if r.User != "" && r.User != protocol.GroupUser { // the default user was tried last
 		who = "user " + r.User
 	}
 	if len(r.Addrs) == 1 {

@@ -122,9 +122,7 @@ func (h *hellos) request(ctx context.Context, n Node, args ...string) (*client.C
 	if err != nil {
 		return nil, err
 	}
-	if n.Password != "" { // a node without a password refuses AUTH, so only the next reply counts
-		_, _ = conn.Do(ctx, slices.Concat([]string{"AUTH"}, strings.Fields(n.User), []string{n.Password})...)
-	}
+	_, _ = conn.LogIn(ctx, n.User, n.Password) // a node without a password refuses AUTH, so only the next reply counts
 	if _, err := conn.Do(ctx, args...); err != nil {
 		conn.Close()
 		return nil, err

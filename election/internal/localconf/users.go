@@ -78,9 +78,9 @@ var neededByPeers = []*command.Command{command.NamedAtSentinel("ping"), command.
 // sentinel-pass is not set, it uses its own requirepass.
 func PeerLogin(cfg *conf.SentinelConfig) (user, password string) {
 	if cfg.SentinelPass == "" {
-		return cfg.Login("", cfg.RequirePass)
+		return cfg.ComponentLogin("", cfg.RequirePass)
 	}
-	return cfg.SentinelUser, cfg.SentinelPass
+	return cfg.ComponentLogin(cfg.SentinelUser, cfg.SentinelPass)
 }
 
 // WarnOfLockout logs a warning if this sentinel's ACL would reject the credentials that it sends to

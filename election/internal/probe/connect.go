@@ -164,14 +164,7 @@ func (p *Probe) auth(ctx context.Context, conn *client.Conn) (refusal string, br
 }
 
 func (l Login) send(ctx context.Context, conn *client.Conn) (refusal string, broken error) {
-	args := []string{"AUTH", l.Password}
-	switch {
-	case l.Password == "":
-		return "", nil
-	case l.User != "":
-		args = []string{"AUTH", l.User, l.Password}
-	}
-	v, err := conn.Do(ctx, args...)
+	v, err := conn.LogIn(ctx, l.User, l.Password)
 	if err != nil && conn.Broken() != nil {
 		return "", err
 	}

@@ -70,7 +70,7 @@ func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, c := range l.clients {
-			if cred := c.queues.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred == eng.own) {
+			if cred := c.queues.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred.Ordinary() == eng.own.Ordinary()) {
 				inUse[cred] = true
 			}
 		}

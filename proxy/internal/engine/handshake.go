@@ -44,17 +44,35 @@ type handshakeStep struct {
 	reply func(qc *queueConn, v resp.Value) (trouble string)
 }
 
-// begin sends the first phase of the handshake, as the proxy's own user or, if none is configured, as
-// the default user.
+// begin starts the handshake. A login as protocol.GroupUser goes ahead alone, because the reply decides whether the
+// first phase must log in as the default user.
 func (h *handshake) begin(qc *queueConn) {
+	own := qc.nodeQueue.loop.engine.own
+	if own.User != protocol.GroupUser || qc.shard.topology.RedisTerm != 0 {
+		h.sendFirstPhase(qc, own.Login)
+		return
+	}
+	h.add(func(qc *queueConn, v resp.Value) string {
+		refused := protocol.TriesDefault(own.User, v.Text)
+		h.next = func(qc *queueConn) { h.sendFirstPhase(qc, refused) }
+		if refused {
+			return ""
+		}
+		return takeOwnLogin(qc, v)
+	}, own.AuthArgs()...)
+	h.send(qc)
+}
+
+// sendFirstPhase asks as the proxy's own user or, if none is configured, as the default user.
+func (h *handshake) sendFirstPhase(qc *queueConn, logIn bool) {
 	key, own := qc.nodeQueue.set.key, qc.nodeQueue.loop.engine.own
-	if own.Login {
+	if logIn {
 		h.add(func(qc *queueConn, v resp.Value) string {
 			if trouble := takeOwnLogin(qc, v); key.cred == own {
 				return trouble
 			}
 			return "" // the proxy's own login is not essential here, because the client's credentials may still work
-		}, own.AuthArgs()...)
+		}, own.Ordinary().AuthArgs()...)
 	}
 	h.introduce(qc)
 	if key.cred == own {

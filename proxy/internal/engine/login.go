@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/nodeconn"
 )
@@ -26,10 +27,15 @@ const (
 func (eng *Engine) checkLogin(user, pass string) (nodeconn.Credentials, loginVerdict) {
 	matches := func(want string) bool { return want != "" && sameSecret(pass, want) }
 	ofGroup := slices.ContainsFunc(eng.cfg.Passwords, matches)
+	asDefault := eng.own.Ordinary().UserName() == "default"
 	switch {
+	case user == protocol.GroupUser && !ofGroup:
+		return nodeconn.Credentials{}, loginRejected
+	case user == protocol.GroupUser && asDefault:
+		return eng.own, loginAccepted
 	case user != "" && user != "default":
-	case matches(eng.cfg.RequirePass), ofGroup && eng.own.UserName() == "default":
-		return eng.own, loginAccepted // use the proxy's own credentials, so that the session gets the new password if a reload changes it
+	case matches(eng.cfg.RequirePass), ofGroup && asDefault:
+		return eng.own.Ordinary(), loginAccepted // use the proxy's own credentials, so that the session gets the new password if a reload changes it
 	case ofGroup:
 		user = "default"
 	case eng.cfg.RequirePass != "":

@@ -117,14 +117,18 @@ func (h *handshake) selectState(qc *queueConn) {
 
 // state returns the key for the next process, whose keyOf takes it over.
 func (k sessionKey) state(eng *Engine) reload.Key {
-	return reload.Key{Selection: k.Selection, User: []byte(k.cred.User), Password: []byte(k.cred.Pass), LogsIn: k.cred.Login, IsProxysUser: k.cred == eng.own && k.cred.Login}
+	return reload.Key{Selection: k.Selection, User: []byte(k.cred.User), Password: []byte(k.cred.Pass), LogsIn: k.cred.Login, IsProxysUser: k.cred.Ordinary() == eng.own.Ordinary() && k.cred.Login}
 }
 
 func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
 	cred := nodeconn.Credentials{User: string(s.User), Pass: string(s.Password), Login: s.LogsIn}
 	// A client that gave a user's own password stays that user if the proxy gets another one, which may be limited.
-	if s.IsProxysUser && (cred.UserName() == eng.own.UserName() || eng.cfg.RequirePass != "" || eng.reload.otherData) {
+	switch ordinary := eng.own.Ordinary(); {
+	case !s.IsProxysUser:
+	case cred.UserName() == eng.own.UserName():
 		cred = eng.own
+	case cred.Ordinary().UserName() == ordinary.UserName(), eng.cfg.RequirePass != "", eng.reload.otherData:
+		cred = ordinary
 	}
 	return sessionKey{Selection: s.Selection, cred: cred, stripe: stripe}
 }

@@ -44,6 +44,15 @@ var noPassword = rand.Text()
 // UserName returns the name under which the server knows the user.
 func (c Credentials) UserName() string { return cmp.Or(c.User, "default") }
 
+// Ordinary returns c with the default user in place of protocol.GroupUser. A client that gives one of the proxy's
+// passwords gets the proxy's credentials in this form, so that the default user's rules apply to it.
+func (c Credentials) Ordinary() Credentials {
+	if c.User == protocol.GroupUser {
+		c.User = "default"
+	}
+	return c
+}
+
 // LinkOwner returns the protocol.LinkOwner of a proxy whose own credentials these are.
 func (c Credentials) LinkOwner() string { return protocol.LinkOwner(c.UserName(), c.Pass) }
 
