@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"holdfast/backend/protocol"
 )
 
 // GroupPassword is the password that all components of a group share. It protects every port of a component,
@@ -39,7 +37,7 @@ func (g *GroupPassword) Login(user, password string) (string, string) {
 func (g *GroupPassword) ComponentLogin(user, password string) (string, string) {
 	user, password = g.Login(user, password)
 	if (user == "" || user == "default") && slices.Contains(g.Passwords, password) {
-		user = protocol.GroupUser
+		user = "holdfast-group"
 	}
 	return user, password
 }

@@ -110,7 +110,7 @@ func TestEveryToolTakesEveryName(t *testing.T) {
 	defer pipe.Close()
 	writer.WriteString("p@ss/1\n")
 	writer.Close()
-	way{v6, fmt.Sprint("--sentinel ADDR --password-file /dev/fd/", pipe.Fd()), "AUTH p@ss/1", ""}.check(t, "remove h %s")
+	way{v6, fmt.Sprint("--sentinel ADDR --password-file /dev/fd/", pipe.Fd()), "AUTH holdfast-group p@ss/1", ""}.check(t, "remove h %s")
 	for _, tool := range []string{"health", "status", "check-server", "drill", "remove", "cli"} {
 		if o := plain.observe(t, tool+" -h"); o.status != 0 || !strings.Contains(o.out, "Usage:") {
 			t.Errorf("%s -h: %+v", tool, o)
@@ -143,7 +143,7 @@ func TestToolsFindTheirMachine(t *testing.T) {
 	running, err := programs.LockDir(t.Context(), "data")
 	must(t, err)
 	defer running.Close()
-	const sent = "AUTH default p@ss/1"
+	const sent = "AUTH holdfast-group p@ss/1"
 	single, writers := []string{tools[0], tools[3], tools[4], tools[5], tools[8]}, []string{tools[0], tools[2], tools[3], tools[8]}
 	for _, w := range []way{
 		{proxy, "--dir data", sent, ""},

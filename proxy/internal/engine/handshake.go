@@ -48,7 +48,7 @@ type handshakeStep struct {
 // first phase must log in as the default user.
 func (h *handshake) begin(qc *queueConn) {
 	own := qc.nodeQueue.loop.engine.own
-	if own.User != protocol.GroupUser || qc.shard.topology.RedisTerm != 0 {
+	if own.User != protocol.GroupUser || !qc.shard.isGroup() {
 		h.sendFirstPhase(qc, own.Login)
 		return
 	}
