@@ -132,7 +132,7 @@ func clientList(s *session, x *commands.Ctx) {
 
 // clientKill implements CLIENT KILL, with either a single address (the old form) or filters.
 func clientKill(s *session, x *commands.Ctx) {
-	f, err := command.ParseClientKill(x.Args[2:], func(name string) bool { return s.node.users.Find(name) != nil })
+	f, err := command.ParseClientKill(x.Args[2:], func(name string) bool { return s.node.users.Resolve(name) != nil })
 	if err != nil {
 		x.Err(err.Error())
 		return

@@ -29,7 +29,7 @@ func (in Inspector) Append(b []byte, proto int, args [][]byte) (_ []byte, err er
 	case "genpass":
 		text, err = NewPassword(args)
 	case "getuser":
-		if user := in.Users.Find(string(args[2])); user != nil {
+		if user := in.Users.Resolve(string(args[2])); user != nil {
 			return AppendUserFor(b, proto, user, in.Caller), nil
 		}
 		return resp.AppendNull(b, proto), nil

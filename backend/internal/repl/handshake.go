@@ -26,15 +26,15 @@ func (u *upstream) handshake() error {
 	u.from = c.Follower.ResumePoint()
 	steps := []step{{"PING", pingReply, []string{"PING"}}}
 	switch user, password := c.login(); {
-	case user == protocol.GroupUser: // the reply decides whether another AUTH is needed
-		first := append(steps, step{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}})
-		steps = nil
-		if err := u.exchange(first); err != nil {
-			if !protocol.TriesDefault(user, err.Error()) {
-				return err
-			}
-			steps = []step{{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", "default", password}}}
+	case user == protocol.GroupUser: // sent alone: the reply decides on another AUTH, and a full master refuses PING without REPLCONF
+		err := u.exchange([]step{{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}}})
+		if err == nil {
+			break
+		} else if !protocol.TriesDefault(user, err.Error()) {
+			return err
 		}
+		user = "default"
+		fallthrough
 	case password != "" && user != "":
 		steps = append(steps, step{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}})
 	case password != "":

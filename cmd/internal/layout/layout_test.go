@@ -86,9 +86,9 @@ var directions = []struct {
 	{"backend/internal/debugcmd", []string{"backend/resp", "backend/internal/commands", "backend/internal/rdb", "backend/internal/store", "backend/internal/types"}},
 	{"backend/internal/enginelock", nil},
 	{"backend/internal/unit", []string{"backend/internal/ackgate", "backend/internal/repl", "backend/internal/replycache"}},
-	{"backend/client", []string{"backend/netio/resolver", "backend/resp"}},
+	{"backend/client", []string{"backend/protocol", "backend/netio/resolver", "backend/resp"}},
 	{"backend/protocol", []string{"backend/resp"}},
-	{"backend/acl", []string{"backend/resp", "backend/command"}},
+	{"backend/acl", []string{"backend/protocol", "backend/resp", "backend/command"}},
 	{"backend/acl/userconf", []string{"backend/acl", "backend/command", "conf"}},
 	{"backend/netio/freeport", nil},
 	{"backend/netio/process", nil},
@@ -112,7 +112,7 @@ var directions = []struct {
 	{"election/...", slices.Concat(wire, []string{"backend/acl/userconf", "backend/protocol", "election/...", "conf"})},
 	{"proxy/...", slices.Concat(wire, []string{"backend/protocol", "proxy/...", "conf", "election/topology", "election/verdict"})},
 	// The load generator must work with plain Redis.
-	{"cmd/internal/load", []string{"backend/resp", "backend/client", "backend/netio/resolver"}},
+	{"cmd/internal/load", []string{"backend/protocol", "backend/resp", "backend/client", "backend/netio/resolver"}},
 	{"cmd/...", []string{"cmd/...", "conf/...", "backend", "backend/...", "election", "election/topology", "election/verdict", "proxy"}},
 }
 

@@ -39,13 +39,13 @@ func TestUsersForApplicationsDoNotControlTheSentinels(t *testing.T) {
 	}{
 		{"user = 'app on >pw ~* +@all'", "app", true, false, true},
 		{"user = ['other off', 'app on >pw (allcommands ~*)']", "app", true, false, true},
-		{"user = 'app on >pw +sentinel'", "app", true, false, true},
+		{"user = 'app on >pw +sentinel'\nnode.user = 'app off'", "app", true, false, true},
 		{"user = 'app on >pw +@holdfast'", "app", false, false, true},
 		{"user = 'app on >pw ~* +@all -@dangerous'", "app", false, false, false},
-		{"user = 'app on >pw +sentinel|get-master-addr-by-name'", "app", true, false, false},
+		{"user = 'app on >pw +sentinel|get-master-addr-by-name'\nnode.user = 'app off'", "app", true, false, false},
 		{"user = 'app on >pw ~* +@all'\n[sentinel]\nuser = 'app on >other +@all'", "app", true, true, false},
 		{"user = 'own on >pw +@all'\nproxy.sentinel-user = 'own'", "own", true, true, true},
-		{"user = 'default on >pw ~* +@all'", "default", true, true, true},
+		{"user = 'default on >pw ~* +@all'\npassword = 'pw'", "default", true, true, true},
 	} {
 		p, cfg, err := checked(t, t.TempDir(), c.file, "--peers 127.0.0.1")
 		must(t, err)

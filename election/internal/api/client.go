@@ -111,7 +111,7 @@ func clientList(c *conn, args [][]byte) {
 }
 
 func clientKill(c *conn, args [][]byte) {
-	f, err := command.ParseClientKill(args, func(name string) bool { return c.server.Users.Find(name) != nil })
+	f, err := command.ParseClientKill(args, func(name string) bool { return c.server.Users.Resolve(name) != nil })
 	if err != nil {
 		c.fail(err.Error())
 		return

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -222,7 +223,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	var verdict loginVerdict
 	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
 	case loginRejected:
-		logRefusedLogin(c, "default")
+		logRefusedLogin(c, cmp.Or(user, "default"))
 		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
 	case loginAccepted:
 		if sh := c.loop.anyShard(); key.cred != c.loop.engine.own && sh.isGroup() && sh.serves && !c.loop.queueSetFor(key).anyMaster().isDown() {

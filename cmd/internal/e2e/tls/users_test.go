@@ -84,6 +84,7 @@ func TestDefaultUserOff(t *testing.T) {
 			{"cli -p 26379 -a SECRET ping || :", "WRONGPASS"},
 			{"cli --user default ping || :", "WRONGPASS"},
 			{"cli acl setuser holdfast-group off || :", "built in"},
+			{"cli acl getuser holdfast-group", "+@all"},
 			{"cli acl deluser holdfast-group", "0"},
 			{"cli acl setuser default on +get allkeys", "OK"},
 			{"cli -a SECRET set abc 1 || :", "NOPERM"},
