@@ -199,7 +199,7 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 		form = append(killedUsers(args), form[2:]...)
 	}
 	at := a.client.queues.anyMaster()
-	if eng := at.loop.engine; others && at.isDown() && eng.peers.Name() != "" {
+	if others && lacksMaster(at) && at.loop.engine.peers.Name() != "" {
 		if a.isAdministrator() {
 			return nil, true
 		}
@@ -217,16 +217,15 @@ func (a *access) isAdministrator() bool {
 		return false
 	}
 	lately := probedRight{askedAt: set.rights.askedAt, userChanges: set.rights.userChanges}.isFresh(eng)
-	return set.rights.all && lately || set.key.cred == eng.own && eng.own.UserName() == "default"
+	return set.rights.all && lately || set.key.cred == eng.own && eng.own.Login && eng.own.UserName() == "default"
 }
 
 // standIn returns a replica that can test a user's rights while the master is down, or else the master.
 func standIn(master *nodeQueue) *nodeQueue {
 	for _, nq := range master.pool.replicas {
-		if nq.ready() {
+		if nq.ready() || nq.attempts.reason == "" {
 			return nq
 		}
-		nq.dialReplica()
 	}
 	return master
 }

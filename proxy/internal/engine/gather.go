@@ -65,7 +65,12 @@ func newGathering(c *client, args [][]byte) *gathering {
 		relays = nq.conn.hello.Can(protocol.CapRelease030)
 	}
 	return &gathering{engine: c.loop.engine, caller: c, callerID: c.id, args: copyArgs(args), proto: c.proto(), key: c.queues.key,
-		group: nq.shard.topology, shards: len(c.loop.shards), wait: gatherWait, alone: !relays, masterDown: nq.isDown()}
+		group: nq.shard.topology, shards: len(c.loop.shards), wait: gatherWait, alone: !relays, masterDown: lacksMaster(nq)}
+}
+
+// lacksMaster does not rely on isDown alone: an idle node queue still has the failure of the previous master.
+func lacksMaster(nq *nodeQueue) bool {
+	return nq.isDown() && (!nq.shard.serves || !nq.loop.engine.peers.Enlisted())
 }
 
 // start replies with the result of merge. The caller, which must have no pending requests, waits until then.

@@ -115,7 +115,7 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 	g.b.mu.Lock()
 	l := g.p.allLoops()[0]
 	l.io.Post(func() { // in one step, so that no check comes before the replica's report
-		nq := l.clients[1].pinnedPool().replicas[0]
+		nq := nthClient(l, 1).pinnedPool().replicas[0]
 		nq.node.executesLong = true
 		reportNextAsLong(nq)
 		for id := range int64(2) {
@@ -162,7 +162,7 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 	g.a.set(func() { g.a.data["a"], g.a.data["b"] = "first", "second" })
 	c := connect(t, g.addr)
 	stall := func(l *loop) int {
-		busy, other := l.clients[1], l.clients[2]
+		busy, other := nthClient(l, 1), nthClient(l, 2)
 		nq := busy.pinnedPool().replicas[0]
 		if !nq.ready() || nq.fifo.len() > 0 {
 			return 0

@@ -75,9 +75,9 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	resume := sync.OnceFunc(g.b.mu.Unlock)
 	defer resume()
 	awaitLoop(t, g, "the long read is sent", func(l *loop) bool {
-		nq := l.clients[1].pinnedPool().replicas[0]
+		nq := nthClient(l, 1).pinnedPool().replicas[0]
 		reportNextAsLong(nq)
-		l.clients[1].send(nq, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
+		nthClient(l, 1).send(nq, specOf(command.Lookup([]byte("lrange"))), route.Read, freshness.NoKeys, []byte("LRANGE huge 0 -1\r\n"))
 		nq.node.executesLong = true
 		return true
 	})

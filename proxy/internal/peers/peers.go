@@ -66,6 +66,9 @@ func (p *Peers) setEnlistment(e enlistment) {
 // Name returns the address by which operators know this proxy, or "" if it has never enlisted.
 func (p *Peers) Name() string { return p.enlistment().name }
 
+// Enlisted reports whether this process has its connection to the master.
+func (p *Peers) Enlisted() bool { return p.enlistment().key != "" }
+
 // Run keeps this process enlisted at the current master until ctx is done.
 func (p *Peers) Run(ctx context.Context, group *topology.Watch) {
 	for ctx.Err() == nil {
