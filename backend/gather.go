@@ -4,9 +4,15 @@ import (
 	"net"
 	"regexp"
 
+	"golang.org/x/sys/unix"
+
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/relay"
 )
+
+// deadMachineMS is how long a proxy's kernel may leave a question unacknowledged. Without it, a dead machine would delay
+// every CLIENT LIST for many minutes.
+const deadMachineMS = 5000
 
 // proxyWord matches an ID or a name that is safe in CLIENT LIST and in an error reply.
 var proxyWord = regexp.MustCompile(`^[\w.:%+\[\]-]{1,100}$`)
@@ -24,6 +30,7 @@ func nativeEnlist(s *session, x *commands.Ctx) {
 		_, port, _ := net.SplitHostPort(p.Name)
 		p.ID, p.Name = s.conn.Bearer().ProxyID(), net.JoinHostPort(host, port)
 	}
+	_ = unix.SetsockoptInt(s.conn.Fd(), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, deadMachineMS) // fails on a Unix socket
 	s.enlisted = p
 	x.Strings([]string{s.node.clients.proxies.Enlist(p), p.ID, p.Name})
 }

@@ -2,6 +2,7 @@ package features
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"holdfast/backend/command"
@@ -24,14 +25,15 @@ func (g *Gate) AllowRules(rules string) error {
 	return refuseNames(rules, namesNewerCommand, why)
 }
 
+// releaseNames are the names in ACL rules that a node of 0.2.0 refuses.
+var releaseNames = []string{"@holdfast-proxy", "holdfast|tokens", "holdfast|config", "holdfast|enlist", "holdfast|gather", "holdfast|answer"}
+
 // AllowReleaseRules is the part of AllowRules that concerns the names that are new in 0.3.0.
 func (g *Gate) AllowReleaseRules(rules string) error {
 	if level, _ := g.Levels(); level >= protocol.Release030Level || !g.leadsGroup() {
 		return nil
 	}
-	return refuseNames(rules, func(name string) bool {
-		return name == "@holdfast-proxy" || name == "holdfast|tokens" || name == "holdfast|config"
-	},
+	return refuseNames(rules, func(name string) bool { return slices.Contains(releaseNames, name) },
 		"it needs Holdfast 0.3.0 or later on every component; confirm that with SENTINEL SET <group> feature-level 2")
 }
 

@@ -119,7 +119,7 @@ func TestLongReadStaysAtItsReplica(t *testing.T) {
 		nq.node.executesLong = true
 		reportNextAsLong(nq)
 		for id := range int64(2) {
-			l.clients[id+1].send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
+			nthClient(l, id+1).send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET who\r\n"))
 		}
 	})
 	if got := other.receive(); got != "master" {

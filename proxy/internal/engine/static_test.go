@@ -507,7 +507,7 @@ func TestFailedLoginsLeaveNothing(t *testing.T) {
 func TestEveryCommandOfTheSessionHasAHandler(t *testing.T) {
 	for _, c := range command.All {
 		for _, x := range append([]*command.Command{c}, c.Subs...) {
-			if k := route.ClassOf(x); (k == route.Session || k == route.SessionControl) && handlers[x.ID] == nil {
+			if k := route.ClassOf(x); (k == route.Session || k == route.SessionControl) && handlers[x.ID] == nil && gathered[x.Full].merge == nil {
 				t.Errorf("%s has no handler", x.Full)
 			}
 		}
