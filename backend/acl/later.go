@@ -28,7 +28,7 @@ var (
 )
 
 // skipLater handles a + or - rule with an unknown name. If Redis 8 or Valkey has that name, the rule is
-// ignored with a warning, because no user can run the command here. Any other name may be a typing
+// ignored with a warning, because no user can run the command at a node. Any other name may be a typing
 // error, and is refused.
 func (e *editor) skipLater(rule string) error {
 	name := strings.ToLower(rule[1:])
@@ -38,8 +38,12 @@ func (e *editor) skipLater(rule string) error {
 	if !later || hasBlank(name) {
 		return errUnknown
 	}
+	why := "Holdfast has no such command or category"
+	if parent == "hotkeys" || parent == "commandlog" {
+		why = "proxies allow this command to the users that may run SLOWLOG GET"
+	}
 	if e.warn != nil {
-		e.warn("The ACL rule " + rule + " is ignored: Holdfast has no such command or category")
+		e.warn("The ACL rule " + rule + " is ignored: " + why)
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func addSubcommands(root *cobra.Command) {
 		root.AddCommand(commands...)
 	}
 	add("Run a group", upCommand(), serveCommand(), caCommand())
-	add("Inspect a group", statusCommand(), configCommand(), cliCommand(), healthCommand(), reportCommand())
+	add("Inspect a group", statusCommand(), configCommand(), topCommand(), cliCommand(), healthCommand(), reportCommand())
 	add("Change a group", reloadCommand(), removeCommand(), tokenCommand())
 	add("Back up and repair", backupCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())

@@ -22,7 +22,7 @@ var (
 
 	supportedTypes = []string{"string", "list", "hash", "set", "zset", "stream"}
 
-	// diagnosticCommands are unsupported commands that monitoring tools use, but applications do not.
+	// diagnosticCommands are commands that nodes lack. Monitoring tools use them, but applications do not.
 	diagnosticCommands = []string{"commandlog", "hotkeys"}
 
 	// visibleSettings are the directives that break clients if a node ignores or changes their value.
@@ -97,7 +97,7 @@ func (r *Report) assessCommands() {
 		case command.Named(name) != nil:
 		case name == "ft._list": // an earlier check may have sent it
 		case slices.Contains(diagnosticCommands, parent):
-			r.Notes.add("command %s is not supported (%s): tools that use it will get an error", shown, counted(calls[name], "call"))
+			r.Notes.add("command %s is supported only in part, by proxies (%s): tools that use it may get an error", shown, counted(calls[name], "call"))
 		default:
 			r.Obstacles.add("command %s is not supported (%s): change the clients that use it", shown, counted(calls[name], "call"))
 		}

@@ -8,7 +8,7 @@ import (
 
 // Accept creates the session of a new client connection.
 func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
-	l := eng.loopOf(conn)
+	l := eng.loopOf(conn.Loop())
 	if why := eng.whyNotAccepted(conn); why != nil {
 		eng.counters.rejected.Add(1)
 		conn.Write(why)

@@ -29,7 +29,8 @@ type client struct {
 	wait      replicaWait
 	access    access
 	session
-	rate rateLimit
+	rate    rateLimit
+	metered metered
 
 	delayed     *delayedMessages // pub/sub messages held back until the replicas have the writes that preceded them; usually nil
 	completion  *execCompletion  // the EXEC reply that the proxy is assembling; usually nil
@@ -273,6 +274,7 @@ func (c *client) stall(waiting int) {
 // Closed implements netio.Session: the client has disconnected. Its unsent requests are dropped.
 func (c *client) Closed(*netio.Conn, error) {
 	c.closed = true
+	c.loop.meter.collect(c)
 	delete(c.loop.clients, c.id)
 	delete(c.loop.halfClosed, c)
 	c.reads.noteWaitingMove(c.pinnedPool().shard, false)

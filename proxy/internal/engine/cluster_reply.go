@@ -32,7 +32,7 @@ func (qc *queueConn) deliverInCluster(in []byte) (off int, err error) {
 
 // deliverRouted gives one reply to the routed request at the head of the queue.
 func (qc *queueConn) deliverRouted(frame []byte) {
-	q := &qc.nodeQueue.fifo
+	nq, q := qc.nodeQueue, &qc.nodeQueue.fifo
 	e, stuck := q.peek(), false
 	if e.extra != nil && e.extra.lastOnly {
 		if frame, stuck = e.takeStep(frame); e.repliesLeft > 0 {
@@ -52,6 +52,9 @@ func (qc *queueConn) deliverRouted(frame []byte) {
 	}
 	if wanted && e.kind == kindWrite && frame != nil {
 		qc.noteWrite(e)
+	}
+	if m := &qc.shard.loop.meter; len(frame) >= m.Threshold && frame != nil {
+		m.noteReply(nq, len(frame))
 	}
 	if e.large != nil {
 		qc.recycle(e.large)

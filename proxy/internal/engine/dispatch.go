@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/usage"
 )
 
 // commandSpec holds what the request path needs to know about a command, so that one look-up suffices.
@@ -74,6 +75,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
 			return done
+		}
+		if cmd == nil && usage.IsCommand(args[0]) {
+			return serveUsage(c, args)
 		}
 	} else if cmd.Subs != nil {
 		if cmd = cmd.Resolve(args); cmd == configSetCommand {

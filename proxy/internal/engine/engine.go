@@ -21,6 +21,7 @@ import (
 	"holdfast/proxy/internal/scripts"
 	"holdfast/proxy/internal/settings"
 	"holdfast/proxy/internal/tasks"
+	"holdfast/proxy/internal/usage"
 )
 
 // Shared is what the process gives to the engine. The engine knows nothing else about the process.
@@ -65,6 +66,7 @@ type Engine struct {
 	reload   reloadState
 
 	hold         holdBudget // counts the requests that wait for a master
+	users        usage.Users
 	counters     clientCounters
 	clients      atomic.Int64
 	dedicated    atomic.Int64
@@ -117,11 +119,11 @@ func New(s Shared) *Engine {
 	return eng
 }
 
-// loopOf returns the loop of a connection, creating it if necessary.
-func (eng *Engine) loopOf(conn *netio.Conn) *loop {
-	l, _ := conn.Loop().Local.(*loop)
+// loopOf returns the state of the calling event loop, creating it if necessary.
+func (eng *Engine) loopOf(io *netio.Loop) *loop {
+	l, _ := io.Local.(*loop)
 	if l == nil {
-		l = newLoop(eng, conn.Loop())
+		l = newLoop(eng, io)
 		eng.mu.Lock()
 		eng.loops = append(eng.loops, l)
 		eng.mu.Unlock()

@@ -30,6 +30,7 @@ func init() {
 		"client|kill":    {part: killPart, merge: mergeKill},
 		"client|unblock": {part: unblockPart, merge: mergeUnblock},
 		"info":           {part: countPart},
+		"slowlog|get":    {part: usagePart}, // see serveUsage
 	}
 }
 

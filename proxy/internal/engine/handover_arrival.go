@@ -60,7 +60,7 @@ func (a *arrival) place(item *reload.BatchItem, m netio.Moved, session func(*loo
 	}
 	m.Conn, m.Session = item.Conns[0], func(nc *netio.Conn) netio.Session {
 		nc.Freeze()
-		a.loops[item.Set.Loop] = a.engine.loopOf(nc)
+		a.loops[item.Set.Loop] = a.engine.loopOf(nc.Loop())
 		return session(a.loops[item.Set.Loop], nc)
 	}
 	if err := a.engine.server.Adopt(&m); err != nil && !errors.Is(err, net.ErrClosed) {

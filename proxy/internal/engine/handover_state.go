@@ -72,7 +72,7 @@ func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 // adopt creates a client for a connection received from the previous process. The last argument holds
 // the client's dedicated connection to the master, if it has one.
 func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio.Session {
-	l := eng.loopOf(nc)
+	l := eng.loopOf(nc.Loop())
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
 	if c.shared.needsItsConnection() {
@@ -89,7 +89,7 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *client {
 	eng, now := l.engine, l.engine.clock.now()
 	c := newClient(l, nc, now-s.ConnectedMS)
-	c.lastActive, c.totals = now-s.IdleMS, s.Totals
+	c.lastActive, c.totals, c.metered.counted = now-s.IdleMS, s.Totals, s.Totals
 	if !eng.reload.otherData {
 		c.reads.observe(l.anyShard(), s.Seen)
 	}

@@ -10,6 +10,7 @@ import (
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
+	"holdfast/proxy/internal/usage"
 )
 
 // loop holds the state of one event loop: its clients, its node queues, and what it knows about the master and
@@ -47,6 +48,7 @@ type loop struct {
 	server  serverIdentity // empty until a master has answered HELLO
 
 	memory    memoryAudit
+	meter     meter
 	stats     stats
 	scratch   []byte              // reusable buffer for requests that the proxy encodes
 	pipelines []protocol.Pipeline // reused for each HOLDFAST PIPELINES, as is notice
@@ -61,6 +63,7 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), queueSets: make(map[sessionKey]*queueSet)}
 	io.Local, l.replicaWatch.loop, l.pauseWatch.loop = l, l, l
 	l.hubs = hubs{}
+	l.meter = meter{Meter: usage.NewMeter(), loop: l}
 	l.pausedClients.loop = l
 	l.learner = learner{l, catalog.Catalog{}}
 	l.memory.loop, l.memory.receiving = l, make(map[*queueConn]struct{})

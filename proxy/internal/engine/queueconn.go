@@ -188,6 +188,9 @@ func (qc *queueConn) deliverReplies(in []byte) (off int, err error) {
 			if qc.term != 0 && e.kind == kindWrite {
 				qc.noteWrite(e)
 			}
+			if n >= nq.loop.meter.Threshold {
+				nq.loop.meter.noteReply(nq, n)
+			}
 			if e.large != nil {
 				qc.recycle(e.large)
 			}
@@ -315,6 +318,9 @@ func (qc *queueConn) deliverReply(frame []byte) {
 		frame, stuck = x.exec.Reply(frame, e.repliesLeft, x.commands())
 	}
 	if done {
+		if len(frame) >= nq.loop.meter.Threshold {
+			nq.loop.meter.noteReply(nq, len(frame))
+		}
 		if qc.shard.term != 0 {
 			qc.noteWrite(e)
 		}

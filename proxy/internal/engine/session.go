@@ -176,6 +176,7 @@ func (c *client) reset([][]byte) bool {
 	c.shared = nil
 	c.discardDedicated()
 	c.queues.key.tracker.close()
+	c.loop.meter.collect(c)
 	c.queues.sessions--
 	c.session = session{id: c.id, Options: reload.Options{LibName: c.LibName, LibVersion: c.LibVersion}}
 	c.beginSession()
@@ -212,6 +213,9 @@ func (c *client) auth(args [][]byte) bool {
 // login authenticates the client, and runs the callback on success. The proxy checks the passwords in
 // its own configuration itself; the master checks all others.
 func (c *client) login(user, pass string, proto int, then func()) bool {
+	if c.access.authenticated { // a first login counts toward the new user
+		c.loop.meter.collect(c)
+	}
 	key := c.queues.key
 	key.Proto = proto
 	loggedIn := func() {

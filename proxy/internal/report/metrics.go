@@ -39,6 +39,8 @@ var (
 	masterDesc      = desc("master", "Always 1. The labels give the master's address and whether it accepts requests.", "addr", "serving")
 	replicasDesc    = desc("replicas", "Replicas in the topology that are up.")
 	restartedDesc   = desc("master_restarted", "1 while the proxy reports that the master behind Redis Sentinel has restarted, and may have lost data.")
+	byUserDesc      = desc("user_requests_total", "Requests by user. Users after the first 100 share the label \"other users\".", "user")
+	userBytesDesc   = desc("user_bytes_total", "Bytes from (in) and to (out) the clients of each of these users.", "user", "direction")
 	rehearsalDesc   = desc("rehearsal_findings_total", "Requests that a cluster would refuse, found by cluster-rehearsal.", "reason")
 )
 
@@ -75,6 +77,11 @@ func (r *Report) Collect(ch chan<- prometheus.Metric) {
 	counter(redirectsDesc, s.Redirects[cluster.Moved], "moved")
 	counter(redirectsDesc, s.Redirects[cluster.Ask], "ask")
 	counter(redirectsDesc, s.Redirects[cluster.Retry], "retry")
+	for user, t := range r.Loops.Users() {
+		counter(byUserDesc, t.Commands, user)
+		counter(userBytesDesc, t.NetIn, user, "in")
+		counter(userBytesDesc, t.NetOut, user, "out")
+	}
 	for reason, n := range r.Rehearsed.ByReason() {
 		counter(rehearsalDesc, n, string(reason))
 	}

@@ -17,6 +17,7 @@ import (
 	"holdfast/proxy/internal/route"
 	"holdfast/proxy/internal/statuspage"
 	"holdfast/proxy/internal/traffic"
+	"holdfast/proxy/internal/usage"
 )
 
 // Loops is what a Report reads from the event loops.
@@ -25,6 +26,8 @@ type Loops interface {
 	Load() traffic.Load
 	// Counts wakes all loops and waits for them.
 	Counts() traffic.Counts
+	// Users does so too.
+	Users() map[string]usage.Traffic
 }
 
 // Report describes one proxy. All exported fields but History must be set before its first use. It is safe

@@ -44,6 +44,9 @@ var features = []row{
 	{name: "keyless", across: frozen, line: "logins and reads without keys while a master hangs", play: keylessAtSilentMaster},
 	{name: "reports", across: intact | lossy | emptied, play: reportsAfterEvent},
 	{name: "health", across: down, line: "`/healthz` while a master is down", play: healthWithoutMaster},
+
+	// rows_top_test.go
+	{name: "top", play: topCounts},
 }
 
 const waitLine = "WAIT and WAITAOF for a write to an earlier master"
