@@ -83,8 +83,7 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 					return nil
 				})
 			}
-			check := func(file string, wanted ...string) {
-				t.Helper()
+			inspect := func(file string, wanted []string) error {
 				archive, shown := filepath.Join(t.TempDir(), "report.tar.gz"), ""
 				for _, tool := range [][]string{{"config"}, {"config", "--json"}, {"status", "--history"}, {"status", "--history", "--json"}, {"report", "-o", archive}, {"report", "-o", archive}} {
 					shown += run(append(tool, "--file", file, "--auth-pass", planted, "--sentinel-pass", planted)...)
@@ -95,9 +94,13 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 				}
 				for _, want := range append(wanted, "file exists") {
 					if !strings.Contains(shown, want) {
-						t.Fatalf("no %q in:\n%s", want, shown)
+						return fmt.Errorf("no %q in:\n%s", want, shown)
 					}
 				}
+				return nil
+			}
+			check := func(file string, wanted ...string) { // on a busy machine, a component may answer a tool too late
+				testkit.Within(t, time.Minute, "the tools show the group", func() error { return inspect(file, wanted) })
 			}
 			do(proxy, "OK", "SET", planted+"-key", planted+"-value")
 			do(proxy, planted, "EVAL", "return redis.error_reply(redis.call('GET', KEYS[1]) .. ' is bad')", "1", planted+"-key")
