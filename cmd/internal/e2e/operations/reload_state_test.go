@@ -85,5 +85,5 @@ func TestClientsKeepTheirStateBetweenReleases(t *testing.T) {
 func lastingFields(list string) string {
 	named := regexp.MustCompile(`(?m)^id=.* name=\S.*$`).FindAllString(list, -1)
 	slices.Sort(named)
-	return regexp.MustCompile(`\b(fd|age|idle|qbuf|obl|oll|omem|tot-mem|events)=\S* `).ReplaceAllString(strings.Join(named, "\n"), "")
+	return regexp.MustCompile(`\b(fd|age|idle|qbuf|obl|oll|omem|tot-mem|events)=\S* | tot-net-in=.*`).ReplaceAllString(strings.Join(named, "\n"), "")
 }
