@@ -112,11 +112,10 @@ func (o Origin) explain(d *Directive, text string, source Source, group string) 
 	case slices.Contains(selfWritten, d.Name), strings.HasSuffix(d.Name, "-script"): // SENTINEL SET saves a script in the file
 	case o.Pending != nil && *o.Pending != text:
 		v.Configured, v.Warning = d.Shown(*o.Pending), v.Name+awaitsRestart
+	case overridden && v.Name == "fencing":
+		ignored(o.Text, o.Source, "it cannot change after the group's first start. Correct the line")
 	case overridden && source == FromSentinels:
 		option := []string{group, v.Name, d.Shown(o.Text)}
-		if v.Name == "fencing" { // the raft log has only the lease
-			option = []string{group, "lease-milliseconds", map[string]string{"no": "0", "yes": Lookup(Sentinel, "monitor.lease-milliseconds").Default}[o.Text]}
-		}
 		ignored(o.Text, o.Source, "the sentinels read it only at the group's first start. To apply it, send one of them SENTINEL SET "+JoinArgs(option))
 	case overridden && source == FromCommand && d.Name == "requirepass": // it has changed a user, which Reset cannot undo
 		ignored(o.Text, o.Source, "CONFIG SET overrides it. To undo that, repeat CONFIG SET with the configured password")

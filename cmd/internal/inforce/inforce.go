@@ -6,10 +6,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -32,13 +34,13 @@ var parts = map[string]conf.Part{"node": conf.Node, "sentinel": conf.Sentinel, "
 
 // Collect asks the components of g, except those that have already failed to answer.
 func Collect(ctx context.Context, g *view.Group) Report {
-	r := Report{Group: g.Name}
+	r := Report{Group: g.Name, Components: Proxies(ctx, g)}
 	ask := func(kind conf.Part, addr string, err error, args ...string) {
-		var text string
+		var v resp.Value
 		if err == nil {
-			text, err = view.Text(ctx, kind, addr, args...)
+			v, err = view.Do(ctx, kind, addr, args...)
 		}
-		r.Components = append(r.Components, parse(kind, addr, text, err))
+		r.Components = append(r.Components, parse(kind, addr, v.Text, err))
 	}
 	for _, n := range g.Nodes {
 		ask(conf.Node, n.Addr, n.Err, "HOLDFAST", "CONFIG")
@@ -50,12 +52,42 @@ func Collect(ctx context.Context, g *view.Group) Report {
 	return r
 }
 
+// Proxies asks g.Proxies, which pass the request on to the others. It never dials an address that a proxy has
+// announced, because a token's holder would then get the group's password.
+func Proxies(ctx context.Context, g *view.Group) (all []Component) {
+	add := func(addr, reply string, err error) {
+		if !slices.ContainsFunc(all, func(c Component) bool { return c.Addr == addr }) {
+			all = append(all, parse(conf.Proxy, addr, reply, err))
+		}
+	}
+	relayed := false
+	for _, p := range g.Proxies {
+		var v resp.Value
+		if p.Err == nil {
+			v, p.Err = view.Do(ctx, conf.Proxy, p.Addr, "HOLDFAST.CONFIG")
+		}
+		if p.Err != nil {
+			add(p.Addr, "", p.Err)
+		}
+		for name, reply := range v.Pairs() {
+			add(cmp.Or(name, p.Addr), reply.Text, nil)
+			relayed = relayed || name != ""
+		}
+	}
+	if !relayed && len(g.Sentinels) > 0 {
+		for _, listed := range g.Judge().Upgrade.Proxies {
+			add(listed.Names(), "no proxy has passed the request on: name one that serves with --proxy", nil)
+		}
+	}
+	return all
+}
+
 const tooOld = "it does not run Holdfast 0.3.0 or later"
 
 func parse(kind conf.Part, addr, reply string, err error) Component {
 	c := Component{Kind: kind.String(), Addr: addr}
-	if err == nil {
-		err = json.Unmarshal([]byte(reply), &c.Settings)
+	if err == nil && json.Unmarshal([]byte(reply), &c.Settings) != nil {
+		err = errors.New(cmp.Or(reply, "it gave an empty answer"))
 	}
 	if err != nil {
 		if c.Error = err.Error(); strings.HasPrefix(c.Error, "ERR unknown") {

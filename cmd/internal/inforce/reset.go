@@ -26,7 +26,7 @@ func Reset(ctx context.Context, g *view.Group, names []string, w io.Writer) erro
 			"In front of other back ends, restart the proxy")
 	}
 	request := append([]string{"HOLDFAST", "CONFIG", "RESET"}, names...)
-	if _, err := view.Text(ctx, conf.Node, g.Topology.Master.Addr, request...); err != nil {
+	if _, err := view.Do(ctx, conf.Node, g.Topology.Master.Addr, request...); err != nil {
 		return fmt.Errorf("the master %s: %s", g.Topology.Master.Addr, parse(conf.Node, "", "", err).Error)
 	}
 	for deadline := time.Now().Add(resetWait); ; {
@@ -54,7 +54,7 @@ func Reset(ctx context.Context, g *view.Group, names []string, w io.Writer) erro
 // resetLocal undoes what was set directly at c. A proxy has only the master's values.
 func resetLocal(ctx context.Context, c Component, request []string) (err error) {
 	if kind := parts[c.Kind]; kind != conf.Proxy {
-		_, err = view.Text(ctx, kind, c.Addr, request...)
+		_, err = view.Do(ctx, kind, c.Addr, request...)
 	}
 	return err
 }

@@ -24,6 +24,7 @@ func (p *groupStatus) findings() (all findings) {
 	for _, f := range p.verdicts.Findings {
 		all.add(f.From, f.Condition)
 	}
+	all.addOtherProxies(p)
 	all.addDifferences(p.Nodes)
 	for _, s := range p.Strangers {
 		all.add("sentinel "+s.Addr, protocol.Condition{Kind: protocol.KindStranger, Text: s.Error()})

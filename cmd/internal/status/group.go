@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/cmd/internal/inforce"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
@@ -23,8 +24,9 @@ import (
 // groupStatus holds the replies of all components of a group, and the verdicts on it.
 type groupStatus struct {
 	view.Group
-	verdicts     verdict.Verdicts
-	lastFailover *view.Failover // the most recent failover; nil if none is known
+	verdicts      verdict.Verdicts
+	proxySettings []inforce.Component
+	lastFailover  *view.Failover // the most recent failover; nil if none is known
 }
 
 // askGroup concurrently queries the components of a target, and judges the replies.

@@ -71,3 +71,17 @@ func (all *findings) addDifferences(nodes []view.Node) {
 		}
 	}
 }
+
+// addOtherProxies records the lines that are not in force at the proxies which status has not asked itself.
+func (all *findings) addOtherProxies(p *groupStatus) {
+	for _, c := range p.proxySettings[min(1, len(p.proxySettings)):] { // the first has reported them in INFO
+		var cs protocol.Conditions
+		if !slices.ContainsFunc(p.Proxies, func(x view.Proxy) bool { return x.Addr == c.Addr }) {
+			cs.NotInForce("", conf.WarningsOf(c.Settings))
+		}
+		for _, notice := range cs {
+			notice.Text = inforce.Printable(notice.Text)
+			all.add("proxy "+inforce.Printable(c.Addr), notice)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"time"
 
+	"holdfast/cmd/internal/inforce"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
@@ -68,6 +69,9 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		p = askGroup(ctx, t)
 	}
 	p.lastFailover = view.LastFailover(view.WithAccess(ctx, t.access), p.Answering(), t.group)
+	if p.verdicts.Serving.Holds() {
+		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
+	}
 	report(w, p, t.state)
 	switch {
 	case o.Wait > 0 && !p.verdicts.Whole.Holds():

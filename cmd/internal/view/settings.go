@@ -6,21 +6,21 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
-// Text sends one request to a component, and returns the text of its reply.
-func Text(ctx context.Context, kind conf.Part, addr string, args ...string) (text string, err error) {
+// Do sends one request to a component.
+func Do(ctx context.Context, kind conf.Part, addr string, args ...string) (v resp.Value, err error) {
 	through := ask
 	if kind == conf.Sentinel {
 		through = askSentinel
 	}
 	err = through(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-		v, err := c.Do(ctx, args...)
-		text = v.Text
+		v, err = c.Do(ctx, args...)
 		return err
 	})
-	return text, err
+	return v, err
 }
 
 // SharedSettings returns the node's protocol.SharedSettingsField, or nil if it has not reported that.

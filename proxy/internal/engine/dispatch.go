@@ -72,6 +72,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 			dropClient(c, "closing client that sent an HTTP request to the Redis port")
 			return true
 		}
+		if is(args[0], "holdfast.config") {
+			return serveInForce(c, args)
+		}
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
 			return done

@@ -26,6 +26,7 @@ var gathered map[string]gatheredCommand
 
 func init() {
 	gathered = map[string]gatheredCommand{
+		"config|get":     {part: inForcePart}, // see serveInForce
 		"client|list":    {part: listPart, merge: mergeList},
 		"client|kill":    {part: killPart, merge: mergeKill},
 		"client|unblock": {part: unblockPart, merge: mergeUnblock},

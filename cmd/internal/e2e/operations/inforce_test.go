@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -232,7 +233,7 @@ func (g *ruledGroup) step(what string, m *ruledMachine, k *knob, value string) {
 		case "failover":
 			old := g.master()
 			g.await("another master serves", func() bool {
-				g.insist(m.addr("sentinel"), "SENTINEL", "FAILOVER", "mymaster")
+				harness.Do(g.t, time.Minute, m.addr("sentinel"), "SENTINEL", "FAILOVER", "mymaster") // refused while one runs
 				g.awaitWhole()
 				return g.master() != old
 			})
@@ -265,9 +266,6 @@ func (g *ruledGroup) checkStatus() error {
 		values := map[string]bool{}
 		for _, m := range g.all {
 			value, warned := g.rule(m, k)
-			if k.component == "proxy" && m != g.all[0] {
-				continue
-			} // REMOTE
 			if values[value] = true; names("not-in-force", m.addr(k.component), k) != warned {
 				return fmt.Errorf("a warning of %s at %s is wanted: %v\n%s", k.name, m.host, warned, said)
 			}
@@ -326,13 +324,53 @@ func TestUpgradeKeepsTheSettingsInForce(t *testing.T) {
 	g.step("", first, memory, "")
 	g.await("the log has the remedy", func() bool { return strings.Contains(first.out.String(), "holdfast config reset maxmemory") })
 	said, status := first.tool("config")
-	t.Log(said)
-	for _, row := range []string{"hz " + first.addr("node") + " saved CONFIG SET 12", "maxmemory-policy all 3 CONFIG SET allkeys-lru", "appendonly all 3 serve yes", "down-after-milliseconds all 3 flag 20000"} {
+	for _, row := range []string{"hz " + first.addr("node") + " saved CONFIG SET 12", "maxmemory-policy all 3 CONFIG SET allkeys-lru", "consistency all 3 serve fresh", "appendonly all 3 serve yes", "down-after-milliseconds all 3 flag 20000"} {
 		if status != 0 || !strings.Contains(strings.Join(strings.Fields(said), " "), row) {
-			t.Errorf("status %d; want the row %q", status, row)
+			t.Errorf("status %d; want the row %q in\n%s", status, row, said)
 		}
 	}
-	for _, k := range knobs[:5] {
+	g.step("edit reload", g.all[1], knobs[2], "700")
+	g.step("stop reset-elsewhere start", first, memory, "")
+	for _, k := range knobs[1:5] {
 		g.step("reset", first, k, "")
 	}
+}
+
+func TestSettingsOfSeparateUnits(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	dir := t.TempDir()
+	node := harness.NewService(t, "node", dir, freeport.Port(t), "managed yes", "maxmemory 200000000", "masterauth planted")
+	sentinel := harness.NewService(t, "sentinel", dir, freeport.Port(t), "raft.single yes", "raft.id a", "raft.listen "+freeport.Addr(t),
+		fmt.Sprint("sentinel monitor m 127.0.0.1 ", node.Port, " 1"), "sentinel write-acks m 0", "sentinel fencing m no", "sentinel parallel-syncs m 2", "user app on >planted")
+	proxy := harness.NewService(t, "proxy", dir, freeport.Port(t), "sentinels "+harness.Local(sentinel.Port), "group m", "timeout 500", "tls-key-file-pass planted")
+	for _, unit := range []*harness.Service{node, sentinel, proxy} {
+		unit.Start(t)
+	}
+	says := func(command string, status int, want ...string) {
+		t.Helper()
+		harness.Await(t, 30*time.Second, command, func() error {
+			stdout, stderr, got := harness.Execute(t, time.Minute, append(strings.Fields(command), "--file", proxy.File)...)
+			said := strings.Join(strings.Fields(stdout+stderr), " ")
+			if got != status || strings.Contains(said, "planted") || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(said, w) }) {
+				return fmt.Errorf("status %d: %s%s", got, stdout, stderr)
+			}
+			return nil
+		})
+	}
+	says("config", 0, "file 200000000", "file 500", "file (hidden)")
+	harness.MustDo(t, harness.Local(proxy.Port), "CONFIG", "SET", "maxmemory", "300000000", "timeout", "600", "masterauth", "planted2")
+	harness.MustDo(t, harness.Local(sentinel.Port), "SENTINEL", "SET", "m", "parallel-syncs", "3")
+	says("config --json", 0, "config reset maxmemory", "config reset timeout", "config reset masterauth", "SENTINEL SET m parallel-syncs 2")
+	proxy.AwaitLog(t, "config reset timeout")
+	sentinel.AwaitLog(t, "parallel-syncs is ignored")
+	says("config reset MaxMemory timeout", 0, "file 200000000", "file 500")
+	says("config reset maxmemroy", 1, "no component has")
+	says("config reset quorum", 1, "SENTINEL SET")
+
+	harness.MustDo(t, harness.Local(node.Port), "ACL", "SETUSER", "app", "on", ">x", "+@all", "-config")
+	says("config reset hz --auth-user app --auth-pass x", 1, "config|set")
+	says("config --auth-user app --auth-pass x", 1, "settings of proxy", "config|get")
+	node.Kill()
+	says("config", 1, "node "+harness.Local(node.Port)+" are unknown")
 }
