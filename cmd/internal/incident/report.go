@@ -44,9 +44,9 @@ func (r *Report) AddGroup(ctx context.Context, g *view.Group) {
 	r.Add("history.txt", "the last events", AskHistory(ctx, g).Print)
 	r.Add("metrics.txt", "the numbers in INFO of each node and sentinel", func(w io.Writer) {
 		for _, n := range g.Nodes {
-			info, err := view.Text(ctx, conf.Node, n.Addr, "INFO", "all")
+			info, err := view.Do(ctx, conf.Node, n.Addr, "INFO", "all")
 			r.Lacks("node "+n.Addr, err)
-			fmt.Fprintf(w, "# node %s\n%s\n", n.Addr, metricsOf(resp.ParseInfo(info)))
+			fmt.Fprintf(w, "# node %s\n%s\n", n.Addr, metricsOf(resp.ParseInfo(info.Text)))
 		}
 		for _, s := range g.Sentinels {
 			r.Lacks("sentinel "+s.Addr, s.Err)

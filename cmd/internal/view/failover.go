@@ -34,9 +34,9 @@ func LastFailover(ctx context.Context, sentinels []string, group string) (last *
 
 // AskJSON sends a command to the sentinel at addr, and decodes its reply.
 func AskJSON(ctx context.Context, addr string, reply any, command ...string) error {
-	text, err := Text(ctx, conf.Sentinel, addr, command...)
+	v, err := Do(ctx, conf.Sentinel, addr, command...)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal([]byte(text), reply)
+	return json.Unmarshal([]byte(v.Text), reply)
 }
