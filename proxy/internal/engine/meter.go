@@ -63,7 +63,7 @@ func (m *meter) identify(c *client) *protocol.TopClient {
 // noteReply counts the request at the head of nq, whose reply has that size. As in Redis, its keys share its bytes.
 func (m *meter) noteReply(nq *nodeQueue, size int) {
 	e, frames := nq.fifo.peek(), nq.fifo.firstFrame()
-	if e.client == nil || e.cmd == nil || nq.dryRun || e.extra != nil && e.extra.isCheck { // the proxy's checks use no key
+	if e.client == nil || e.cmd == nil || nq.dryRun { // a dry run uses no key
 		return
 	}
 	defer m.parser.Release(frames)

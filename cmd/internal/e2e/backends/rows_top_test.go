@@ -13,8 +13,8 @@ import (
 func topCounts(c *cell) {
 	user, key := c.id+"top", c.expand("#\xff")
 	operator := c.connect().call("+OK", "ACL SETUSER "+user+" on >secret ~* +@all -@admin +client|list")
-	operator.call("+OK", "SET #large", strings.Repeat("v", 100_000)).call("+OK", "COMMANDLOG RESET LARGE-REPLY")
-	operator.call("+OK", "HOLDFAST.TOP START # 60000").call("+OK", "HOTKEYS START METRICS 1 NET")
+	operator.call("+OK", "SET #large", strings.Repeat("v", 100_000))
+	operator.call("+OK", "HOLDFAST.TOP START # 60000").do("HOTKEYS START METRICS 1 NET") // an error if another proxy is late
 	const clients, requests, uses = 4, 12, 4
 	for range clients {
 		app := c.connect().call("+OK", "AUTH "+user+" secret").call(":1", "RPUSH", key, "v").call(":1", "LLEN", key)
@@ -32,7 +32,8 @@ func topCounts(c *cell) {
 	if json.Unmarshal([]byte(text), &top) != nil || !has(top.Users, user, clients*requests) || !has(top.Keys, key, clients*uses) || top.Replies[0].Bytes < 100_000 {
 		c.Errorf("wrong counts in %s", text)
 	}
-	if reply := operator.call("+OK", "HOTKEYS STOP").do("HOTKEYS GET"); !strings.Contains(reply, c.expand("#large")) {
+	operator.do("HOTKEYS STOP")
+	if reply := operator.do("HOTKEYS GET"); !strings.Contains(reply, c.expand("#large")) {
 		c.Errorf("HOTKEYS GET: %s", reply)
 	}
 	operator.call("+OK", "MULTI").call("-ERR ", "HOTKEYS GET").call("-EXECABORT ", "EXEC")

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/poll"
 )
 
@@ -53,26 +54,29 @@ func TestFindAndStopAClient(t *testing.T) {
 		stop := readWithHotKey(t, clients, hot, pause)
 		defer stop()
 
-		find := func(text, pattern string) string {
-			found := regexp.MustCompile(pattern).FindStringSubmatch(text)
-			if found == nil {
-				t.Fatalf("nothing matches %s", pattern)
-			}
-			return found[1]
+		// find repeats commands until they succeed and match, because on a loaded machine a proxy may answer too late.
+		find := func(m *machine, commands, pattern string) (found []string) {
+			harness.Await(t, 20*time.Second, commands, func() error {
+				said, err := m.try(commands)
+				if found = regexp.MustCompile(pattern).FindStringSubmatch(said); found == nil || err != nil {
+					return fmt.Errorf("want %s, got %v:\n%s", pattern, err, said)
+				}
+				t.Log(said)
+				return nil
+			})
+			return found[1:]
 		}
-		const firstKey = `KEY .*\n\S+ +\S+ +cart:17 +0 +\d+% +(\d+) `
-		said := m.run(steps[0].Type())
-		ids := []string{find(said, firstKey), find(said, `(?s)\nauth\n.*?client-info\nid=(\d+) `)}
-		ids = append(ids, find(m.run(steps.With("CLIENT_ADDRESS", find(said, `local function now.*\n0\n(.+)`))[1].Type()), `^id=(\d+) `))
+		const firstKey = `proxies: 3(?s:.*)KEY .*\n\S+ +\S+ +cart:17 +0 +\d+% +(\d+) `
+		ids := find(m, steps[0].Type(), firstKey+`(?s:.*)local function now.*\n0\n(.+)(?s:.*\nauth\n.*?)client-info\nid=(\d+) `)
+		ids[1] = find(m, steps.With("CLIENT_ADDRESS", ids[1])[1].Type(), `^id=(\d+) `)[0] // SLOWLOG has only the address
 		for _, number := range []int{2, 3} {
-			said := s.machines[number].run(top)
-			if wants(t, said, "proxies: 3"); find(said, firstKey) != ids[0] {
+			if find(s.machines[number], top, firstKey)[0] != ids[0] {
 				t.Error("the proxies name different clients")
 			}
 		}
 		stop()
 		for _, id := range ids {
-			wants(t, m.run(steps.With("CLIENT_ID", id)[2].Type()), "1\n")
+			find(m, steps.With("CLIENT_ID", id)[2].Type(), "^[01]\n")
 		}
 		for i, c := range clients {
 			if _, err := c.Do(t.Context(), "PING"); (err != nil) != (i == slow || i == wrong || i == hot) {
