@@ -71,7 +71,11 @@ func (s *Settings[C]) explain(which []*Directive, overrides []Pair) (all []Value
 		} else if text != o.Text {
 			source = FromComponent
 		}
-		if v := o.explain(d, text, source, ""); commanded || v.Warning != "" || text != d.DefaultText() {
+		v := o.explain(d, text, source, "")
+		if managed, _ := s.Value("managed"); managed == "no" && strings.HasSuffix(v.Warning, "reset "+v.Name) {
+			v.Warning += ", or without sentinels send this node HOLDFAST CONFIG RESET " + v.Name
+		}
+		if commanded || v.Warning != "" || text != d.DefaultText() {
 			all = append(all, v)
 		}
 	}

@@ -160,7 +160,7 @@ func TestSettingsAreReadAgain(t *testing.T) {
 		t.Error(got)
 	}
 	testkit.Eventually(t, "n to be monitored", func() bool { return strings.Contains(do("SENTINEL MASTERS"), "name n ") })
-	for _, want := range []string{"needs-restart=logfile", "The changed settings of m in the configuration file have no effect"} {
+	for _, want := range []string{"needs-restart=logfile", "SENTINEL SET m failover-timeout 7000"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, log)
 		}
