@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, and replace a machine of each")
+var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, replace a machine of each, and fail over after the reloads")
 
 const (
 	withACLFile = `node.aclfile = "../../etc/users.acl"` + "\n"
@@ -191,7 +191,9 @@ func TestNoReloadLocksOut(t *testing.T) {
 			m.refuses(reloadNow, "would be locked out")
 			m.write("password", password+"\nnew")
 		}
-		g.loseMaster()
+		if *allUsers {
+			g.loseMaster()
+		}
 		g[1].refusesDefault()
 	})
 }
@@ -225,7 +227,7 @@ func TestFormsOfTheDefaultUser(t *testing.T) {
 					_, err := g[0].try("holdfast remove " + g[2].ip)
 					return err
 				})
-				g[2].start()
+				g[2].startsSaying("proxy ready", "--join", g[0].ip)
 				g[2].run("holdfast status --wait 1m")
 				g[2].servesApp()
 			})
