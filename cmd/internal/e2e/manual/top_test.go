@@ -50,7 +50,7 @@ func TestFindAndStopAClient(t *testing.T) {
 		// On a loaded machine, any request may be slow.
 		steps = steps.With("holdfast top", top, "slowlog get 5", "slowlog get -1")
 		clients[wrong].Do(t.Context(), "AUTH", "app", "outdated")
-		clients[slow].Do(t.Context(), "EVAL", "local function now() local t = redis.call('TIME') return t[1]*1e6 + t[2] end local from = now() repeat until now() > from + 2e4", "0")
+		clients[slow].Do(t.Context(), "EVAL", "local from = os.clock() repeat until os.clock() > from + 0.05", "0")
 		stop := readWithHotKey(t, clients, hot, pause)
 		defer stop()
 
@@ -67,7 +67,7 @@ func TestFindAndStopAClient(t *testing.T) {
 			return found[1:]
 		}
 		const firstKey = `proxies: 3(?s:.*)KEY .*\n\S+ +\S+ +cart:17 +0 +\d+% +(\d+) `
-		ids := find(m, steps[0].Type(), firstKey+`(?s:.*)local function now.*\n0\n(.+)(?s:.*\nauth\n.*?)client-info\nid=(\d+) `)
+		ids := find(m, steps[0].Type(), firstKey+`(?s:.*)local from.*\n0\n(.+)(?s:.*\nauth\n.*?)client-info\nid=(\d+) `)
 		ids[1] = find(m, steps.With("CLIENT_ADDRESS", ids[1])[1].Type(), `^id=(\d+) `)[0] // SLOWLOG has only the address
 		for _, number := range []int{2, 3} {
 			if find(s.machines[number], top, firstKey)[0] != ids[0] {
