@@ -72,7 +72,7 @@ func (s *Settings[C]) explain(which []*Directive, overrides []Pair) (all []Value
 			source = FromComponent
 		}
 		v := o.explain(d, text, source, "")
-		if managed, _ := s.Value("managed"); managed == "no" && strings.HasSuffix(v.Warning, "reset "+v.Name) {
+		if managed, isNode := s.Value("managed"); isNode && managed != "yes" && strings.HasSuffix(v.Warning, "reset "+v.Name) {
 			v.Warning += ", or without sentinels send this node HOLDFAST CONFIG RESET " + v.Name
 		}
 		if commanded || v.Warning != "" || text != d.DefaultText() {

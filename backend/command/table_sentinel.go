@@ -35,7 +35,7 @@ var sentinelCommands = []*Command{
 		ofSentinel("token", -4),
 	}},
 	{Name: "holdfast", Arity: -2, Flags: Admin, Cats: CatHoldfast | CatAdmin | CatDangerous, Subs: []*Command{
-		native("config", -3, 0),
+		native("config", -2, 0),
 		native("failovers", -3, 0),
 		native("float", 4, 0),
 		native("hello", -3, Fast),
