@@ -54,12 +54,8 @@ func configSet(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	for _, p := range changes {
-		if why := conf.Lookup(conf.Node, p.Name).UnitWarning(p.Value); why != "" {
-			n.Log.Warn("CONFIG SET " + why)
-		}
-	}
 	n.Settings.NoteCommand(changes...)
+	n.Settings.LogNew(n.Settings.NotInForce(), n.Log.Warn)
 	if s.native && n.setup.SetEndpointSettings(changes) {
 		reportSettings(n)
 	}

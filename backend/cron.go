@@ -107,6 +107,7 @@ func (n *Node) everySecond() {
 	n.ages.Note(n.Stream.Published(), time.Now())
 	n.clients.sweep(n.ports.server)
 	n.memory.Tick()
+	n.Settings.LogNew(n.Settings.NotInForce(), n.Log.Warn)
 	n.targets.Sweep(time.Now().Add(-migrate.Idle))
 	n.Mu.Lock()
 	defer n.Mu.Unlock()

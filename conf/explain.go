@@ -8,11 +8,10 @@ import (
 
 // Value is a setting that is in force, and why. It contains no secret.
 type Value struct {
-	Name       string `json:"name"`
-	Value      string `json:"value"`
-	Source     Source `json:"source"`
-	Configured string `json:"configured,omitempty"` // with Warning: the value that is not in force
-	Warning    string `json:"warning,omitempty"`    // why that is not in force, and what to do
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Source  Source `json:"source"`
+	Warning string `json:"warning,omitempty"` // why a line is not in force, and what to do
 }
 
 // Shown returns a value of d without its secrets.
@@ -29,8 +28,8 @@ func (s *Settings[C]) Explain(overrides ...Pair) []Value {
 	return s.explain(Directives(s.part), overrides)
 }
 
-// NotInForce returns the warnings of Explain. It is cheap enough for INFO.
-func (s *Settings[C]) NotInForce(overrides ...Pair) []string {
+// NotInForce returns the warnings of Explain, and those about a CONFIG SET without a unit. It is cheap enough for INFO.
+func (s *Settings[C]) NotInForce(overrides ...Pair) (warnings []string) {
 	var configured []*Directive
 	s.origins.mu.Lock()
 	for k, o := range s.origins.lines {
@@ -38,8 +37,23 @@ func (s *Settings[C]) NotInForce(overrides ...Pair) []string {
 			configured = append(configured, Lookup(s.part, k.name))
 		}
 	}
+	for name, why := range s.origins.unitless {
+		if why != "" && s.origins.commanded[name] {
+			warnings = append(warnings, "CONFIG SET "+why)
+		}
+	}
 	s.origins.mu.Unlock()
-	return WarningsOf(s.explain(configured, overrides))
+	return append(warnings, WarningsOf(s.explain(configured, overrides))...)
+}
+
+// LogNew passes to log those of a component's current warnings that the previous call did not have.
+func (s *Settings[C]) LogNew(warnings []string, log func(string, ...any)) {
+	before := s.origins.logged.Swap(&warnings)
+	for _, w := range warnings {
+		if before == nil || !slices.Contains(*before, w) {
+			log(w)
+		}
+	}
 }
 
 // WarningsOf returns the warnings of the values, sorted.
@@ -93,7 +107,7 @@ func (s *Settings[C]) ExplainGroup(group string, inForce map[string]string) (all
 		o, _ := s.origins.of(d, group)
 		text, source := o.Text, o.Source
 		if set, ok := inForce[shortKey(d.Name)]; ok && set != text {
-			text, source = set, FromSentinels
+			text, source = set, fromSentinels
 		}
 		if v := o.explain(d, text, source, group); v.Warning != "" || text != d.Default {
 			all = append(all, v)
@@ -107,18 +121,17 @@ const awaitsRestart = " has changed in the file, and is not applied until a rest
 // explain describes a directive whose value in force is text, from the given source.
 func (o Origin) explain(d *Directive, text string, source Source, group string) Value {
 	v := Value{Name: shortKey(d.Name), Value: d.Shown(text), Source: source}
-	overridden := text != o.Text && (o.isOperators() || o.Source == FromEnvironment)
+	overridden := text != o.Text && (o.isOperators() || o.Source == fromEnvironment)
 	ignored := func(configured string, in Source, why string) {
-		v.Configured = d.Shown(configured)
-		v.Warning = fmt.Sprintf("%s is ignored in the %s (%s), and %s is in force: %s", v.Name, in, JoinArgs([]string{v.Configured}), JoinArgs([]string{v.Value}), why)
+		v.Warning = fmt.Sprintf("%s is ignored in the %s (%s), and %s is in force: %s", v.Name, in, JoinArgs([]string{d.Shown(configured)}), JoinArgs([]string{v.Value}), why)
 	}
 	switch {
 	case slices.Contains(selfWritten, d.Name), strings.HasSuffix(d.Name, "-script"): // SENTINEL SET saves a script in the file
 	case o.Pending != nil && *o.Pending != text:
-		v.Configured, v.Warning = d.Shown(*o.Pending), v.Name+awaitsRestart
+		v.Warning = v.Name + awaitsRestart
 	case overridden && v.Name == "fencing":
 		ignored(o.Text, o.Source, "it cannot change after the group's first start. Correct the line")
-	case overridden && source == FromSentinels:
+	case overridden && source == fromSentinels:
 		option := []string{group, v.Name, d.Shown(o.Text)}
 		ignored(o.Text, o.Source, "the sentinels read it only at the group's first start. To apply it, send one of them SENTINEL SET "+JoinArgs(option))
 	case overridden && source == FromCommand && d.Name == "requirepass": // it has changed a user, which Reset cannot undo

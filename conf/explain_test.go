@@ -16,7 +16,7 @@ func TestNoExplanationHasASecret(t *testing.T) {
 		}
 		other := text + "2"
 		for _, o := range []Origin{{Source: FromFile, Text: other}, {Source: FromFlag, Text: text, Shadowed: &other}, {Text: text, Pending: &other}} {
-			for _, source := range []Source{FromCommand, FromSentinels} {
+			for _, source := range []Source{FromCommand, fromSentinels} {
 				if v := fmt.Sprint(o.explain(d, text, source, "m")); strings.Contains(v, "planted") {
 					t.Error(v)
 				}
@@ -37,7 +37,7 @@ func TestSourcesAcrossAReloadAndARewrite(t *testing.T) {
 		}
 		var got []string
 		for _, v := range s.Explain() {
-			got = append(got, strings.TrimSpace(fmt.Sprintln(v.Name, v.Value, v.Source, v.Configured)))
+			got = append(got, strings.TrimSpace(fmt.Sprintln(v.Name, v.Value, v.Source, strings.Repeat("!", min(1, len(v.Warning))))))
 		}
 		if slices.Sort(got); !slices.Equal(got, append(want, "masterauth (hidden) environment", "maxmemory 1024 flag")) {
 			t.Fatalf("got %q, want %q", got, want)
@@ -49,8 +49,12 @@ func TestSourcesAcrossAReloadAndARewrite(t *testing.T) {
 	check(err, "databases 32 file", "hz 30 file")
 	s.NoteCommand(Pair{Name: "hz"})
 	write(t, "node.toml", "hz = 30")
-	check(errors.Join(s.Set(false, Pair{"hz", "40"}), reload()), "databases 32 file 16", "hz 40 CONFIG SET 30")
-	check(errors.Join(s.Rewrite(false), reload()), "databases 32 file 16", "hz 40 CONFIG SET")
+	check(errors.Join(s.Set(false, Pair{"hz", "40"}), reload()), "databases 32 file !", "hz 40 CONFIG SET !")
+	check(errors.Join(s.Rewrite(false), reload()), "databases 32 file !", "hz 40 CONFIG SET")
 	write(t, "node.toml", "databases = 32")
 	check(reload(), "databases 32 file")
+
+	s.NoteCommand(Pair{Name: "hz"})
+	write(t, "node.toml", "databases = 32\nhz = 10")
+	check(errors.Join(s.Set(false, Pair{"hz", "40"}), reload()), "databases 32 file")
 }

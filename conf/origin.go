@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Source says where a value came from.
@@ -15,13 +16,13 @@ type Source string
 const (
 	FromDefault     Source = "default"
 	FromComponent   Source = "derived" // from other settings, the node's role or a limit of the system
-	FromEnvironment Source = "environment"
+	fromEnvironment Source = "environment"
 	FromRewrite     Source = "saved CONFIG SET" // in a file that `holdfast serve` generates
 	FromServe       Source = "serve"
 	FromFile        Source = "file"
 	FromFlag        Source = "flag"
 	FromCommand     Source = "CONFIG SET"
-	FromSentinels   Source = "SENTINEL SET or first start" // the raft log does not say which
+	fromSentinels   Source = "SENTINEL SET or first start" // the raft log does not say which
 )
 
 // MachineFile is the file in which `holdfast serve` records, among other things, the Origin of each directive
@@ -41,11 +42,13 @@ type Origin struct {
 // origins records why each directive has its value. It has its own lock, because INFO must not wait for a
 // rewrite of the file.
 type origins struct {
-	generated bool // `holdfast serve` writes the file
+	generated bool                     // `holdfast serve` writes the file
+	logged    atomic.Pointer[[]string] // see LogNew
 
 	mu        sync.Mutex
 	lines     map[originKey]Origin
-	commanded map[string]bool // the directives whose values a command has set
+	commanded map[string]bool   // the directives whose values a command has set
+	unitless  map[string]string // the UnitWarning for the last command, by directive
 }
 
 type originKey struct{ name, monitor string }
@@ -72,7 +75,7 @@ func (s *Settings[C]) noteOrigins(said *allSources) {
 		case v.syntax == onCommandLine:
 			o.Source = FromFlag
 		case v.at == variablePlace(d.Name):
-			o.Source = FromEnvironment
+			o.Source = fromEnvironment
 		case !s.origins.generated:
 		case written:
 			o.Source, o.Shadowed, o.Pending = ofServe.Source, ofServe.Shadowed, ofServe.Pending
@@ -123,20 +126,12 @@ func (s *Settings[C]) NoteCommand(pairs ...Pair) {
 	defer s.origins.mu.Unlock()
 	for _, p := range pairs {
 		if d := Lookup(s.part, p.Name); d != nil && !d.Has(Steady) {
-			s.origins.commanded[d.Name] = true
+			s.origins.commanded[d.Name], s.origins.unitless[d.Name] = true, d.UnitWarning(p.Value)
 		}
 	}
 }
 
-// NoteSaved records that the file now has the values that commands gave these directives.
-func (s *Settings[C]) NoteSaved(pairs ...Pair) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range pairs {
-		s.noteSaved(Lookup(s.part, p.Name))
-	}
-}
-
+// noteSaved records that the file now has the value that a command gave d. The caller holds s.mu.
 func (s *Settings[C]) noteSaved(d *Directive) {
 	o, commanded := s.origins.of(d, "")
 	switch text := s.now.Load().text(d); {
@@ -154,6 +149,7 @@ func (s *Settings[C]) noteSaved(d *Directive) {
 	s.noteRead(d, o, true)
 }
 
+// isOperators reports whether the operator has written the line or the flag.
 func (o Origin) isOperators() bool { return o.Source == FromFile || o.Source == FromFlag }
 
 // noteRead makes o the line with which the next Reread compares the file. The caller holds s.mu.

@@ -24,7 +24,13 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	var differing []*Directive
 	for _, d := range Directives(s.part) {
 		text := is.text(d)
-		if isMonitorKey(d) || d.Inert != "" || text == was.text(d) || text == now.text(d) {
+		if isMonitorKey(d) || d.Inert != "" || text == now.text(d) {
+			continue
+		}
+		before, commanded := s.origins.of(d, "")
+		after, _ := read.origins.of(d, "")
+		// A new line ends a command, even if it only repeats the default or a saved value.
+		if added := after.isOperators() && !before.isOperators(); text == was.text(d) && !(added && commanded) {
 			continue
 		}
 		differing = append(differing, d)

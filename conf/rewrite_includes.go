@@ -31,6 +31,13 @@ func (s *Settings[C]) RewriteFile(file string, changes ...Change) error {
 			return err
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range changes {
+		if saved := Lookup(s.part, c.Key); saved != nil && !isMonitorKey(saved) {
+			s.noteSaved(saved)
+		}
+	}
 	return nil
 }
 

@@ -51,7 +51,7 @@ type Pair struct{ Name, Value string }
 // Of wraps a configuration that was made by hand, as in tests. The struct is copied.
 func Of[C Config](cfg C) *Settings[C] {
 	s := &Settings[C]{part: partOf[C]()}
-	s.origins.lines, s.origins.commanded = map[originKey]Origin{}, map[string]bool{}
+	s.origins = origins{lines: map[originKey]Origin{}, commanded: map[string]bool{}, unitless: map[string]string{}}
 	s.asRead = &snapshot[C]{cfg: &cfg}
 	s.now.Store(s.asRead)
 	return s

@@ -52,6 +52,8 @@ type loop struct {
 	events  *events.Bus
 	raft    proposer
 
+	explained time.Time // when logNotInForce last checked
+
 	inbox chan func()
 	due   bool           // the loop must run another iteration
 	ended chan struct{}  // closed when run returns
@@ -205,6 +207,7 @@ func (l *loop) turn(now time.Time) {
 		l.groups[name].chronicle.update(l, g, now)
 	}
 	l.warnIfLeaderless(state, now)
+	l.logNotInForce(now)
 	if !l.leads() {
 		l.report(state, now)
 		l.askWhetherRemoved(state, now)

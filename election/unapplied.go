@@ -5,9 +5,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/conf"
-	"holdfast/election/internal/group"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/membership"
 )
 
@@ -17,23 +18,23 @@ func (s *Sentinel) Unapplied() (restart, notes []string) {
 	restart, notes = s.settings.Unapplied()
 	restart = slices.DeleteFunc(restart, func(name string) bool { return slices.Contains(bootstrapOnly, name) })
 	if read := s.reread.Load(); read != nil {
-		notes = slices.Concat(notes, s.unappliedMembers(read), s.unappliedGroups(read.Monitors))
+		notes = slices.Concat(notes, s.unappliedMembers(read), s.unappliedGroups(read.Monitors), s.overriddenInGroups())
 	}
-	return restart, append(notes, s.overriddenInGroups()...)
+	return restart, notes
 }
 
-// NotInForce returns a warning for each line of the configuration that is overridden or waits for a restart.
-func (s *Sentinel) NotInForce() []string {
-	return append(s.settings.NotInForce(), s.overriddenInGroups()...)
+// logNotInForce logs the lines of the configuration that have ceased to be in force. It checks every few seconds,
+// because the cause may be a command at another sentinel.
+func (l *loop) logNotInForce(now time.Time) {
+	if s := l.s; now.Sub(l.explained) > 2*time.Second {
+		l.explained = now
+		s.settings.LogNew(append(s.settings.NotInForce(), s.overriddenInGroups()...), l.log.Warn)
+	}
 }
 
 func (s *Sentinel) overriddenInGroups() (warnings []string) {
-	select {
-	case <-s.running:
-		for _, g := range s.machine.State().Groups {
-			warnings = append(warnings, conf.WarningsOf(s.server.ExplainGroup(g))...)
-		}
-	default:
+	for _, g := range s.machine.State().Groups {
+		warnings = append(warnings, conf.WarningsOf(s.server.ExplainGroup(g))...)
 	}
 	return warnings
 }
@@ -69,13 +70,13 @@ func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 			continue
 		}
 		g, was, is := state.Groups[name], first.(conf.Monitor), read[i]
-		agreed, before, asked := options(g.Settings), options(createOf(was).Settings), options(createOf(is).Settings)
-		maps.DeleteFunc(asked, func(option string, v any) bool { return v == agreed[option] || v == before[option] })
+		agreed, before, asked := api.GroupOptions(g.Settings), api.GroupOptions(createOf(was).Settings), api.GroupOptions(createOf(is).Settings)
+		maps.DeleteFunc(asked, func(option, v string) bool { return v == agreed[option] || v == before[option] })
 		if is.AuthUser != was.AuthUser && is.AuthUser != valueOr(g.Settings.AuthUser, is.AuthUser) {
-			asked["auth-user"] = nil
+			asked["auth-user"] = ""
 		}
 		if is.AuthPass != was.AuthPass && is.AuthPass != valueOr(g.Settings.AuthPass, is.AuthPass) {
-			asked["auth-pass"] = nil
+			asked["auth-pass"] = ""
 		}
 		for _, v := range s.server.ExplainGroup(g) {
 			if v.Warning != "" {
@@ -95,13 +96,4 @@ func (s *Sentinel) unappliedGroups(read []conf.Monitor) (notes []string) {
 		}
 	}
 	return notes
-}
-
-// options returns a group's settings by the names that they have in the file.
-func options(s group.Settings) map[string]any {
-	return map[string]any{
-		"quorum": s.Quorum, "down-after-milliseconds": s.DownAfter, "failover-timeout": s.FailoverTimeout, "parallel-syncs": s.ParallelSyncs,
-		"write-acks": s.WriteAcks, "write-acks-policy": s.Strict, "fast-down": s.FastDown, "promotion": s.Available,
-		"fencing": s.Lease > 0, "lease-milliseconds": s.Lease,
-	}
 }

@@ -147,7 +147,8 @@ func (p *Proxy) open() error {
 		return err
 	}
 	if p.warn != nil {
-		p.warn(p.NotInForce())
+		p.warn(p.settings.NotInForce())
+		p.settings.Loaded.LogNew(p.settings.NotInForce(), p.log.Warn)
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
 	p.tasks.Go(p.certificates.Watch)
@@ -180,19 +181,9 @@ func (p *Proxy) discover(ctx context.Context) {
 }
 
 // UseSettings tells the proxy where its configuration came from. Before the proxy takes any client from a previous
-// process, it passes the result of NotInForce to warn. UseSettings must be called before Run.
+// process, it passes the warnings about overridden lines to warn. UseSettings must be called before Run.
 func (p *Proxy) UseSettings(loaded *conf.Settings[conf.ProxyConfig], warn func([]string)) {
 	p.settings.Loaded, p.warn = loaded, warn
-}
-
-// NotInForce returns a warning for each overridden line of the configuration, until another process takes over.
-func (p *Proxy) NotInForce() []string {
-	select {
-	case <-p.replaced:
-		return nil
-	default:
-		return p.settings.NotInForce()
-	}
 }
 
 // OnReady registers f to be called once clients can connect. It must be called before Run.

@@ -26,9 +26,8 @@ import (
 // component is a node, a sentinel or a proxy. Run serves until ctx is canceled or a fatal error occurs.
 type component interface {
 	Run(ctx context.Context) error
-	OnReady(f func())     // registers f to be called when serving starts; call it before Run
-	NotInForce() []string // returns a warning for each line of the configuration that is not in force
-	Letter() byte         // returns the letter that shows the role in Redis-style log lines, such as M for master
+	OnReady(f func()) // registers f to be called when serving starts; call it before Run
+	Letter() byte     // returns the letter that shows the role in Redis-style log lines, such as M for master
 }
 
 // assembler creates a component from its settings.
@@ -154,7 +153,6 @@ func runAssembled(ctx context.Context, p component, supervised string, log *slog
 	if r, ok := p.(reloader); ok {
 		defer relayReloads(r, log)()
 	}
-	defer logNotInForce(p, log)()
 	stopping := supervise(p, supervised, log)
 	defer stopping()
 	defer context.AfterFunc(ctx, stopping)() // tell systemd when the shutdown begins. This never fires for a node, which may refuse to stop and would then be killed by systemd

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/internal/inforce"
-	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
 )
 
@@ -22,12 +21,14 @@ It finds the group as "holdfast status" does, and exits 1 if a component does no
 	}
 	asJSON := cmd.Flags().Bool("json", false, "print JSON")
 	runOnGroup(cmd, true, func(o status.Options, _ []string) error {
-		r, err := status.Settings(cmd.Context(), o)
-		switch {
-		case err != nil:
-		case *asJSON:
+		ctx, g, err := status.Components(cmd.Context(), o)
+		if err != nil {
+			return err
+		}
+		r := inforce.Collect(ctx, g)
+		if *asJSON {
 			err = json.NewEncoder(cmd.OutOrStdout()).Encode(r)
-		default:
+		} else {
 			r.Print(cmd.OutOrStdout())
 		}
 		if err == nil && len(r.Missing()) > 0 {
@@ -58,26 +59,4 @@ else the default. A machine that is down drops the group's value when it returns
 		return inforce.Reset(ctx, g, names, cmd.OutOrStdout())
 	})
 	return cmd
-}
-
-// runOnGroup gives cmd the flags with which status selects a group. With byAddress, so does the argument.
-func runOnGroup(cmd *cobra.Command, byAddress bool, run func(o status.Options, args []string) error) {
-	group := new(reach.GroupFlags)
-	o := status.Options{Access: group.Access}
-	registerSelection(cmd.Flags(), &o, group)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var addr []string
-		if byAddress {
-			addr = args
-		}
-		if err := group.Resolve(cmd.Context(), 0, addr...); err != nil {
-			return err
-		}
-		selectGroup(&o, group, cmd.Flags())
-		err := group.Explain(cmd.Context(), run(o, args))
-		if errors.Is(err, status.ErrUnhealthy) {
-			return exitStatus(1)
-		}
-		return err
-	}
 }

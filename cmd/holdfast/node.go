@@ -91,9 +91,6 @@ func (p *nodeComponent) Unapplied() (restart, notes []string) {
 	return p.current.Load().Settings.Unapplied()
 }
 
-// NotInForce implements component.
-func (p *nodeComponent) NotInForce() []string { return p.current.Load().Settings.NotInForce() }
-
 // Signal forwards sig to the current node.
 func (p *nodeComponent) Signal(sig os.Signal) {
 	p.mu.Lock()

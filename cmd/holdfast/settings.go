@@ -1,18 +1,13 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/protocol"
-	"holdfast/cmd/internal/poll"
 	"holdfast/conf"
 )
 
@@ -96,22 +91,4 @@ func enterDir[C conf.Config](settings *conf.Settings[C], dir string) error {
 func exists(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil
-}
-
-// logNotInForce logs each of p's warnings when it first appears, until stop is called. It polls, because the cause
-// may be a command at another machine.
-func logNotInForce(p component, log *slog.Logger) (stop func()) {
-	ctx, stop := context.WithCancel(context.Background())
-	go func() {
-		for logged := []string(nil); poll.Sleep(ctx, 2*time.Second); {
-			now := p.NotInForce()
-			for _, warning := range now {
-				if !slices.Contains(logged, warning) {
-					log.Warn(warning)
-				}
-			}
-			logged = now
-		}
-	}()
-	return stop
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,8 +17,7 @@ import (
 const proxyFile = "/etc/holdfast/proxy.toml"
 
 func statusCommand() *cobra.Command {
-	group := new(reach.GroupFlags)
-	o := status.Options{Access: group.Access}
+	var wait time.Duration
 	var history, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status [ADDR]",
@@ -54,39 +54,48 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
   holdfast status --proxy 127.0.0.1:6380
   holdfast status --sentinel 10.0.0.1:26379,10.0.0.2:26379,10.0.0.3:26379`,
 		Args: optionalAddress,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if asJSON && !history || history && o.Wait > 0 {
-				return seeHelp(cmd, errors.New("--json works only with --history, and --wait only without it"))
-			}
-			if err := group.Resolve(cmd.Context(), 0, args...); err != nil {
-				return err
-			}
-			selectGroup(&o, group, cmd.Flags())
-			if history {
-				return group.Explain(cmd.Context(), printHistory(cmd, o, asJSON))
-			}
-			err := group.Explain(cmd.Context(), status.Run(cmd.Context(), o, cmd.OutOrStdout()))
-			if errors.Is(err, status.ErrUnhealthy) {
-				return exitStatus(1)
-			}
-			return err
-		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.Wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
+	f.DurationVar(&wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	f.BoolVar(&history, "history", false, "list the group's last events")
 	f.BoolVar(&asJSON, "json", false, "print the history as JSON")
-	registerSelection(f, &o, group)
+	runOnGroup(cmd, true, func(o status.Options, _ []string) error {
+		switch o.Wait = wait; {
+		case asJSON && !history || history && wait > 0:
+			return seeHelp(cmd, errors.New("--json works only with --history, and --wait only without it"))
+		case history:
+			return printHistory(cmd, o, asJSON)
+		}
+		return status.Run(cmd.Context(), o, cmd.OutOrStdout())
+	})
 	return cmd
 }
 
-// registerSelection adds the flags that selectGroup reads.
-func registerSelection(f *pflag.FlagSet, o *status.Options, group *reach.GroupFlags) {
+// runOnGroup gives cmd the flags that select a group. With byAddress, so does the argument.
+func runOnGroup(cmd *cobra.Command, byAddress bool, run func(o status.Options, args []string) error) {
+	group := new(reach.GroupFlags)
+	o := status.Options{Access: group.Access}
+	f := cmd.Flags()
 	f.StringVar(&o.File, "file", proxyFile, "proxy configuration that identifies the group, if none runs in the directory")
 	f.StringArrayVar(&group.Sentinels, "sentinel", nil, "query these sentinels (`addresses`) instead")
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
 	f.StringArrayVar(&group.Proxies, "proxy", nil, "also query these proxies (`addresses`)")
 	group.Register(f)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var addr []string
+		if byAddress {
+			addr = args
+		}
+		if err := group.Resolve(cmd.Context(), 0, addr...); err != nil {
+			return err
+		}
+		selectGroup(&o, group, cmd.Flags())
+		err := group.Explain(cmd.Context(), run(o, args))
+		if errors.Is(err, status.ErrUnhealthy) {
+			return exitStatus(1)
+		}
+		return err
+	}
 }
 
 func printHistory(cmd *cobra.Command, o status.Options, asJSON bool) error {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -29,6 +28,9 @@ func Check(ctx context.Context, args []string) (warnings []string, _ error) {
 	members := storedMembers(p.dir)
 	membership := p.membership(p.presumed())
 	if slices.Contains(members, p.self) {
+		if exists(removedFile(p.dir)) {
+			return []string{removedError(p.dir).Error()}, nil
+		}
 		membership = p.lostMembership(members)
 	} else if len(p.join)+len(p.memory().machines) == 0 && !slices.Contains(p.peers, p.self) {
 		_, err := p.admit(nil)
@@ -41,22 +43,14 @@ func Check(ctx context.Context, args []string) (warnings []string, _ error) {
 	comments, _ := c.sentinel.Comments()
 	warnings = without(append(p.warnings, comments), "")
 	for _, l := range c.listeners() {
-		if host := hostOf(l.Addr); isForeign(ctx, host) && !mayBindForeign(l.Addr) {
-			return warnings, fmt.Errorf("%s cannot listen: %s %s", l.Owner, host, supervise.NotOwn)
+		if host := hostOf(l.Addr); isForeign(ctx, host) { // at boot, it may be about to come up
+			warnings = slices.Compact(append(warnings, host+" "+supervise.NotOwn))
 		}
 	}
 	if c.node.TLS.Outgoing {
 		_, err = netio.ClientTLS(&c.node.TLS)
 	}
 	return warnings, cmp.Or(err, mayCreateIn(p.dir, p.dir), check.NodeRules(c.node), election.Check(c.sentinel))
-}
-
-// mayBindForeign reports whether ip_nonlocal_bind or a local route may allow an address that no interface has.
-func mayBindForeign(addr string) bool {
-	v4, _ := os.ReadFile("/proc/sys/net/ipv4/ip_nonlocal_bind")
-	v6, _ := os.ReadFile("/proc/sys/net/ipv6/ip_nonlocal_bind")
-	source, _ := sourceAddress(addr)
-	return string(v4) != "0\n" || string(v6) == "1\n" || source == hostOf(addr)
 }
 
 // mayCreateIn returns an error unless files can be created in dir, once a start has created the directory made.

@@ -39,15 +39,6 @@ func (t target) loggedIn(ctx context.Context) context.Context {
 	return view.WithAccess(ctx, access)
 }
 
-// Settings finds a group as Run does, and collects its settings.
-func Settings(ctx context.Context, o Options) (inforce.Report, error) {
-	ctx, g, err := Components(ctx, o)
-	if err != nil {
-		return inforce.Report{}, err
-	}
-	return inforce.Collect(ctx, g), nil
-}
-
 // addDifferences records a notice for each shared setting in which the nodes differ.
 func (all *findings) addDifferences(nodes []view.Node) {
 	reported := map[string]map[string]string{}

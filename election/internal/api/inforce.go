@@ -22,21 +22,26 @@ func (c *conn) inForce(args [][]byte) {
 	}
 }
 
-// ExplainGroup compares the settings that are in force for a group with this sentinel's file.
-func (s *Server) ExplainGroup(g *group.Group) []conf.Value {
-	set := g.Settings
-	inForce := map[string]string{
+// GroupOptions returns a group's settings, except the login, by the names that they have in the file.
+func GroupOptions(set group.Settings) map[string]string {
+	all := map[string]string{
 		"quorum": fmt.Sprint(set.Quorum), "parallel-syncs": fmt.Sprint(set.ParallelSyncs), "fencing": "yes",
 		"down-after-milliseconds": fmt.Sprint(set.DownAfter.Milliseconds()), "failover-timeout": fmt.Sprint(set.FailoverTimeout.Milliseconds()),
-		"notification-script": "", "client-reconfig-script": "",
 	}
 	for _, o := range set.Ours() {
-		inForce[o.Name] = o.Value
+		all[o.Name] = o.Value
 	}
 	if set.Lease == 0 {
-		inForce["fencing"] = "no"
-		delete(inForce, "lease-milliseconds")
+		all["fencing"] = "no"
+		delete(all, "lease-milliseconds")
 	}
+	return all
+}
+
+// ExplainGroup compares the settings that are in force for a group with this sentinel's file.
+func (s *Server) ExplainGroup(g *group.Group) []conf.Value {
+	set, inForce := g.Settings, GroupOptions(g.Settings)
+	inForce["notification-script"], inForce["client-reconfig-script"] = "", ""
 	for name, text := range map[string]*string{"auth-user": set.AuthUser, "auth-pass": set.AuthPass} {
 		if text != nil {
 			inForce[name] = *text

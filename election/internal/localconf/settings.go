@@ -55,11 +55,7 @@ func (f *File) Set(pairs []conf.Pair) error {
 		return err
 	}
 	f.settings.NoteCommand(pairs...)
-	err := f.write(changes...)
-	if err == nil && f.Exists() {
-		f.settings.NoteSaved(pairs...)
-	}
-	return err
+	return f.write(changes...)
 }
 
 // Reset undoes Set, unless that has changed the operator's own file.

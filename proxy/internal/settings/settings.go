@@ -126,6 +126,7 @@ func (s *Settings) apply(overrides protocol.EndpointSettings) {
 	}
 	s.effective.Store(cfg)
 	s.OnChange(cfg)
+	s.Loaded.LogNew(s.NotInForce(), s.log.Warn)
 	s.log.Info("CONFIG SET at the endpoint overrides this proxy's configuration: values that clients have set take precedence over its file", "settings", overrides)
 }
 

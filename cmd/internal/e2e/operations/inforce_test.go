@@ -35,7 +35,7 @@ var knobs = []*knob{
 	{"node", "maxmemory", "0", "shared", []string{"200000000", "300000000", "400000000"}},
 	{"node", "maxmemory-policy", "noeviction", "shared", []string{"noeviction", "allkeys-lru", "volatile-ttl"}},
 	{"proxy", "timeout", "0", "shared", []string{"0", "600", "700"}},
-	{"node", "hz", "10", "local", []string{"11", "12", "13"}},
+	{"node", "hz", "10", "local", []string{"10", "12", "13"}},
 	{"sentinel", "loglevel", "notice", "local", []string{"verbose", "warning"}},
 	{"node", "event-loops", "0", "restart", []string{"1", "2"}},
 	{"sentinel", "parallel-syncs", "1", "group", []string{"1", "2", "3"}},
@@ -92,7 +92,7 @@ func (m *ruledMachine) edit(k *knob, value string) {
 
 func (m *ruledMachine) noteRead() {
 	for _, k := range knobs {
-		if m.file[k] != m.read[k] && m.file[k] != cmp.Or(m.saved[k], "none") {
+		if m.file[k] != m.read[k] {
 			delete(m.commanded, k)
 		}
 		if m.file[k] != "" {
@@ -285,12 +285,18 @@ func TestSettingsFollowTheRule(t *testing.T) {
 	steps := []string{"edit", "edit reload", "edit reload", "edit reload", "delete reload", "reload", "edit stop start", "set", "set", "set", "set rewrite",
 		"reset", "failover", "set rewrite stop reset-elsewhere start"}
 	r := rand.New(rand.NewPCG(*settingsSeed, 0))
+	m, k := g.all[0], knobs[0]
 	for i := range *settingsSteps {
 		if i%len(steps) == 0 { // so that a short run has each kind
 			r.Shuffle(len(steps), func(a, b int) { steps[a], steps[b] = steps[b], steps[a] })
 		}
-		k := knobs[r.IntN(len(knobs))]
-		g.step(steps[i%len(steps)], g.all[r.IntN(3)], k, k.values[r.IntN(len(k.values))])
+		if r.IntN(5) == 0 { // precedence shows only when several steps meet at one setting of one machine
+			k = knobs[r.IntN(len(knobs))]
+		}
+		if r.IntN(3) == 0 {
+			m = g.all[r.IntN(3)]
+		}
+		g.step(steps[i%len(steps)], m, k, k.values[r.IntN(len(k.values))])
 	}
 }
 
@@ -365,6 +371,11 @@ func TestSettingsOfSeparateUnits(t *testing.T) {
 	proxy.AwaitLog(t, "config reset timeout")
 	sentinel.AwaitLog(t, "parallel-syncs is ignored")
 	says("config reset MaxMemory timeout", 0, "file 200000000", "file 500")
+	harness.MustDo(t, harness.Local(proxy.Port), "CONFIG", "SET", "backup-interval", "10")
+	node.AwaitLog(t, "backup-interval 10 has no unit")
+	if said, _, _ := harness.Execute(t, time.Minute, "status", "--file", proxy.File); !strings.Contains(said, "backup-interval 10 has no unit") {
+		t.Errorf("status does not warn of the bare number:\n%s", said)
+	}
 	says("config reset maxmemroy", 1, "no component has")
 	says("config reset quorum", 1, "SENTINEL SET")
 
