@@ -29,8 +29,8 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 		}
 		before, commanded := s.origins.of(d, "")
 		after, _ := read.origins.of(d, "")
-		// A new line ends a command, even if it only repeats the default or a saved value.
-		if added := after.isOperators() && !before.isOperators(); text == was.text(d) && !(added && commanded) {
+		// Adding or deleting a line ends a command, even if the line only repeats the default or a saved value.
+		if edited := after.isOperators() != before.isOperators(); text == was.text(d) && !(edited && commanded) {
 			continue
 		}
 		differing = append(differing, d)

@@ -3,8 +3,11 @@ package serve
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"holdfast/conf"
 )
 
 func TestCheck(t *testing.T) {
@@ -37,5 +40,18 @@ func TestCheck(t *testing.T) {
 		if files, _ := os.ReadDir("."); len(files) != 2 {
 			t.Fatalf("%s leaves %v", text, files)
 		}
+	}
+}
+
+// If the check failed here, systemd would try the start again for ever.
+func TestRemovedMachinePassesTheCheck(t *testing.T) {
+	dir := t.TempDir()
+	for file, text := range map[string]string{raftLog(dir): "", removedFile(dir): "", File(dir, conf.Sentinel): "raft.members = ['127.0.0.1=127.0.0.1:27379']"} {
+		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+		must(t, os.WriteFile(file, []byte(text), 0o600))
+	}
+	warnings, err := Check(t.Context(), []string{"--peers", "127.0.0.1", "--dir", dir, "--password-file", dir + "/deleted"})
+	if err != nil || !strings.Contains(fmt.Sprint(warnings), "was removed") {
+		t.Error(warnings, err)
 	}
 }
