@@ -185,20 +185,5 @@ func (s *Source) askFailovers(ctx context.Context, addr, group string) json.RawM
 	return json.RawMessage(v.Text)
 }
 
-// AwaitOtherMaster waits until a master is serving that was not serving in the topology last, or ctx is done.
-func AwaitOtherMaster(ctx context.Context, group *topology.Watch, last *topology.Topology) {
-	for {
-		t, changed := group.Next()
-		if t != nil && t.Serves() && (last == nil || !last.Serves() || !SameMaster(t, last)) {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // OwnAddr returns the address by which an operator can find this proxy, which reaches the group from the host local.
 func (s *Source) OwnAddr(local string) string { return ownAddr(s.cfg, local) }

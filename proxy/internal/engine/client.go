@@ -5,7 +5,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/rehearsal"
-	"holdfast/proxy/internal/reload"
+	"holdfast/proxy/internal/usage"
 )
 
 // client is one application connection.
@@ -18,7 +18,7 @@ type client struct {
 	conn     *netio.Conn
 	requests resp.Requests
 	input    inputOffsets
-	totals   reload.Totals
+	totals   usage.Traffic
 
 	router    *router          // sends requests to the shards of a cluster; nil without a cluster
 	rehearsal *rehearsal.Judge // nil unless cluster-rehearsal is on

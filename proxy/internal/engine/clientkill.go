@@ -2,10 +2,10 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,7 +17,8 @@ import (
 	"holdfast/proxy/internal/peers"
 )
 
-// findStep is the step of CLIENT KILL that closes nobody. The other step lists the IDs to which it is limited, if any.
+// findStep is the first step of CLIENT KILL and UNBLOCK, which changes nothing. The second step of KILL is the JSON list
+// of the IDs found. So a question that arrives late, as at a frozen proxy, cannot hit a client that has connected since.
 const findStep = "find"
 
 func parseKill(args []string) (command.ClientFilter, error) {
@@ -27,47 +28,47 @@ func parseKill(args []string) (command.ClientFilter, error) {
 // killPart closes the matching clients, except the caller, and returns a line for each.
 func killPart(eng *Engine, q peers.Question, caller *client) string {
 	f, err := parseKill(q.Args)
-	if err != nil {
+	if err != nil || q.Step != findStep && json.Unmarshal([]byte(q.Step), &f.IDs) != nil {
 		return ""
 	}
-	found := strings.Fields(q.Step)
 	return eng.matching(f, caller, func(c *client) string {
-		id := strconv.FormatInt(c.id, 10)
-		switch {
-		case q.Step == findStep:
-		case len(found) > 0 && !slices.Contains(found, id):
-			return ""
-		case c != caller:
+		if q.Step != findStep && c != caller {
 			if eng.reload.clientsMove.Load() { // the next process may already have a copy of the socket
 				_ = syscall.Shutdown(c.conn.Fd(), syscall.SHUT_RDWR) // it fails only if the connection has ended
 			}
 			c.conn.Close()
 		}
-		return "id=" + id + " \n"
+		return idLine(c)
 	})
 }
 
-// mergeKill answers CLIENT KILL. It replies with a count only if every proxy has answered.
+func idLine(c *client) string { return fmt.Sprintf("id=%d \n", c.id) }
+
+// mergeKill answers CLIENT KILL. It replies with a count only if no matching client can be left.
 func mergeKill(g *gathering) []byte {
 	f, err := parseKill(g.args)
 	if err != nil {
 		return appendError(err.Error())
 	}
 	g.alone = g.alone || f.Local
-	r, err := killAtProxies(g, f)
+	ids, gaps, err := findClients(g, f)
 	if err != nil {
 		return appendError(err.Error())
 	}
-	g.hangsUp = strings.Contains(r.Answers[0].Text, fmt.Sprintf("id=%d ", g.callerID))
-	killed, gaps := int64(len(clientLines(r))), gapsIn(r)
+	var killed int64
+	if len(ids) > 0 {
+		step, _ := json.Marshal(ids)
+		r := g.ask(string(step), func(r peers.Result) bool { return len(clientLines(r)) == len(ids) })
+		killed, gaps = int64(len(clientLines(r))), append(gaps, r.Gaps...)
+		g.hangsUp = strings.Contains(r.Answers[0].Text, fmt.Sprintf("id=%d ", g.callerID))
+	}
 	if f.User != nil && f.IDs == nil && !g.alone && !g.masterDown {
 		direct, failures := killAtNodes(g)
 		killed, gaps = killed+direct, append(gaps, failures...)
 	}
-	switch {
-	case len(gaps) > 0:
-		return appendError(fmt.Sprintf("ERR CLIENT KILL closed %d, but more clients may match: %s. Check holdfast status, and repeat the command",
-			killed, strings.Join(gaps, "; ")))
+	switch why := explainGaps(gaps); {
+	case why != "":
+		return appendError(fmt.Sprintf("ERR CLIENT KILL closed %d, but more clients may match: %s", killed, why))
 	case !f.OldForm:
 		return resp.AppendInt(nil, killed)
 	case killed == 0:
@@ -76,40 +77,38 @@ func mergeKill(g *gathering) []byte {
 	return ok
 }
 
-// killAtProxies first makes sure that an address or an ID means one client. Loopback addresses repeat across hosts, and
-// so do the IDs of clients from before an upgrade.
-func killAtProxies(g *gathering, f command.ClientFilter) (peers.Result, error) {
-	if g.alone || f.Addr == nil && f.IDs == nil {
-		return g.ask(""), nil
-	}
-	search := g.ask(findStep)
-	found := clientLines(search)
-	if len(found) == 0 {
-		return search, nil
-	}
-	var ids []string
+// findClients runs findStep, and makes sure that an address or an ID means one client. Loopback addresses repeat across
+// hosts, and so do the IDs of clients from before an upgrade.
+func findClients(g *gathering, f command.ClientFilter) (ids []int64, gaps []peers.Gap, err error) {
+	unique := f.IDs != nil && f.IDs[0] >= minClientID
+	r := g.ask(findStep, func(r peers.Result) bool { return unique && clientLines(r) != nil })
+	found := clientLines(r)
 	for _, line := range found {
-		if first := found[0].from; line.from.ID != first.ID {
-			return search, fmt.Errorf("ERR clients match at both proxy %s and proxy %s, so none was closed. Use ID, or CLIENT KILL LOCAL at one proxy", first.Name, line.from.Name)
+		if first := found[0].from; line.from.ID != first.ID && (f.Addr != nil || f.IDs != nil) {
+			return nil, nil, fmt.Errorf("ERR clients match at both proxy %s and proxy %s, so nothing was done. Connect to one of them, and use CLIENT KILL LOCAL or CLIENT UNBLOCK", first.Name, line.from.Name)
 		}
-		ids = append(ids, strconv.FormatInt(line.id, 10))
+		ids = append(ids, line.id)
 	}
-	return g.ask(strings.Join(ids, " ")), nil
+	return ids, r.Gaps, nil
 }
 
-// gapsIn says why r may not cover every client.
-func gapsIn(r peers.Result) (gaps []string) {
-	if r.Err != nil {
-		gaps = append(gaps, r.Err.Error())
+// explainGaps says who has not acted and what to do, or returns "". Proxies of 0.2.0 cause no error, because commands
+// that have worked must keep working during an upgrade.
+func explainGaps(gaps []peers.Gap) string {
+	var reasons []string
+	for _, gap := range gaps {
+		if gap.Why != peers.Old && !slices.Contains(reasons, gap.String()) {
+			reasons = append(reasons, gap.String())
+		}
 	}
-	if len(r.Missing) > 0 {
-		gaps = append(gaps, "no answer from proxy "+strings.Join(r.Missing, ", "))
+	if reasons == nil {
+		return ""
 	}
-	return gaps
+	return strings.Join(reasons, "; ") + ". Check holdfast status, and repeat the command. If a machine is lost for good, remove it, or send SENTINEL RESET * to a sentinel"
 }
 
 // killAtNodes closes the matching clients that bypass the proxies. A node that is known to be down is no failure.
-func killAtNodes(g *gathering) (killed int64, failures []string) {
+func killAtNodes(g *gathering) (killed int64, failures []peers.Gap) {
 	ctx, cancel := context.WithTimeout(g.engine.tasks.Context(), gatherWait)
 	defer cancel()
 	request := append([]string{"CLIENT", "KILL", "LOCAL"}, g.args[2:]...)
@@ -122,7 +121,7 @@ func killAtNodes(g *gathering) (killed int64, failures []string) {
 		killed += v.Int
 		hasNone := errors.Is(err, syscall.ECONNREFUSED) || strings.HasPrefix(v.Text, "ERR No such user")
 		if err != nil && n.Up && !hasNone && v.Text != "ERR syntax error" { // 0.2.0 does not know LOCAL
-			failures = append(failures, "node "+n.Addr+": "+err.Error())
+			failures = append(failures, peers.Gap{Why: "node " + n.Addr + ": " + err.Error()})
 		}
 	}
 	for _, n := range g.group.Replicas {

@@ -28,12 +28,20 @@ func firstClientID() int64 {
 func (eng *Engine) matching(f command.ClientFilter, caller *client, line func(*client) string) string {
 	var mu sync.Mutex
 	var all []string
+	ids := slices.Sorted(slices.Values(f.IDs)) // KILL may name thousands, which f would search one by one
+	f.IDs = nil
 	eng.sumLoops(func(l *loop) int {
 		var lines strings.Builder
 		now := eng.clock.now()
-		for _, c := range l.clients {
-			if !c.conn.Closed() && f.Matches(command.Client{ID: c.id, Age: int64(now-c.connectedAt) / 1000, Addr: fmt.Sprint(c.conn.RemoteAddr()),
-				LocalAddr: fmt.Sprint(c.conn.LocalAddr()), User: c.queues.key.cred.UserName(), Type: c.kindName(), IsCaller: c == caller}) {
+		for id, c := range l.clients {
+			if _, named := slices.BinarySearch(ids, id); ids != nil && !named || c.conn.Closed() {
+				continue
+			}
+			about := command.Client{Age: int64(now-c.connectedAt) / 1000, User: c.queues.key.cred.UserName(), Type: c.kindName(), IsCaller: c == caller}
+			if f.Addr != nil || f.LocalAddr != nil {
+				about.Addr, about.LocalAddr = fmt.Sprint(c.conn.RemoteAddr()), fmt.Sprint(c.conn.LocalAddr())
+			}
+			if f.Matches(about) {
 				lines.WriteString(line(c))
 			}
 		}
@@ -68,8 +76,8 @@ func mergeList(g *gathering) []byte {
 	}
 	g.alone = g.alone || f.Local
 	return g.engine.lists.Do(fmt.Sprint(g.proto, g.alone, f), func() []byte {
-		r := g.askEnlisted("")
-		if r.TooLarge {
+		r := g.askEnlisted("", needAll)
+		if slices.ContainsFunc(r.Gaps, func(gap peers.Gap) bool { return gap.Why == peers.TooLarge }) {
 			return appendError("ERR the list of the group's clients is too large for this proxy's memory limit. Use TYPE, ID or CLIENT LIST LOCAL")
 		}
 		var text strings.Builder

@@ -1,9 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/peers"
 )
@@ -11,7 +12,8 @@ import (
 // mergeUnblock answers CLIENT UNBLOCK. It asks the other proxies only about a client that this one does not have.
 func mergeUnblock(g *gathering) []byte {
 	args := byteArgs(g.args)
-	switch _, isID := integer(args[2]); {
+	id, isID := integer(args[2])
+	switch {
 	case len(args) > 4:
 		return appendError("ERR unknown subcommand or wrong number of arguments for '" + g.args[1] + "'. Try CLIENT HELP.")
 	case len(args) == 4 && !is(args[3], "timeout") && !is(args[3], "error"):
@@ -21,11 +23,15 @@ func mergeUnblock(g *gathering) []byte {
 	}
 	outcome := unblockAs(g.engine, g.args, g)
 	if outcome == "" && !g.alone {
-		r := g.ask("")
-		outcome = slices.MaxFunc(r.Answers, func(a, b peers.Answer) int { return strings.Compare(a.Text, b.Text) }).Text
-		if gaps := gapsIn(r); outcome == "" && gaps != nil {
-			outcome = strings.Join(gaps, "; ")
+		found, gaps, err := findClients(g, command.ClientFilter{IDs: []int64{id}})
+		if err != nil {
+			return appendError(err.Error())
 		}
+		if found != nil {
+			r := g.ask("", func(r peers.Result) bool { return anyText(r) != "" })
+			outcome, gaps = anyText(r), r.Gaps
+		}
+		outcome = cmp.Or(outcome, explainGaps(gaps))
 	}
 	switch outcome {
 	case "", "0":
@@ -36,7 +42,15 @@ func mergeUnblock(g *gathering) []byte {
 	return appendError("ERR the client may still be blocked: " + outcome)
 }
 
+// anyText returns an answer that is not empty, if there is one.
+func anyText(r peers.Result) string {
+	return slices.MaxFunc(r.Answers, func(a, b peers.Answer) int { return cmp.Compare(a.Text, b.Text) }).Text
+}
+
 func unblockPart(eng *Engine, q peers.Question, _ *client) string {
+	if id, _ := integer([]byte(q.Args[2])); q.Step == findStep {
+		return eng.matching(command.ClientFilter{IDs: []int64{id}}, nil, idLine)
+	}
 	return unblockAs(eng, q.Args, nil)
 }
 

@@ -73,14 +73,14 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 			return true
 		}
 		if is(args[0], "holdfast.config") {
-			return serveInForce(c, args)
+			return gatherAs("CONFIG", c, args, mergeInForce)
 		}
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
 			return done
 		}
 		if cmd == nil && usage.IsCommand(args[0]) {
-			return serveUsage(c, args)
+			return gatherAs("SLOWLOG", c, args, mergeUsage) // which also shows the keys of other clients
 		}
 	} else if cmd.Subs != nil {
 		if cmd = cmd.Resolve(args); cmd == configSetCommand {

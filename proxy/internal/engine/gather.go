@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/peers"
 	"holdfast/proxy/internal/tasks"
 )
@@ -26,12 +28,12 @@ var gathered map[string]gatheredCommand
 
 func init() {
 	gathered = map[string]gatheredCommand{
-		"config|get":     {part: inForcePart}, // see serveInForce
+		"config|get":     {part: inForcePart}, // see gatherAs
 		"client|list":    {part: listPart, merge: mergeList},
 		"client|kill":    {part: killPart, merge: mergeKill},
 		"client|unblock": {part: unblockPart, merge: mergeUnblock},
 		"info":           {part: countPart},
-		"slowlog|get":    {part: usagePart}, // see serveUsage
+		"slowlog|get":    {part: usagePart}, // see gatherAs
 	}
 }
 
@@ -75,6 +77,34 @@ func lacksMaster(nq *nodeQueue) bool {
 	return nq.isDown() && (!nq.shard.serves || !nq.loop.engine.peers.Enlisted())
 }
 
+// gatherAs serves a command that no node knows, and that therefore has no ACL rule. It needs the right to the GET
+// subcommand of parent, and travels as the arguments of that, so that the master can check the right.
+func gatherAs(parent string, c *client, args [][]byte, merge func(*gathering) []byte) bool {
+	if pass, done := screenLogin(c, nil, args, false); !pass || c.pending > 0 {
+		return done
+	}
+	switch {
+	case c.tx.inMulti:
+		return c.tx.reject(nil, appendError("ERR Command not allowed inside a transaction"))
+	case c.onlySubscriber():
+		return c.reply(onlySubscribersCommands(args))
+	case !c.access.permissionKnown:
+		master := c.queues.anyMaster()
+		c.ask(master, false, func(frame []byte) {
+			if c.access.permissionKnown = true; frame == nil {
+				c.access.refusal = master.unavailableReply()
+			} else if frame[0] == '-' && !bytes.HasPrefix(frame, []byte("-BUSY ")) { // a disabled command must not admit everyone
+				c.access.refusal = bytes.Clone(frame)
+			}
+		}, parent, "GET", "0").client = c
+		return false
+	}
+	if refusal := c.access.takePermission(); refusal != nil {
+		return c.reply(refusal)
+	}
+	return newGathering(c, append(byteArgs([]string{parent, "GET"}), args...)).start(merge)
+}
+
 // start replies with the result of merge. The caller, which must have no pending requests, waits until then.
 func (g *gathering) start(merge func(*gathering) []byte) bool {
 	c := g.caller
@@ -91,10 +121,14 @@ func (g *gathering) start(merge func(*gathering) []byte) bool {
 	return true
 }
 
-// ask returns the answers of all proxies to the caller's request, and names those without one.
-func (g *gathering) ask(step string) peers.Result {
-	r := g.askEnlisted(step)
-	if !g.alone {
+// ask returns the answers of all proxies to the caller's request, and names those without one. As soon as the answers
+// are enough, the other proxies do not matter.
+func (g *gathering) ask(step string, enough func(peers.Result) bool) peers.Result {
+	r := g.askEnlisted(step, enough)
+	switch {
+	case enough(r):
+		r.Gaps = nil
+	case !g.alone:
 		ctx, cancel := context.WithTimeout(g.engine.tasks.Context(), g.wait)
 		defer cancel()
 		g.engine.peers.AddAbsent(ctx, g.engine.cfg.Group, &r)
@@ -102,21 +136,22 @@ func (g *gathering) ask(step string) peers.Result {
 	return r
 }
 
+// needAll makes ask wait for every proxy.
+func needAll(peers.Result) bool { return false }
+
 // askEnlisted is ask without the sentinels, so it overlooks the proxies that the master does not know.
-func (g *gathering) askEnlisted(step string) peers.Result {
+func (g *gathering) askEnlisted(step string, enough func(peers.Result) bool) peers.Result {
 	eng, q := g.engine, peers.Question{Step: step, Args: g.args}
 	if g.alone {
 		return eng.peers.Alone(eng.partOf(q, g.caller))
 	}
 	own := func() string { return eng.partAfterArrivals(q, g.caller) }
 	if g.masterDown {
-		r := eng.peers.Alone(own())
-		r.Err = peers.ErrNoMaster
-		return r
+		return eng.peers.Alone(own(), peers.Gap{Why: peers.NoMaster})
 	}
 	ctx, cancel := context.WithTimeout(eng.tasks.Context(), g.wait)
 	defer cancel()
-	return eng.peers.Ask(ctx, g.send, q, own)
+	return eng.peers.Ask(ctx, g.send, q, own, enough)
 }
 
 // send is the peers.Sender. It uses the caller's link, because its password may no longer be valid for a new one.
@@ -145,7 +180,9 @@ func (l *loop) request(ctx context.Context, via func() *nodeQueue, args ...strin
 }
 
 // AnswerPeers answers the questions of the other proxies of a group until ctx is done.
-func (eng *Engine) AnswerPeers(ctx context.Context, group *topology.Watch) { eng.peers.Run(ctx, group) }
+func (eng *Engine) AnswerPeers(ctx context.Context, group *topology.Watch) {
+	nodeconn.Follower{Nodes: eng.peers.Nodes, Timeout: eng.cfg.ConnectTimeout, Retry: 250 * time.Millisecond, Use: eng.peers.Serve}.Run(ctx, group)
+}
 
 func (eng *Engine) partAfterArrivals(q peers.Question, caller *client) string {
 	for began := time.Now(); eng.reload.adopting.Load() && q.Step != countStep && time.Since(began) < arrivalWait; {

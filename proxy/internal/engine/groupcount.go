@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -10,16 +12,20 @@ import (
 )
 
 const (
-	countStep     = "count"                // does not wait for the clients of a reload
-	countValidFor = time.Second            // many libraries send INFO on every new connection
-	countWait     = 250 * time.Millisecond // a frozen proxy must not make health checks time out
+	countStep = "count"                // does not wait for the clients of a reload
+	countWait = 250 * time.Millisecond // for the proxies, and again for the sentinels
+	// briefWait is how long INFO waits for a count if the previous one was slow. A frozen proxy or sentinel thus delays
+	// health checks only once.
+	briefWait = 20 * time.Millisecond
 )
 
 // groupCount keeps the fields of INFO that describe the clients of all proxies.
 type groupCount struct {
-	mu      sync.Mutex
-	lines   string
-	askedAt time.Time
+	mu       sync.Mutex
+	lines    string
+	expires  time.Time
+	slow     bool            // the latest count ran out of time
+	counting context.Context // INFO waits until it is done
 }
 
 func countPart(eng *Engine, _ peers.Question, _ *client) string { return itoa(int(eng.clients.Load())) }
@@ -31,16 +37,38 @@ func (n *groupCount) addTo(info string, g *gathering) string {
 		return info
 	}
 	n.mu.Lock()
+	if time.Now().After(n.expires) {
+		n.start(g)
+	}
+	counting := n.counting
+	n.mu.Unlock()
+	<-counting.Done()
+	n.mu.Lock()
 	defer n.mu.Unlock()
-	if time.Since(n.askedAt) >= countValidFor {
-		g.wait = countWait
-		r, sum := g.ask(countStep), int64(0)
+	return strings.Replace(info, next, n.lines+next, 1)
+}
+
+// start begins a count, which is valid for a second, because many libraries send INFO on every new connection. In a large
+// group it lasts longer, or the master's work would grow with the square of the proxies. The caller holds n.mu.
+func (n *groupCount) start(g *gathering) {
+	began, patience := time.Now(), time.Second
+	if n.slow {
+		patience = briefWait
+	}
+	counting, done := context.WithTimeout(g.engine.tasks.Context(), patience)
+	n.counting, n.expires, g.wait = counting, began.Add(time.Second), countWait
+	g.engine.tasks.Go(func(context.Context) {
+		defer done()
+		r, sum := g.ask(countStep, needAll), int64(0)
 		for _, a := range r.Answers {
 			clients, _ := integer([]byte(a.Text))
 			sum += clients
 		}
-		n.askedAt = time.Now()
-		n.lines = fmt.Sprintf("\ngroup_connected_clients:%d\r\ngroup_missing_proxies:%d\r", sum, len(r.Missing)+len(r.Old))
-	}
-	return strings.Replace(info, next, n.lines+next, 1)
+		missing := slices.DeleteFunc(r.Gaps, func(gap peers.Gap) bool { return gap.Name == "" })
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.slow = time.Since(began) >= countWait
+		n.expires = began.Add(time.Duration(1+len(r.Answers)/10) * time.Second)
+		n.lines = fmt.Sprintf("\ngroup_connected_clients:%d\r\ngroup_missing_proxies:%d\r", sum, len(missing))
+	})
 }

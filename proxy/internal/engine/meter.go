@@ -8,7 +8,6 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
-	"holdfast/proxy/internal/reload"
 	"holdfast/proxy/internal/usage"
 )
 
@@ -22,7 +21,7 @@ type meter struct {
 
 // metered is what the meter keeps for a client.
 type metered struct {
-	counted  reload.Totals       // the client's totals when they were last collected
+	counted  usage.Traffic       // the client's totals when they were last collected
 	identity *protocol.TopClient // immutable, because results refer to it
 }
 

@@ -8,20 +8,14 @@ package peers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"holdfast/backend/protocol"
-	"holdfast/backend/resp"
-	"holdfast/election/topology"
-	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/nodeconn"
 )
 
 const (
-	retryFailed  = 250 * time.Millisecond
-	retryRefused = time.Minute // after the master has refused the login, or turned out to be no node of 0.3.0 or later
 	linkLifetime = 365 * 24 * time.Hour
 	maxAnswer    = 48 << 20 // within client.DefaultMaxReply
 )
@@ -69,38 +63,17 @@ func (p *Peers) Name() string { return p.enlistment().name }
 // Enlisted reports whether this process has its connection to the master.
 func (p *Peers) Enlisted() bool { return p.enlistment().key != "" }
 
-// Run keeps this process enlisted at the current master until ctx is done.
-func (p *Peers) Run(ctx context.Context, group *topology.Watch) {
-	for ctx.Err() == nil {
-		term, cancel := context.WithCancel(ctx)
-		t := group.Current()
-		var serving sync.WaitGroup
-		serving.Go(func() {
-			for t != nil && t.Serves() && term.Err() == nil {
-				sleep(term, p.serve(term, p.Nodes.To(t.Master.Addr, p.Nodes.Own)))
-			}
-		})
-		discovery.AwaitOtherMaster(term, group, t)
-		cancel()
-		serving.Wait()
-	}
-}
-
-// serve enlists, and handles messages until the connection ends. It returns the delay before the next attempt.
-func (p *Peers) serve(ctx context.Context, master *nodeconn.Conn) (retry time.Duration) {
-	defer master.Close()
-	err := master.Connect(ctx)
-	if _, refused := errors.AsType[resp.Error](err); refused || master.IsOpen() && !master.Hello.Can(protocol.CapRelease030) {
-		return retryRefused
-	} else if err != nil {
-		return retryFailed
+// Serve enlists at the master, and handles messages until the connection ends. A nodeconn.Follower calls it.
+func (p *Peers) Serve(ctx context.Context, master *nodeconn.Conn) (capable bool) {
+	if !master.Hello.Can(protocol.CapRelease030) {
+		return false
 	}
 	conn, source := master.Client(), p.Nodes.Source
 	name := source.OwnAddr(conn.LocalHost())
 	v, _ := conn.Do(ctx, "HOLDFAST", "ENLIST", cmp.Or(source.Member.ID, name), name)
 	self := v.Strings()
 	if len(self) < 3 {
-		return retryFailed
+		return true
 	}
 	var answering sync.WaitGroup // the master limits the open questions
 	defer answering.Wait()
@@ -123,12 +96,5 @@ func (p *Peers) serve(ctx context.Context, master *nodeconn.Conn) (retry time.Du
 			p.deliver(m[1], m[2], part{kind: m[3], text: m[4]})
 		}
 	}
-	return retryFailed
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	return true
 }

@@ -31,8 +31,8 @@ func TestCallersShareOnlyACallThatBeginsAfterThem(t *testing.T) {
 			})
 			time.Sleep(time.Millisecond)
 		}
-		if callers.Wait(); calls.Load() > 3 || len(s.latest) > 0 {
-			t.Errorf("%d calls, %d kept", calls.Load(), len(s.latest))
+		if callers.Wait(); calls.Load() > 3 {
+			t.Errorf("%d calls", calls.Load())
 		}
 	})
 }
@@ -48,9 +48,11 @@ func TestARoundIsBoundedInTimeAndMemory(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()
-		r := p.Ask(ctx, master, Question{}, func() string { return "own" })
-		if time.Since(began) != time.Second || len(r.Answers) != 2 || !r.TooLarge || p.held != 0 || !slices.Equal(r.Missing, []string{"frozen", "frozen too", "large"}) {
+		r := p.Ask(ctx, master, Question{}, func() string { return "own" }, func(Result) bool { return false })
+		if time.Since(began) != time.Second || len(r.Answers) != 2 || p.held != 0 || !slices.Equal(r.Gaps, []Gap{{"a", "frozen", Silent}, {"b", "frozen too", Silent}, {"d", "large", TooLarge}}) {
 			t.Errorf("after %v: %+v, %d bytes held", time.Since(began), r, p.held)
 		}
+		// This would deadlock if it waited for the frozen proxies.
+		p.Ask(t.Context(), master, Question{}, func() string { return "own" }, func(r Result) bool { return len(r.Answers) == 2 })
 	})
 }

@@ -18,20 +18,30 @@ type Answer struct{ ID, Name, Text string }
 
 // Result is the outcome of a question.
 type Result struct {
-	Answers  []Answer // the first is this process's
-	Missing  []string // names of the proxies without an answer
-	Old      []string // names of the proxies of 0.2.0 and before, which cannot be asked
-	TooLarge bool     // an answer is missing because of its size
-	Err      error    // why further proxies may be missing
+	Answers []Answer // the first is this process's
+	Gaps    []Gap
+}
 
-	seen []string // the IDs behind Answers and Missing
+// Gap says why a Result lacks a proxy. Without a Name, it stands for all that may exist.
+type Gap struct{ ID, Name, Why string }
+
+// These are the usual values of Gap.Why.
+const (
+	Silent   = "it does not answer"
+	TooLarge = "its answer is too large"
+	Old      = "it does not run Holdfast 0.3.0 or later"
+	NoMaster = "no master is reachable, so only this proxy has acted"
+)
+
+func (g Gap) String() string {
+	if g.Name == "" {
+		return g.Why
+	}
+	return "proxy " + g.Name + ": " + g.Why
 }
 
 // Sender sends a request to the master, at most once, with the rights of the asking client.
 type Sender func(ctx context.Context, args ...string) (resp.Value, error)
-
-// ErrNoMaster says that the other proxies have not been asked.
-var ErrNoMaster = errors.New("no master is reachable, so only this proxy has acted")
 
 // round collects the answers to one question. Peers.mu guards it.
 type round struct {
@@ -42,43 +52,63 @@ type round struct {
 type part struct{ kind, text string }
 
 // Alone returns the Result that has only this process's answer.
-func (p *Peers) Alone(text string) Result {
+func (p *Peers) Alone(text string, gaps ...Gap) Result {
 	self := p.enlistment()
-	return Result{Answers: []Answer{{self.id, self.name, text}}, seen: []string{self.id}}
+	return Result{[]Answer{{self.id, self.name, text}}, gaps}
 }
 
-// Ask puts q to the other processes at the master, calls own for this one's answer, and waits until ctx is done at most.
-func (p *Peers) Ask(ctx context.Context, send Sender, q Question, own func() string) Result {
+// Ask puts q to the other processes at the master, and calls own for this one's answer. It waits until all have
+// answered, the answers are enough, or ctx is done.
+func (p *Peers) Ask(ctx context.Context, send Sender, q Question, own func() string, enough func(Result) bool) Result {
 	ticket, open := p.openRound()
 	defer p.closeRound(ticket)
 	asked, err := p.send(ctx, send, ticket, q)
-	r := p.Alone(own())
-	for r.Err = err; len(asked) >= 3; asked = asked[3:] {
-		switch answer := p.await(ctx, open, asked[0]); answer.kind {
-		case "text":
-			r.Answers = append(r.Answers, Answer{asked[1], asked[2], answer.text})
-		case "left": // the sentinels know whether it has stopped
-			continue
-		default:
-			r.Missing, r.TooLarge = append(r.Missing, asked[2]), r.TooLarge || answer.kind == "large"
-		}
-		r.seen = append(r.seen, asked[1])
+	if err != nil {
+		return p.Alone(own(), Gap{Why: err.Error()})
 	}
-	return r
+	text := own()
+	for {
+		r := p.Alone(text)
+		if waiting := p.addArrived(&r, open, asked); !waiting || enough(r) || ctx.Err() != nil {
+			return r
+		}
+		select {
+		case <-open.arrived:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// addArrived adds an answer or a gap to r for each process that was asked.
+func (p *Peers) addArrived(r *Result, open *round, asked []string) (waiting bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ; len(asked) >= 3; asked = asked[3:] {
+		switch answer, id, name := open.parts[asked[0]], asked[1], asked[2]; answer.kind {
+		case "text":
+			r.Answers = append(r.Answers, Answer{id, name, answer.text})
+		case "large":
+			r.Gaps = append(r.Gaps, Gap{id, name, TooLarge})
+		case "left": // the sentinels know whether it has stopped
+		default:
+			r.Gaps, waiting = append(r.Gaps, Gap{id, name, Silent}), true
+		}
+	}
+	return waiting
 }
 
 // send returns a serial number, an ID and a name for each process that the master has asked.
 func (p *Peers) send(ctx context.Context, send Sender, ticket string, q Question) ([]string, error) {
 	self := p.enlistment()
 	for ; self.key == ""; self = p.enlistment() { // a link can reach a new master a little sooner
-		if sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
-			return nil, ErrNoMaster
+		if time.Sleep(10 * time.Millisecond); ctx.Err() != nil {
+			return nil, errors.New(NoMaster)
 		}
 	}
 	v, err := send(ctx, append([]string{"HOLDFAST", "GATHER", self.key, ticket, q.Step}, q.Args...)...)
 	if strings.HasPrefix(v.Text, "NOTENLISTED") {
 		self.renew()
-		return nil, ErrNoMaster
+		return nil, errors.New(NoMaster)
 	}
 	return v.Strings(), err
 }
@@ -116,48 +146,36 @@ func (p *Peers) deliver(ticket, serial string, answer part) {
 	}
 }
 
-// await returns the zero value if the answer does not arrive in time.
-func (p *Peers) await(ctx context.Context, r *round, serial string) part {
-	for {
-		p.mu.Lock()
-		answer, arrived := r.parts[serial]
-		p.mu.Unlock()
-		if arrived || ctx.Err() != nil {
-			return answer
-		}
-		select {
-		case <-r.arrived:
-		case <-ctx.Done():
-		}
-	}
-}
-
 // AddAbsent completes r with the proxies of the named group that any sentinel knows, and that have not answered.
 func (p *Peers) AddAbsent(ctx context.Context, group string, r *Result) {
 	source := p.Nodes.Source
 	sentinels := nodeconn.Pool{Dial: source.DialSentinel}
 	defer sentinels.Close()
-	known := false
 	if source.GroupID() == "" { // without sentinels, the master's list is all there is
 		return
 	}
+	known := false
 	for _, a := range sentinels.Ask(ctx, source.Connected(), []string{"HOLDFAST", "PROXIES", group}) {
 		if a.Replies == nil {
 			continue
 		}
 		known = true // also after an error: a sentinel of 0.2.0 lacks the command
 		for list := a.Replies[0].Strings(); len(list) >= 2; list = list[2:] {
-			if id, name := list[0], list[1]; id == "" {
-				r.Old = append(r.Old, name)
-			} else if !slices.Contains(r.seen, id) {
-				r.seen, r.Missing = append(r.seen, id), append(r.Missing, name)
+			gap := Gap{list[0], list[1], Silent}
+			if gap.ID == "" {
+				gap.ID, gap.Why = gap.Name, Old
+			}
+			if !r.mentions(gap.ID) {
+				r.Gaps = append(r.Gaps, gap)
 			}
 		}
 	}
-	slices.Sort(r.Missing)
-	slices.Sort(r.Old)
-	r.Old = slices.Compact(r.Old)
-	if !known && r.Err == nil {
-		r.Err = errors.New("no sentinel says whether the master has reached every proxy")
+	if !known {
+		r.Gaps = append(r.Gaps, Gap{Why: "no sentinel says whether the master has reached every proxy"})
 	}
+}
+
+func (r Result) mentions(id string) bool {
+	return slices.ContainsFunc(r.Answers, func(a Answer) bool { return a.ID == id }) ||
+		slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.ID == id })
 }

@@ -1,57 +1,39 @@
 package peers
 
 import (
-	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// shareWait is how long callers wait for a running call to end before theirs begins beside it.
+// shareWait is how long a call waits for more callers if another one is running.
 const shareWait = 50 * time.Millisecond
 
 // Shared lets concurrent callers with the same request share one reply. A caller joins only a call that has not begun,
 // so the reply reflects everything that happened before its request. The zero value is ready for use.
 type Shared struct {
-	mu     sync.Mutex
-	latest map[string]*call // by request
+	waiting sync.Map // the *call that has not begun, by request
+	running atomic.Int32
 }
 
 type call struct {
-	begun bool
-	ended context.Context
+	ended chan struct{}
 	reply []byte
 }
 
 // Do returns the result of run, or that of another caller's. It must not be changed.
 func (s *Shared) Do(request string, run func() []byte) []byte {
-	s.mu.Lock()
-	before := s.latest[request]
-	if before != nil && !before.begun {
-		s.mu.Unlock()
-		<-before.ended.Done()
-		return before.reply
+	entry, joined := s.waiting.LoadOrStore(request, &call{ended: make(chan struct{})})
+	c := entry.(*call)
+	if !joined {
+		if s.running.Add(1) > 1 {
+			time.Sleep(shareWait)
+		}
+		s.waiting.Delete(request)
+		c.reply = run()
+		s.running.Add(-1)
+		close(c.ended)
 	}
-	if s.latest == nil {
-		s.latest = map[string]*call{}
-	}
-	ended, end := context.WithCancel(context.Background())
-	defer end()
-	c := &call{ended: ended}
-	s.latest[request] = c
-	if before != nil {
-		s.mu.Unlock()
-		sleep(before.ended, shareWait)
-		s.mu.Lock()
-	}
-	c.begun = true
-	s.mu.Unlock()
-
-	c.reply = run()
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.latest[request] == c {
-		delete(s.latest, request)
-	}
+	<-c.ended
 	return c.reply
 }

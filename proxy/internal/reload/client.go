@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"holdfast/backend/protocol"
+	"holdfast/proxy/internal/usage"
 )
 
 // Client is the serialized state of a client in a handover. Arbitrary client data is stored as
@@ -14,8 +15,8 @@ type Client struct {
 	Key
 	Authenticated bool
 	Options
-	ConnectedMS, IdleMS uint32 // connection age and idle time
-	Totals              Totals `json:",omitzero"`
+	ConnectedMS, IdleMS uint32        // connection age and idle time
+	Totals              usage.Traffic `json:",omitzero"` // 0.2.0 drops them
 	LastCommand         string
 	Seen                protocol.Position // the replication position that a replica must reach to serve this client
 	WriteTerms          WriteTerms        `json:",omitzero"`
@@ -28,9 +29,6 @@ type Client struct {
 	NodeQueue           *NodeQueue `json:"Upstream"`   // the name in JSON is that of earlier releases
 	UserGeneration      uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
 }
-
-// Totals count a client's requests, their bytes, and the bytes sent to it. 0.2.0 drops them.
-type Totals struct{ Commands, NetIn, NetOut uint64 }
 
 // Options are the settings of a client that only the proxy knows. The engine holds this very type, as it does Selection
 // and Flags, so a new field in them needs no code to survive a reload. A release that lacks the field drops it.

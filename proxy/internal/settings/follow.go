@@ -2,23 +2,14 @@ package settings
 
 import (
 	"context"
-	"errors"
-	"sync"
 	"time"
 
 	"holdfast/backend/protocol"
-	"holdfast/backend/resp"
 	"holdfast/election/topology"
-	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/nodeconn"
 )
 
-const (
-	retryFailed  = time.Second      // delay before resubscribing after a transient failure
-	retryRefused = time.Minute      // delay before resubscribing if the master rejects the proxy's user or cannot report its settings
-	renewEvery   = 10 * time.Minute // how often the subscription is renewed
-	minDialWait  = 3 * time.Second  // replaces a shorter connect-timeout
-)
+const renewEvery = 10 * time.Minute // how often the subscription is renewed
 
 // Run subscribes to the current master's reports of CONFIG SET values, and subscribes again whenever
 // the master changes, until ctx is done.
@@ -28,42 +19,16 @@ func (s *Settings) Run(ctx context.Context, group *topology.Watch, nodes *nodeco
 		s.mu.Lock()
 		s.restart = cancel
 		s.mu.Unlock()
-		var following sync.WaitGroup
-		t := group.Current()
-		if t != nil && t.Serves() {
-			following.Go(func() { s.follow(term, nodes.To(t.Master.Addr, nodes.Own)) })
-		}
-		discovery.AwaitOtherMaster(term, group, t)
+		nodeconn.Follower{Nodes: nodes, Timeout: s.startup.ConnectTimeout, Retry: time.Second, Use: s.subscribe}.Run(term, group)
 		cancel()
-		following.Wait()
 	}
 }
 
-// follow stays subscribed to the settings of the master, reconnecting as needed, until ctx is done.
-func (s *Settings) follow(ctx context.Context, master *nodeconn.Conn) {
-	for {
-		select {
-		case <-time.After(s.subscribe(ctx, master)):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// subscribe connects to the master and applies the settings that it reports until the connection ends.
-// It returns the delay before the next attempt.
-func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (retry time.Duration) {
-	defer master.Close()
-	connecting, cancel := context.WithTimeout(ctx, max(s.startup.ConnectTimeout, minDialWait))
-	defer cancel()
-	switch _, refused := errors.AsType[resp.Error](master.Connect(connecting)); {
-	case refused:
-		return retryRefused
-	case !master.IsOpen():
-		return retryFailed
-	case !master.Hello.Can(protocol.CapSettings):
+// subscribe applies the settings that the master reports until the connection ends.
+func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (capable bool) {
+	if !master.Hello.Can(protocol.CapSettings) {
 		s.OnPause(protocol.Pause{})
-		return retryRefused
+		return false
 	}
 	for report, err := master.Do(ctx, protocol.SettingsArgs()...); err == nil; report, err = master.Receive(ctx) {
 		s.mu.Lock()
@@ -73,5 +38,5 @@ func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (retry 
 		}
 		s.mu.Unlock()
 	}
-	return retryFailed
+	return true
 }

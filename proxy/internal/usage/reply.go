@@ -28,7 +28,7 @@ func (q Request) Reply(r Result, proto int) []byte {
 	case q.Action == "get" && r.Start != nil:
 		return hotKeysReply(r, proto)
 	case q.Command != top && q.Action != "get" && len(r.Missing) > 0:
-		return resp.AppendError(nil, "ERR the command ran at all proxies except "+strings.Join(r.Missing, ", "))
+		return resp.AppendError(nil, "ERR the command did not run everywhere: "+strings.Join(r.Missing, "; "))
 	case q.Action == "len":
 		return resp.AppendInt(nil, int64(len(r.Log)))
 	case q.Action == "get", q.Action == "stop" && !r.Active:

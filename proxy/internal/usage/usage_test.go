@@ -102,10 +102,10 @@ func TestReplies(t *testing.T) {
 		{"hotkeys start metrics 1 net sample 0", "SAMPLE must be"}, {"hotkeys start metrics 1 net duration x", "DURATION must be"},
 		{"HOTKEYS START METRICS 1 NET SAMPLE 3", "+OK"}, {"hotkeys start metrics 1 net", "in progress"}, {"hotkeys reset", "in progress"},
 		{"hotkeys get", "*1 *18 $15 tracking-active :1 $12 sample-ratio :3"}, {"hotkeys get", "missing-proxies *1 $1 p", "p"},
-		{"hotkeys stop", "except p", "p"}, {"hotkeys get", "tracking-active :0"}, {"hotkeys reset", "+OK"}, {"hotkeys get", "$-1"},
+		{"hotkeys stop", "everywhere: p", "p"}, {"hotkeys get", "tracking-active :0"}, {"hotkeys reset", "+OK"}, {"hotkeys get", "$-1"},
 		{"commandlog get 1 slow", "supports only"}, {"commandlog get -2 large-reply", "count must be"}, {"commandlog help", "LEN LARGE-REPLY"},
 		{"commandlog get 1 large-reply", "*1 *6 :255000000 :255 :7 *1 $3 get $1 a $1 n"}, {"commandlog get -1 large-reply", "*128 "},
-		{"commandlog len large-reply", "except p", "p"}, {"commandlog reset large-reply", "+OK"}, {"commandlog len large-reply", ":0"},
+		{"commandlog len large-reply", "everywhere: p", "p"}, {"commandlog reset large-reply", "+OK"}, {"commandlog len large-reply", ":0"},
 		{"holdfast.top start id 0", "milliseconds must be"},
 	} {
 		if _, reply := b.do(step[0], step[2:]...); !strings.Contains(reply, step[1]) {

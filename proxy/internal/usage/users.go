@@ -11,7 +11,7 @@ const (
 	otherUsers = "other users" // the label of the rest; no user's name has a space
 )
 
-// Traffic has the counters of CLIENT LIST.
+// Traffic counts requests, their bytes, and the bytes sent back. A reload passes it on as JSON.
 type Traffic struct{ Commands, NetIn, NetOut uint64 }
 
 // Users sums a proxy's traffic by user. It is safe for concurrent use.

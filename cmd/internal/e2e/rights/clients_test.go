@@ -151,15 +151,20 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 		twins = append(twins, conn{testkit.NewRaw(t, nc), t}.want("AUTH app "+secret, "OK"))
 	}
 	if reply := operator.do("CLIENT KILL " + from.LocalAddr.String()); !incomplete.MatchString(reply) {
-		if !strings.Contains(reply, "none was closed") || twins[0].do("PING") == closed || twins[1].do("PING") == closed {
+		if !strings.Contains(reply, "nothing was done") || twins[0].do("PING") == closed || twins[1].do("PING") == closed {
 			t.Errorf("an ambiguous address gets %q, or a client was closed", reply)
 		}
 	}
 
 	direct := login{g.admin.tls, app.user, app.password}
 	victims := []conn{victim, direct.dial(t, g.nodes[0].Port), direct.dial(t, g.nodes[1].Port)}
+	spared := app.dial(t, frozen.Port).want("CLIENT SETNAME spared", "OK")
+	operator.await("CLIENT LIST", "name=spared")
 	frozen.Freeze(t)
-	missing := ": no answer from proxy " + harness.Local(frozen.Port) + "."
+	testkit.Eventually(t, "KILL ID does not need the frozen proxy", func() bool {
+		return operator.do("CLIENT KILL ID "+app.dial(t, far.Port).infoField("id")) == ":1\r\n"
+	})
+	missing := ": proxy " + harness.Local(frozen.Port) + ": it does not answer."
 	operator.await("CLIENT LIST", "name=victim")
 	operator.await("CLIENT KILL USER app", missing)
 	for _, c := range victims {
@@ -167,6 +172,12 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 	}
 	g.admin.dial(t, g.nodes[0].Port).want("CLIENT LIST", "user=app") // the proxies' links stay
 	operator.await("INFO clients", "group_missing_proxies:1\r\n")
+
+	// A KILL that has reported its failure does not act later.
+	frozen.Thaw()
+	operator.await("INFO clients", "group_missing_proxies:0\r\n")
+	spared.want("PING", "PONG")
+	frozen.Freeze(t)
 
 	// The next master has never heard of the frozen proxy.
 	g.nodes[0].Kill()
