@@ -9,7 +9,7 @@ func nthClient(l *loop, n int64) *client {
 
 func TestClientIDsLeaveRoomInADouble(t *testing.T) {
 	for range 1000 {
-		if id := firstClientID(); id < 1<<39 || id > 1<<53-1<<50 {
+		if id := firstClientID(); id < 1<<39 || id > 1e14-1<<50 {
 			t.Fatalf("IDs begin at %d", id)
 		}
 	}

@@ -18,9 +18,10 @@ import (
 const minClientID = 1 << 40
 
 // firstClientID returns where a proxy begins to count. Two proxies with a million connections each overlap with a
-// probability below 1e-9, and neither a missing nor a new master affects that. IDs stay below 2^53, so they fit a double.
+// probability below 3e-8, and neither a missing nor a new master affects that. IDs have at most 14 digits, because Lua's
+// tostring and cjson round longer numbers.
 func firstClientID() int64 {
-	id := minClientID + rand.Int64N(1<<52)
+	id := minClientID + rand.Int64N(1<<46)
 	return id - id%840 // remainders choose links and replicas, which should not vary from start to start
 }
 

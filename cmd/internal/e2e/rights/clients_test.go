@@ -67,7 +67,14 @@ func clientScript(t *testing.T, ports []int, between func()) (results []string) 
 	run("CLIENT LIST", "CLIENT LIST TYPE pubsub", "HELLO 3", "CLIENT LIST ID "+ids[1]+" "+ids[2], "CLIENT UNBLOCK "+ids[2], "CLIENT UNBLOCK 999999")
 	for _, how := range []string{"", " ERROR"} {
 		clients[2].Inline("BLPOP app:none 0")
-		anywhere(endpointAdmin).await("CLIENT UNBLOCK "+ids[2]+how, ":1")
+		operator, reply := anywhere(endpointAdmin), ""
+		testkit.Eventually(t, "the client has blocked", func() bool {
+			reply = operator.do("CLIENT UNBLOCK " + ids[2] + how)
+			return reply != ":0\r\n"
+		})
+		if reply != ":1\r\n" {
+			return append(results, reply)
+		}
 		results = append(results, clients[2].next())
 	}
 	results = append(results, clients[3].do("CLIENT KILL USER app")[:7], clients[3].do("CLIENT LIST")[:7])
@@ -109,7 +116,8 @@ func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 	counted := endpointAdmin.dial(t, ports[2])
 	id := counted.infoField("id")
 	for _, event := range []func(){func() {}, func() { harness.ReplaceProxy(t, proxies[2].Process.PID, proxies[2].Log) }, g.nodes[0].Kill} {
-		// On a loaded machine a proxy may miss its deadline. The script is then repeated, without the event.
+		// On a loaded machine a proxy may miss its deadline, and the kernel may give two clients one address.
+		// The script is then repeated, without the event.
 		for attempt := 1; ; attempt++ {
 			endpointAdmin.dial(t, ports[0]).await("CLIENT KILL USER app", ":0\r\n")
 			var began time.Time
@@ -117,7 +125,8 @@ func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 			if event = func() {}; slices.Equal(got, want) {
 				break
 			}
-			if t.Logf("got  %q\nwant %q", got, want); attempt == 5 || time.Since(began) < 800*time.Millisecond {
+			byChance := time.Since(began) >= 800*time.Millisecond || strings.Contains(fmt.Sprint(got), "nothing was done")
+			if t.Logf("got  %q\nwant %q", got, want); attempt == 5 || !byChance {
 				t.Fatal("the group differs from one Redis")
 			}
 		}
