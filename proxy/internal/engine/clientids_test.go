@@ -7,9 +7,9 @@ func nthClient(l *loop, n int64) *client {
 	return l.clients[l.engine.nextID.Load()-l.engine.counters.accepted.Load()+n]
 }
 
-func TestClientIDsLeaveRoomInADouble(t *testing.T) {
+func TestClientIDsLeaveRoomIn14Digits(t *testing.T) {
 	for range 1000 {
-		if id := firstClientID(); id < 1<<39 || id > 1e14-1<<50 {
+		if id := firstClientID(); id < 1<<39 || id > 1e14-1e13 {
 			t.Fatalf("IDs begin at %d", id)
 		}
 	}
