@@ -10,7 +10,6 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/protocol"
 )
 
 var aclRows = []row{
@@ -209,9 +208,6 @@ func (s *controlSession) noteFailedLogin(command, name []byte) {
 }
 
 func (l *denialLog) add(e acl.Entry) {
-	if e.User == protocol.GroupUser && len(l.Config().Passwords) == 0 { // tools try that user first, and there is no password to guess
-		return
-	}
 	l.Counters.Denied[e.Reason]++
 	l.entries.Add(e, l.Config().ACLLogMaxLen)
 }

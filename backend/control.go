@@ -134,7 +134,7 @@ func (s *controlSession) dispatch(args [][]byte) {
 			s.fail(wrongPass)
 			return
 		}
-		s.user, s.authed, s.login = user, true, acl.LoginOf(string(name), string(args[len(args)-1]))
+		s.user, s.authed, s.login = user, true, acl.LoginOf(user.Name(), string(args[len(args)-1]))
 		s.out = resp.AppendSimple(s.out, "OK")
 	case !s.authed && !s.node.users.Open():
 		s.fail(noAuth)

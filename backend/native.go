@@ -136,6 +136,9 @@ func settingsReport(n *Node) []byte {
 	if limit := n.clients.memoryLimit.Load(); limit > 0 {
 		settings["maxmemory-clients"] = strconv.FormatInt(limit, 10)
 	}
+	if !n.users.Default().Enabled() {
+		settings[protocol.DefaultUserField] = "off"
+	}
 	n.pause.report().AddTo(settings)
 	return settings.AppendTo(nil)
 }

@@ -49,6 +49,7 @@ var userSources = []string{"user", "aclfile", "password", "password-file", "pass
 // those that need a restart. The engine lock is held.
 func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
 	next := *n.Config()
+	next.MasterUser = read.MasterUser
 	if slices.Contains(others, "user") {
 		next.Users = read.Users
 	}

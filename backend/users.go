@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,7 +30,7 @@ func (s *session) logIn(x *commands.Ctx, name, password []byte) bool {
 		x.Err(wrongPass)
 		return false
 	}
-	s.become(user, acl.LoginOf(string(name), string(password)))
+	s.become(user, acl.LoginOf(user.Name(), string(password)))
 	return true
 }
 
@@ -98,6 +99,9 @@ func (n *Node) rulesChanged(user *acl.User) {
 		c.proxy.narrow()
 	}
 	n.clients.kill(nil, func(c *session) bool { return c.user == user && c.hasForbiddenSubscription() })
+	if user == n.users.Default() {
+		reportSettings(n)
+	}
 }
 
 // hasForbiddenSubscription reports whether the session is subscribed to a channel that its user may not access.
@@ -183,9 +187,8 @@ func (n *Node) locksOut(fromFile bool, change func(*acl.Users) error) error {
 	}
 	logins, next := append(n.nodeLogins(), n.logins.all()...), n.users.Blank()
 	for _, l := range logins {
-		if user := n.users.Find(orDefault(l.User)); user != nil {
-			_, _ = next.Set(user.Name(), groupsetup.RuleWords(user.Rules())) // cannot fail, because these are the rules of an existing user
-		}
+		user := cmp.Or(n.users.Find(l.User), n.users.Default())
+		_, _ = next.Set(user.Name(), groupsetup.RuleWords(user.Rules())) // cannot fail, because these are the rules of an existing user
 	}
 	if change(next) != nil {
 		return nil

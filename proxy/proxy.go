@@ -115,7 +115,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 // sentinels default to the password shared by the whole group.
 func withLogins(cfg conf.ProxyConfig) *conf.ProxyConfig {
 	login := cfg.ComponentLogin
-	if len(cfg.Sentinels) == 0 { // Redis would log each attempt as the group's user
+	if len(cfg.Sentinels) == 0 || cfg.SentinelKind == "redis" { // Redis would log each attempt as the group's user
 		login = cfg.Login
 	}
 	cfg.AuthUser, cfg.AuthPass = login(cfg.AuthUser, cfg.AuthPass)

@@ -10,11 +10,21 @@ import (
 var errBuiltIn = errors.New("the user '" + protocol.GroupUser + "' is built in and cannot be changed: choose another name")
 
 // Resolve is like Find, but also knows protocol.GroupUser, who has only the passwords of SetGroupPasswords.
+// Without any, or after SetPeerUser, that name stands for the default user.
 func (u *Users) Resolve(name string) *User {
-	if name == protocol.GroupUser {
-		return u.component
+	switch {
+	case name != protocol.GroupUser:
+		return u.Find(name)
+	case u.component.group.Load() == nil || u.hasPeerUser.Load():
+		return u.first
 	}
-	return u.Find(name)
+	return u.component
+}
+
+// SetPeerUser takes the user as which the server logs in to its peers. With a user of the operator's own,
+// the group's password gives only the default user's rights, as in 0.2.0: applications may know it.
+func (u *Users) SetPeerUser(name string) {
+	u.hasPeerUser.Store(name != "" && name != DefaultName && name != protocol.GroupUser)
 }
 
 // groupPassword holds the passwords that the `password` directive adds to the default user. They are
@@ -45,6 +55,7 @@ func (u *Users) Blank() *Users {
 	blank := NewUsers()
 	blank.first.group.Store(u.first.group.Load())
 	blank.component.group.Store(u.first.group.Load())
+	blank.hasPeerUser.Store(u.hasPeerUser.Load())
 	return blank
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
@@ -25,6 +26,7 @@ type Users struct {
 	byName       map[string]*User
 	first        *User
 	component    *User // protocol.GroupUser; not in byName, so it is never listed, saved or replicated
+	hasPeerUser  atomic.Bool
 	openChannels bool
 	named        func(full string) *command.Command
 	fileText     string // contents of the ACL file when it was last loaded or saved

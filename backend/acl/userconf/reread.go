@@ -13,7 +13,7 @@ type Changes struct {
 	Users []*acl.User // added or modified users
 	Gone  []string    // names of removed users
 
-	fileText string
+	fileText, peerUser string
 }
 
 // ChangesOf returns the users whose definitions in the configuration and ACL files have changed since
@@ -22,10 +22,7 @@ type Changes struct {
 // are ignored.
 func ChangesOf(users *acl.Users, was, is Source, now *acl.Users) (c Changes, err error) {
 	was.RequirePass, was.AllChannels = is.RequirePass, is.AllChannels
-	before, err := was.Users(nil)
-	if err == nil && was.File != "" {
-		_, err = before.Load(was.File, users.FileText())
-	}
+	before, err := was.AsLoaded(users.FileText())
 	if err != nil {
 		return c, err
 	}
@@ -39,8 +36,17 @@ func ChangesOf(users *acl.Users, was, is Source, now *acl.Users) (c Changes, err
 			c.Users = append(c.Users, u)
 		}
 	}
-	c.fileText = now.FileText()
+	c.fileText, c.peerUser = now.FileText(), is.PeerUser
 	return c, nil
+}
+
+// AsLoaded is like All, but takes the text that the ACL file had.
+func (s Source) AsLoaded(fileText string) (*acl.Users, error) {
+	users, err := s.Users(nil)
+	if err == nil && s.File != "" {
+		_, err = users.Load(s.File, fileText)
+	}
+	return users, err
 }
 
 // Names returns the names of all users that change.
@@ -65,5 +71,6 @@ func (c *Changes) Apply(users *acl.Users) (deleted []*acl.User, err error) {
 		}
 	}
 	users.SetFileText(c.fileText)
+	users.SetPeerUser(c.peerUser)
 	return deleted, nil
 }

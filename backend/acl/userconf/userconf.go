@@ -29,6 +29,7 @@ const (
 // Source holds the directives that define users.
 type Source struct {
 	Group       conf.GroupPassword
+	PeerUser    string // masteruser or sentinel-user
 	RequirePass string
 	Lines       []string // arguments of each `user` directive
 	File        string   // path of the ACL file (the aclfile directive); empty if there is none
@@ -68,6 +69,7 @@ func (s Source) Users(warn func(text string)) (*acl.Users, error) {
 	users.OpenChannels(s.AllChannels)
 	users.SetPassword(s.RequirePass)
 	users.SetGroupPasswords(s.Group.Passwords, s.Group.PasswordRequired())
+	users.SetPeerUser(s.PeerUser)
 	var all [][]string
 	for _, line := range s.Lines {
 		words, ok := conf.SplitArgs(line)

@@ -258,5 +258,5 @@ func (g *groupSaves) lastSerial(kind Kind) int64 {
 
 // UsersIn returns the directives of cfg that define ACL users and passwords.
 func UsersIn(cfg *conf.NodeConfig) userconf.Source {
-	return userconf.Source{Group: cfg.GroupPassword, RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
+	return userconf.Source{Group: cfg.GroupPassword, PeerUser: cfg.MasterUser, RequirePass: cfg.RequirePass, Lines: cfg.Users, File: cfg.ACLFile, Dir: cfg.Dir, AllChannels: cfg.ACLPubSub == "allchannels"}
 }

@@ -45,19 +45,22 @@ func ReadLogins(n *conf.NodeConfig, s *conf.SentinelConfig, p *conf.ProxyConfig)
 		all.Sent[i].User, all.Sent[i].Password = groups[l.From].ComponentLogin(l.User, l.Password)
 	}
 	sources := map[conf.Part]userconf.Source{
-		conf.Node:     {Group: n.GroupPassword, RequirePass: n.RequirePass, Lines: n.Users, File: n.ACLFile, Dir: n.Dir},
-		conf.Sentinel: {Group: s.GroupPassword, RequirePass: s.RequirePass, Lines: s.Users, File: s.ACLFile, Dir: s.Dir, NameBy: command.NamedAtSentinel},
+		conf.Node:     {Group: n.GroupPassword, PeerUser: n.MasterUser, RequirePass: n.RequirePass, Lines: n.Users, File: n.ACLFile, Dir: n.Dir},
+		conf.Sentinel: {Group: s.GroupPassword, PeerUser: s.SentinelUser, RequirePass: s.RequirePass, Lines: s.Users, File: s.ACLFile, Dir: s.Dir, NameBy: command.NamedAtSentinel},
 	}
-	for _, kind := range []conf.Part{conf.Node, conf.Sentinel} {
-		if all.Users[kind], err = sources[kind].All(); err != nil {
-			return all, fmt.Errorf("the users of the %s: %w", kind, err)
+	for _, l := range all.Sent {
+		if l.From != conf.Proxy { // only a proxy's logins are sure to be in its file
+			continue
 		}
-		mayWork := func(l Login) bool {
-			return l.At == kind && (l.User != "" || l.Password != "" && all.Users[kind].Default().Enabled() || all.Admits(l))
+		if all.Users[l.At], err = sources[l.At].All(); err != nil {
+			return all, fmt.Errorf("the users of the %s: %w", l.At, err)
 		}
-		if !slices.ContainsFunc(all.Sent[:], mayWork) {
-			return all, fmt.Errorf("the %s's default user would lock the components out: give the group a password "+
-				"with --password-file, and no masterauth, auth-pass or sentinel-pass, so that they do not need that user", kind)
+		mayWork := func(other Login) bool {
+			return other.At == l.At && (other.User != "" || other.Password != "" && all.Users[l.At].Default().Enabled() || all.Admits(other))
+		}
+		if !slices.ContainsFunc(all.Sent[:], mayWork) || l.User == protocol.GroupUser && sources[l.At].PeerUser != "" && !all.Admits(l) {
+			return all, fmt.Errorf("the components would be locked out by the %s's default user: give the group a password with --password-file, "+
+				"and no masteruser, masterauth, auth-pass, sentinel-user or sentinel-pass, so that they do not need that user", l.At)
 		}
 	}
 	return all, nil

@@ -8,7 +8,6 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
-	"holdfast/backend/protocol"
 	"holdfast/election/internal/localconf"
 )
 
@@ -23,9 +22,6 @@ type denials struct {
 
 // noteDenial adds an entry to the ACL log. The caller sets the reason, the object and the user.
 func (c *conn) noteDenial(e acl.Entry) {
-	if e.User == protocol.GroupUser && len(c.server.Settings.Config().Passwords) == 0 { // tools try that user first
-		return
-	}
 	e.Client, e.Created = strings.TrimSuffix(c.line(), "\n"), time.Now().UnixMilli()
 	d := &c.server.denials
 	d.Lock()

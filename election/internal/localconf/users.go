@@ -19,7 +19,7 @@ func Users(cfg *conf.SentinelConfig) userconf.Source {
 	if cfg.RequirePass != "" {
 		lines = slices.DeleteFunc(slices.Clone(lines), opensToAll)
 	}
-	return userconf.Source{Group: cfg.GroupPassword, RequirePass: cfg.RequirePass, Lines: lines, File: cfg.ACLFile, Dir: cfg.Dir,
+	return userconf.Source{Group: cfg.GroupPassword, PeerUser: cfg.SentinelUser, RequirePass: cfg.RequirePass, Lines: lines, File: cfg.ACLFile, Dir: cfg.Dir,
 		AllChannels: cfg.ACLPubSub == "allchannels", NameBy: command.NamedAtSentinel}
 }
 

@@ -223,7 +223,7 @@ func (s *Source) watchSentinel(ctx context.Context, addr string) {
 func (s *Source) dialSentinel(ctx context.Context, addr string, timeout time.Duration) (*dial.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, sentinelSilence)
 	defer cancel()
-	return dial.Dial(ctx, addr, dial.Options{User: s.cfg.SentinelUser, Password: s.cfg.SentinelPass, Timeout: timeout, TLS: s.tls})
+	return dial.Dial(ctx, addr, dial.Options{User: s.UserFor(s.cfg.SentinelUser), Password: s.cfg.SentinelPass, Timeout: timeout, TLS: s.tls})
 }
 
 // ownAddr returns the address by which an operator can find this proxy; nobody dials it. local is the IP address from

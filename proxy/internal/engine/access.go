@@ -210,14 +210,14 @@ func (a *access) checkPermission(cmd *command.Command, args [][]byte) (refusal [
 }
 
 // isAdministrator reports, without a node, whether the user may do everything: the master has said so lately, or the
-// client has the password of the default user as which the proxy itself logs in.
+// client is the default or built-in user as which the proxy itself logs in.
 func (a *access) isAdministrator() bool {
 	set, eng := a.client.queues, a.client.loop.engine
 	if !a.authenticated || set.rights.known && !set.rights.all {
 		return false
 	}
 	lately := probedRight{askedAt: set.rights.askedAt, userChanges: set.rights.userChanges}.isFresh(eng)
-	return set.rights.all && lately || set.key.cred == eng.own && eng.own.Login && eng.own.UserName() == "default"
+	return set.rights.all && lately || set.key.cred == eng.own && eng.own.Login && eng.own.Ordinary().UserName() == "default"
 }
 
 // standIn returns a replica that can test a user's rights while the master is down, or else the master.

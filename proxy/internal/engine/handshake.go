@@ -44,40 +44,46 @@ type handshakeStep struct {
 	reply func(qc *queueConn, v resp.Value) (trouble string)
 }
 
-// begin starts the handshake. A login as protocol.GroupUser goes ahead alone, because the reply decides whether the
-// first phase must log in as the default user.
+// begin starts the handshake as the proxy's own user or, if none is configured, as the default user.
 func (h *handshake) begin(qc *queueConn) {
-	own := qc.nodeQueue.loop.engine.own
-	if own.User != protocol.GroupUser || !qc.shard.isGroup() {
-		h.sendFirstPhase(qc, own.Login)
-		return
-	}
-	h.add(func(qc *queueConn, v resp.Value) string {
-		refused := protocol.TriesDefault(own.User, v.Text)
-		h.next = func(qc *queueConn) { h.sendFirstPhase(qc, refused) }
-		if refused {
-			return ""
-		}
-		return takeOwnLogin(qc, v)
-	}, own.AuthArgs()...)
-	h.send(qc)
+	eng := qc.nodeQueue.loop.engine
+	as := eng.own
+	as.User = eng.source.UserFor(as.User)
+	h.sendFirstPhase(qc, as)
 }
 
-// sendFirstPhase asks as the proxy's own user or, if none is configured, as the default user.
-func (h *handshake) sendFirstPhase(qc *queueConn, logIn bool) {
-	key, own := qc.nodeQueue.set.key, qc.nodeQueue.loop.engine.own
-	if logIn {
+// repeatAsDefaultUser discards the other replies of a first phase in which the node has refused protocol.GroupUser.
+func (h *handshake) repeatAsDefaultUser() {
+	for i := range h.steps {
+		h.steps[i].reply = func(*queueConn, resp.Value) string { return "" }
+	}
+	h.next = func(qc *queueConn) { h.sendFirstPhase(qc, qc.nodeQueue.loop.engine.own.Ordinary()) }
+}
+
+// sendFirstPhase includes the second phase if the session has the proxy's own password. A dry run's transaction
+// begins later, because a repeated phase would be queued in it.
+func (h *handshake) sendFirstPhase(qc *queueConn, as nodeconn.Credentials) {
+	key := qc.nodeQueue.set.key
+	isOwn := key.cred == as || key.cred == qc.nodeQueue.loop.engine.own
+	mayJoin := as.User != protocol.GroupUser || !qc.nodeQueue.dryRun
+	if as.Login {
 		h.add(func(qc *queueConn, v resp.Value) string {
-			if trouble := takeOwnLogin(qc, v); key.cred == own {
+			if protocol.TriesDefault(as.User, v.Text) {
+				h.repeatAsDefaultUser()
+			} else if trouble := takeOwnLogin(qc, v); isOwn {
 				return trouble
 			}
 			return "" // the proxy's own login is not essential here, because the client's credentials may still work
-		}, own.Ordinary().AuthArgs()...)
+		}, as.AuthArgs()...)
 	}
 	h.introduce(qc)
-	if key.cred == own {
+	switch {
+	case mayJoin && isOwn:
 		h.selectState(qc)
 		h.send(qc)
+		return
+	case mayJoin && key.cred == as.Ordinary():
+		qc.logInAsSessionUser()
 		return
 	}
 	h.next = (*queueConn).logInAsSessionUser

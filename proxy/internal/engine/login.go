@@ -28,12 +28,15 @@ func (eng *Engine) checkLogin(user, pass string) (nodeconn.Credentials, loginVer
 	matches := func(want string) bool { return want != "" && sameSecret(pass, want) }
 	ofGroup := slices.ContainsFunc(eng.cfg.Passwords, matches)
 	asDefault := eng.own.Ordinary().UserName() == "default"
+	if user == protocol.GroupUser && (!ofGroup || eng.source.UserFor(user) != user) {
+		user = "default"
+	}
 	switch {
-	case user == protocol.GroupUser && !ofGroup:
-		return nodeconn.Credentials{}, loginRejected
 	case user == protocol.GroupUser && asDefault:
 		return eng.own, loginAccepted
 	case user != "" && user != "default":
+	case (ofGroup || matches(eng.cfg.RequirePass)) && asDefault && eng.settings.DefaultUserOff.Load():
+		return eng.own.Ordinary(), loginForMaster // connections from before that user was turned off still work
 	case matches(eng.cfg.RequirePass), ofGroup && asDefault:
 		return eng.own.Ordinary(), loginAccepted // use the proxy's own credentials, so that the session gets the new password if a reload changes it
 	case ofGroup:

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"cmp"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -227,12 +226,9 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	var verdict loginVerdict
 	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
 	case loginRejected:
-		logRefusedLogin(c, cmp.Or(user, "default"))
+		logRefusedLogin(c, "default")
 		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
 	case loginAccepted:
-		if sh := c.loop.anyShard(); key.cred != c.loop.engine.own && sh.isGroup() && sh.serves && !c.loop.queueSetFor(key).anyMaster().isDown() {
-			break // only the master knows whether the default user is on; in an outage it checks that before the first request
-		}
 		if c.dedicated != nil && key.cred != c.queues.key.cred {
 			if key.cred.Login {
 				break // continue below: the client's dedicated connection must log in too

@@ -68,7 +68,7 @@ func (c *Conn) Connect(ctx context.Context) error {
 	if c.as.ByCertificate {
 		return c.connectByCertificate(ctx)
 	}
-	conn, err := client.Dial(ctx, c.Addr, client.Options{User: c.as.User, Password: c.as.Pass, TLS: c.dialer.TLS})
+	conn, err := client.Dial(ctx, c.Addr, client.Options{User: c.dialer.Source.UserFor(c.as.User), Password: c.as.Pass, TLS: c.dialer.TLS})
 	if err != nil {
 		return err
 	}

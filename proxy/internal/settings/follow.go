@@ -35,6 +35,7 @@ func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (capabl
 		if ctx.Err() == nil { // skip settings that may predate a client's CONFIG SET; Add cancels ctx in that case
 			s.apply(protocol.ParseEndpointSettings(report))
 			s.OnPause(protocol.ParsePause(report))
+			s.DefaultUserOff.Store(report.Pairs()[protocol.DefaultUserField].Text == "off")
 		}
 		s.mu.Unlock()
 	}

@@ -46,6 +46,8 @@ type Settings struct {
 
 	Loaded *conf.Settings[conf.ProxyConfig] // knows where the startup values came from
 
+	DefaultUserOff atomic.Bool // as the master last reported
+
 	startup   *conf.ProxyConfig
 	log       *slog.Logger
 	effective atomic.Pointer[Config]
