@@ -104,6 +104,7 @@ func (n *Node) hasWork() bool {
 }
 
 func (n *Node) everySecond() {
+	n.setup.CheckUsers()
 	n.ages.Note(n.Stream.Published(), time.Now())
 	n.clients.sweep(n.ports.server)
 	n.memory.Tick()

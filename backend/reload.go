@@ -41,6 +41,12 @@ func Reload(n *Node) error {
 	return nil
 }
 
+// Unapplied returns the directives that the last Reload has left for a restart, and its warnings.
+func Unapplied(n *Node) (restart, notes []string) {
+	restart, notes = n.Settings.Unapplied()
+	return restart, append(notes, n.setup.UserWarnings()...)
+}
+
 // userSources lists the directives that define users and passwords. Reloading the configuration file
 // can change them, but CONFIG SET cannot.
 var userSources = []string{"user", "aclfile", "password", "password-file", "password-optional"}
@@ -117,5 +123,6 @@ func (n *Node) changeUsers(changes userconf.Changes) error {
 		}
 	}
 	n.setup.ShareChanges(before)
+	n.setup.CheckUsers()
 	return err
 }

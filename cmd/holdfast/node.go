@@ -88,7 +88,7 @@ func (p *nodeComponent) Reload() error { return backend.Reload(p.current.Load())
 
 // Unapplied returns what the last Reload has left.
 func (p *nodeComponent) Unapplied() (restart, notes []string) {
-	return p.current.Load().Settings.Unapplied()
+	return backend.Unapplied(p.current.Load())
 }
 
 // Signal forwards sig to the current node.

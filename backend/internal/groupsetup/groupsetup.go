@@ -47,6 +47,7 @@ type Setup struct {
 
 	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
 	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
+	files  fileUsers  // the users of the node's own files
 	pause  groupPause // the group's CLIENT PAUSE
 	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some

@@ -63,8 +63,8 @@ func (h *handshake) repeatAsDefaultUser() {
 // sendFirstPhase includes the second phase if the session has the proxy's own password. A dry run's transaction
 // begins later, because a repeated phase would be queued in it.
 func (h *handshake) sendFirstPhase(qc *queueConn, as nodeconn.Credentials) {
-	key := qc.nodeQueue.set.key
-	isOwn := key.cred == as || key.cred == qc.nodeQueue.loop.engine.own
+	key, eng := qc.nodeQueue.set.key, qc.nodeQueue.loop.engine
+	isOwn := key.cred == as || key.cred == eng.own
 	mayJoin := as.User != protocol.GroupUser || !qc.nodeQueue.dryRun
 	if as.Login {
 		h.add(func(qc *queueConn, v resp.Value) string {
@@ -82,7 +82,7 @@ func (h *handshake) sendFirstPhase(qc *queueConn, as nodeconn.Credentials) {
 		h.selectState(qc)
 		h.send(qc)
 		return
-	case mayJoin && key.cred == as.Ordinary():
+	case mayJoin && key.cred == as.Ordinary() && !eng.settings.DefaultUserOff.Load(): // a refusal must name the client
 		qc.logInAsSessionUser()
 		return
 	}

@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, replace a machine of each, and fail over after the reloads")
+var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, replace a machine of each, and try every reload at a replica too")
 
 const (
 	withACLFile = `node.aclfile = "../../etc/users.acl"` + "\n"
@@ -39,11 +39,18 @@ func (m *machine) servesApp() *testkit.Raw {
 
 func (m *machine) refusesDefault() {
 	m.t.Helper()
+	harness.Await(m.t, time.Minute, "the proxy has the master's report", func() error {
+		_, err := harness.Do(m.t, time.Minute, m.ip+":6380", "AUTH", password)
+		return lacks(fmt.Sprint(err), "WRONGPASS")
+	})
 	c := testkit.DialRaw(m.t, m.ip+":6380")
 	for _, login := range []string{"AUTH", "AUTH default", "HELLO 2 AUTH default"} {
 		m.must(lacks(c.Do(append(strings.Fields(login), password)...), "WRONGPASS"))
 	}
 	m.must(lacks(c.Do("AUTH", "holdfast-group", "app-password"), "WRONGPASS"))
+	m.must(lacks(c.Do("GET", "abc"), "NOAUTH"))
+	c.Do("AUTH", "holdfast-group", password)
+	m.must(lacks(c.Do("RESET"), "RESET"))
 	m.must(lacks(c.Do("GET", "abc"), "NOAUTH"))
 }
 
@@ -96,16 +103,28 @@ func TestDefaultUserOff(t *testing.T) {
 		} {
 			m.must(lacks(m.run("holdfast "+c[0]), c[1]))
 		}
-		for _, passwords := range []string{password + "\nnew", "new\n" + password, "new"} {
-			for _, m := range g {
-				m.write("password", passwords)
-				m.run(reloadNow)
+		m.refusesDefault() // although the proxy still has a connection as that user
+		if *allUsers {
+			for _, passwords := range []string{password + "\nnew", "new\n" + password, "new"} {
+				for _, m := range g {
+					m.write("password", passwords)
+					m.run(reloadNow)
+				}
 			}
 		}
 		g.loseMaster()
 		h.servesApp()
-		m.refuses("holdfast cli -a new ping", "WRONGPASS")
 		checkLibraries(m)
+		const overridden = "user app in the file is overridden"
+		harness.Await(t, time.Minute, "status and the log name the user", func() error {
+			status, _ := m.try("holdfast status")
+			return cmp.Or(lacks(status, overridden), lacks(m.out.String(), overridden))
+		})
+		m.must(lacks(m.run(reloadNow), overridden))
+		m.run("holdfast cli acl load")
+		if said := g.byRole()[0].run(reloadNow); strings.Contains(said, "overridden") {
+			t.Error(said)
+		}
 	})
 }
 
@@ -155,11 +174,16 @@ func TestNoReloadLocksOut(t *testing.T) {
 		}
 		g.start()
 		g = g.byRole()
-		for _, m := range g[:2] {
+		edited := g[:1]
+		if *allUsers {
+			edited = g[:2]
+		}
+		for _, m := range edited {
 			for _, edit := range [][2]string{
 				{"password", "new"},
 				{"password", "new\n" + password},
 				{"users.acl", appUser},
+				{"users.acl", others + "user default off"}, // with masteruser, the sentinels and proxies need it
 				{"users.acl", strings.Replace(others, ">c", ">d", 1)},
 				{"users.acl", strings.Replace(others, "+psync +@holdfast", "", 1)},
 				{"holdfast.toml", base + peer + "masterauth = 'wrong'"},
@@ -176,11 +200,10 @@ func TestNoReloadLocksOut(t *testing.T) {
 			}
 			m.write("users.acl", appUser)
 			m.must(lacks(m.run("holdfast cli -p 6379 acl load || :"), "would be locked out"))
-			for _, line := range defaultUsers {
-				m.write("users.acl", line+"\n"+others)
-				m.run(reloadNow)
-				m.servesApp()
-			}
+			m.write("users.acl", others)
+		}
+		for _, port := range []string{"6379", "6380", "26379"} { // with such users, the password gives no more than in 0.2.0
+			g[0].must(lacks(g[0].run("holdfast cli -p "+port+" --user holdfast-group -a SECRET acl whoami"), "default"))
 		}
 		for _, m := range g {
 			m.write("password", password+"\nnew")
@@ -191,17 +214,14 @@ func TestNoReloadLocksOut(t *testing.T) {
 			m.refuses(reloadNow, "would be locked out")
 			m.write("password", password+"\nnew")
 		}
-		if *allUsers {
-			g.loseMaster()
-		}
-		g[1].refusesDefault()
 	})
 }
 
 func TestDefaultUserOffNeedsAPassword(t *testing.T) {
 	story(t, func(t *testing.T, g group) {
 		for _, command := range []string{"up", "serve --peers 127.0.0.1 --address 127.0.0.1"} {
-			for _, users := range []string{"--user 'default off'", "--node.user 'default on >x +@all'", "--sentinel.user 'default on nopass +ping'"} {
+			for _, users := range []string{"--user 'default off'", "--node.user 'default on >x +@all'", "--sentinel.user 'default on nopass +ping'",
+				"--password x --masteruser copier --user 'default off'"} {
 				g[0].refuses(`timeout 60 "$PROGRAM" `+command+" "+users, "give the group a password")
 			}
 		}
@@ -221,6 +241,10 @@ func TestFormsOfTheDefaultUser(t *testing.T) {
 					m.configure(fmt.Sprintf("user = [%q, 'app on >app-password ~* +@all']", cmp.Or(line, "nobody off")))
 				}
 				g.start()
+				for _, m := range g {
+					m.configure("user = ['default off', 'app on >app-password ~* +@all']")
+					m.run(reloadNow)
+				}
 				g.loseMaster()
 				g[2].replaceDisk()
 				harness.Await(t, time.Minute, "the machine is removed", func() error {
