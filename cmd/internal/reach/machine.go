@@ -73,30 +73,52 @@ func readMachine(dir string) (*machine, error) {
 	if !supervise.Runs(dir) { // whatever listens on the ports of a stopped machine must not get its password
 		return nil, fmt.Errorf("holdfast serve or up does not run in %s", dir)
 	}
+	m := &machine{command: "serve"}
 	if _, err := up.ReadState(dir); err == nil {
-		return readUp(dir)
+		m.command = "up"
 	}
-	proxy, errProxy := conf.Load[conf.ProxyConfig](serve.File(dir, conf.Proxy), nil)
-	node, errNode := conf.Load[conf.NodeConfig](serve.File(dir, conf.Node), nil)
-	sentinel, errSentinel := conf.Load[conf.SentinelConfig](serve.File(dir, conf.Sentinel), nil)
-	if err := cmp.Or(serve.Waiting(dir), errProxy, errNode, errSentinel); err != nil {
-		return nil, fmt.Errorf("cannot use the files of holdfast serve in %s: %w", dir, err)
+	m.dir, _ = filepath.Abs(dir)
+	proxies, errProxy := configs[conf.ProxyConfig](m, conf.Proxy)
+	nodes, errNode := configs[conf.NodeConfig](m, conf.Node)
+	sentinels, errSentinel := configs[conf.SentinelConfig](m, conf.Sentinel)
+	err := cmp.Or(errProxy, errNode, errSentinel)
+	if err != nil || len(proxies) == 0 {
+		return nil, fmt.Errorf("cannot use the files of holdfast %s in %s: %w", m.command, dir, cmp.Or(err, fs.ErrInvalid))
 	}
-	cfg := proxy.Config()
-	access, err := view.ProxyAccess(cfg)
-	if err != nil {
+	m.group, m.admin = proxies[0].Group, proxies[0].Admin
+	if m.access, err = view.ProxyAccess(proxies[0]); err != nil {
 		return nil, err
 	}
-	m := &machine{command: "serve", group: cfg.Group, admin: cfg.Admin, access: access}
-	m.dir, _ = filepath.Abs(dir)
 	for _, addr := range serve.Sentinels(dir) {
 		host, _, _ := net.SplitHostPort(addr)
 		m.members = append(m.members, host)
 	}
-	m.add(conf.Proxy, &cfg.Common, access.Nodes)
-	m.add(conf.Node, &node.Config().Common, access.Nodes)
-	m.add(conf.Sentinel, &sentinel.Config().Common, access.Sentinels)
+	for _, c := range proxies {
+		login := m.access.Nodes
+		if c.RequirePass != "" {
+			login = view.Login{Password: c.RequirePass}
+		}
+		m.add(conf.Proxy, &c.Common, login)
+	}
+	for _, c := range nodes {
+		m.add(conf.Node, &c.Common, m.access.Nodes)
+	}
+	for _, c := range sentinels {
+		m.add(conf.Sentinel, &c.Common, m.access.Sentinels)
+	}
 	return m, nil
+}
+
+// configs returns the configurations of m's components of one kind.
+func configs[C conf.Config](m *machine, kind conf.Part) ([]*C, error) {
+	if m.command == "up" {
+		return up.Configs[C](m.dir, kind)
+	}
+	settings, err := conf.Load[C](serve.File(m.dir, kind), nil)
+	if err := cmp.Or(serve.Waiting(m.dir), err); err != nil {
+		return nil, err
+	}
+	return []*C{settings.Config()}, nil
 }
 
 func (m *machine) add(kind conf.Part, c *conf.Common, login view.Login) {

@@ -5,22 +5,28 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
 // flagsFile has the flags of all components while the group runs, so that tools find its ports, logins and TLS.
-// Unlike StateFile it is private, because it may have passwords.
+// Unlike StateFile it is private, because it may have passwords. Those from the environment stay off the disk.
 const flagsFile = "up-flags.json"
 
 func writeFlags(dir string, plan []Part) error {
 	all := map[string][][]string{}
 	for _, p := range plan {
-		flags := slices.Clone(p.Args[1:])
-		for flag := range slices.Chunk(flags, 2) {
-			if flag[1] != "" && slices.Contains(supervise.Paths, flag[0][len("--"):]) {
-				flag[1] = absolute(flag[1])
+		var flags []string
+		for flag := range slices.Chunk(p.Args[1:], 2) {
+			key, value := flag[0][len("--"):], flag[1]
+			if value != "" && slices.Contains(supervise.Paths, key) {
+				value = absolute(value)
+			}
+			fromEnvironment := slices.ContainsFunc(secretsInEnvironment(), func(f supervise.Flag) bool { return f.Value == value })
+			if isPassword := strings.Contains(key, "pass") || key == "masterauth"; !isPassword || !fromEnvironment {
+				flags = append(flags, flag[0], value)
 			}
 		}
 		all[p.Kind.String()] = append(all[p.Kind.String()], flags)

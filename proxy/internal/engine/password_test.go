@@ -10,6 +10,7 @@ import (
 )
 
 func TestCheckLogin(t *testing.T) {
+	const group = "--sentinels 127.0.0.1:1 --group g "
 	for _, x := range []struct {
 		flags, user, pass string
 		verdict           loginVerdict
@@ -24,8 +25,18 @@ func TestCheckLogin(t *testing.T) {
 		{"--auth-user proxy --auth-pass p", "", "old", loginForMaster, "AUTH default old"},
 		{"--requirepass front", "", "front", loginAccepted, "AUTH default new"},
 		{"--requirepass front", "", "other", loginRejected, ""},
+		{"", "holdfast-group", "old", loginAccepted, "AUTH default new"}, // Redis never sees that name
+		{"--auth-user proxy --auth-pass p", "holdfast-group", "old", loginForMaster, "AUTH default old"},
+		{group, "", "old", loginAccepted, "AUTH default new"},
+		{group, "holdfast-group", "old", loginAccepted, "AUTH holdfast-group new"},
+		{group + "--requirepass front", "", "front", loginAccepted, "AUTH default new"},
+		{group + "--requirepass front", "holdfast-group", "front", loginAccepted, "AUTH default new"},
+		{group + "--sentinel-kind redis", "holdfast-group", "old", loginAccepted, "AUTH default new"},
 	} {
-		settings, err := conf.New[conf.ProxyConfig](append(strings.Fields(x.flags), "--master", "127.0.0.1:1", "--password", "new\nold")...)
+		if !strings.HasPrefix(x.flags, group) {
+			x.flags += " --master 127.0.0.1:1"
+		}
+		settings, err := conf.New[conf.ProxyConfig](append(strings.Fields(x.flags), "--password", "new\nold")...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -267,9 +267,15 @@ func (g group) start() {
 	g.awaitWhole()
 }
 
+// awaitWhole repeats status, which gives a supervisor only a second to mark its directory.
 func (g group) awaitWhole() {
 	for _, m := range g {
-		m.run("holdfast status --wait 1m")
+		harness.Await(m.t, time.Minute, m.ip+" sees a whole group", func() error {
+			if out, err := m.try("holdfast status --wait 1m"); err != nil {
+				return fmt.Errorf("%w\n%s", err, out)
+			}
+			return nil
+		})
 	}
 }
 

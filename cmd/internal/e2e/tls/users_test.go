@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, replace a machine of each, and try every reload at a replica too")
+var allUsers = flag.Bool("users.all", false, "start groups with every form of the default user, replace a machine of each, change the password, fail over, and try every reload at a replica too")
 
 const (
 	withACLFile = `node.aclfile = "../../etc/users.acl"` + "\n"
@@ -111,8 +111,8 @@ func TestDefaultUserOff(t *testing.T) {
 					m.run(reloadNow)
 				}
 			}
+			g.loseMaster()
 		}
-		g.loseMaster()
 		h.servesApp()
 		checkLibraries(m)
 		const overridden = "user app in the file is overridden"
