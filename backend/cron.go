@@ -104,7 +104,6 @@ func (n *Node) hasWork() bool {
 }
 
 func (n *Node) everySecond() {
-	n.setup.CheckUsers()
 	n.ages.Note(n.Stream.Published(), time.Now())
 	n.clients.sweep(n.ports.server)
 	n.memory.Tick()
@@ -119,6 +118,7 @@ func (n *Node) everySecond() {
 	n.forgetStreamIfDue()
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()
+	n.setup.CheckUsers()
 	n.hub.cursors.renew()
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
