@@ -30,11 +30,12 @@ type groupCount struct {
 
 func countPart(eng *Engine, _ peers.Question, _ *client) string { return itoa(int(eng.clients.Load())) }
 
-// addTo inserts the fields into the clients section of info, if it has one.
-func (n *groupCount) addTo(info string, g *gathering) string {
+// addTo inserts the fields into the clients section of info, if it has one. It applies complete to info during the
+// count, so that the waits for a lost machine's node and for its proxy do not add up.
+func (n *groupCount) addTo(info string, g *gathering, complete func(string) string) string {
 	const next = "\nmaxclients:"
 	if g.alone || !strings.Contains(info, next) {
-		return info
+		return complete(info)
 	}
 	n.mu.Lock()
 	if time.Now().After(n.expires) {
@@ -42,6 +43,7 @@ func (n *groupCount) addTo(info string, g *gathering) string {
 	}
 	counting := n.counting
 	n.mu.Unlock()
+	info = complete(info)
 	<-counting.Done()
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -151,11 +151,12 @@ func (q *groupQuery) place(addr string) (place int) {
 }
 
 func answerInfo(q *groupQuery) []byte {
-	info := q.master.Text
-	if q.engine.readsAtReplicas(q.group) {
-		info = q.engine.monitor.Totals.Complete(info)
-	}
-	info = q.engine.groupCount.addTo(info, q.proxies)
+	info := q.engine.groupCount.addTo(q.master.Text, q.proxies, func(info string) string {
+		if q.engine.readsAtReplicas(q.group) {
+			return q.engine.monitor.Totals.Complete(info)
+		}
+		return info
+	})
 	return resp.AppendVerbatim(nil, q.proto, "txt", q.engine.describeClients(info, q.engine.takeCensus()))
 }
 
