@@ -28,7 +28,6 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
-	shared      string      // see protocol.SharedSettingsField
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -56,8 +55,8 @@ func (n *Node) collectStats() {
 	stats := n.generalStats()
 	f := &infoStats{
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
-		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()}, shared: n.setup.SharedSettings(),
-		totals: n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
+		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
+		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
 	}
 	for i := range n.Store.Databases() {
 		if db := n.Store.DB(i); db.Len() > 0 {
@@ -158,7 +157,7 @@ func (s infoSource) cfg() *conf.NodeConfig { return s.n.Config() }
 
 func (s infoSource) Server() info.Server {
 	n, certs := s.n, s.n.ports.certificates().List()
-	return info.Server{Edits: n.Settings.Edits(), TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
+	return info.Server{Outline: n.Settings.Outline(), TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
 		ShutdownAt: n.shutdown.waitsUntil.Load(), ControlPort: n.ports.control.Port(), Admin: n.ports.admin.Addr(), Supervisor: systemd.Supervisor(s.cfg().Supervised)}
 }
 
@@ -204,7 +203,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
 		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
-		SharedSettings: s.f.shared, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
+		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
 	if n.Fitness.Fit() && !f.Link.Stalled {

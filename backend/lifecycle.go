@@ -80,7 +80,7 @@ func (n *Node) Start() error {
 		if load != nil && !n.loadData(load) {
 			return
 		}
-		n.Settings.KeepEdits()
+		n.Settings.BeginOutline()
 		n.Tasks.Go(n.backup.Run)
 		n.logReady(cfg)
 		if n.life.ready != nil {

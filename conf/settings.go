@@ -27,8 +27,8 @@ type Settings[C Config] struct {
 	leftToDefault []Change // unset directives whose default differs in Redis; see OtherDefaults
 	byRedis       bool     // whether Redis has rewritten the file
 
-	now   atomic.Pointer[snapshot[C]]
-	edits editLog
+	now     atomic.Pointer[snapshot[C]]
+	outline atomic.Value // a string; see Outline
 
 	asRead         *snapshot[C] // what the file and the flags said when they were last read; for unapplied, what they said before
 	unapplied      []string
@@ -252,7 +252,7 @@ func (s *Settings[C]) change(pairs []Pair, asked bool) error {
 	s.now.Store(next)
 	for _, name := range changed {
 		if d := Lookup(s.part, name); old.text(d) != next.text(d) {
-			s.edits.note(d, next.text(d))
+			s.noteEdit(d, next.text(d))
 		}
 	}
 	return nil

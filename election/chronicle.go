@@ -3,6 +3,7 @@ package election
 import (
 	"time"
 
+	"holdfast/conf"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/history"
@@ -17,9 +18,8 @@ const (
 // chronicle adds to a group's history what this sentinel observes, and no raft entry says. It therefore works
 // without a leader. Only the main loop accesses it.
 type chronicle struct {
-	at    time.Time
-	last  map[subject]string // the text of the latest observation
-	edits string             // of this sentinel's settings, as last recorded
+	at   time.Time
+	last map[subject]string // the text of the latest observation
 }
 
 type subject struct{ kind, addr string }
@@ -32,18 +32,15 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 	if c.at = now; c.last == nil {
 		c.last = map[subject]string{}
 		for _, e := range h.Events(g.Name) {
-			if e.Seen && e.Kind != "setting" && e.Text != "removed" {
-				c.last[subject{e.Kind, e.Subject}] = e.Text
-			} else if e.Text == "removed" {
+			if e.Text == "removed" {
 				delete(c.last, subject{e.Kind, e.Subject})
+			} else if e.Seen {
+				c.last[subject{e.Kind, e.Subject}] = e.Text
 			}
 		}
 		h.Add(g.Name, history.Event{At: l.s.started, Kind: "sentinel", Subject: l.s.announced(), Text: "started"})
 	}
-	if edits := l.s.settings.Edits(); edits != c.edits {
-		c.edits = edits
-		h.AddEdits(g.Name, "sentinel "+l.s.announced(), edits)
-	}
+	h.Outlined(g.Name, conf.Sentinel, "self", l.s.announced(), l.s.settings.Outline())
 	note := func(s subject, text string, at time.Time) {
 		if c.last[s] != text && (text != "back" || c.last[s] == "down") {
 			c.last[s] = text

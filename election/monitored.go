@@ -293,10 +293,8 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 			news = a.Probed(w.addr, r.Probe, r.Err, r.At) || news
 		}
 	case probe.Informed:
-		known := w.info[conf.EditsField]
-		if w.informed(r.Text, r.At); w.info[conf.EditsField] != known {
-			l.s.history.AddEdits(m.name, "node "+w.addr, w.info[conf.EditsField])
-		}
+		w.informed(r.Text, r.At)
+		l.s.history.Outlined(m.name, conf.Node, w.addr, w.addr, w.info["holdfast_settings"])
 	case probe.Answered:
 		l.answered(m, r)
 	}

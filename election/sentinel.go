@@ -141,7 +141,7 @@ func (s *Sentinel) start() error {
 			s.log.Warn(err.Error())
 		}
 	})
-	s.settings.KeepEdits()
+	s.settings.BeginOutline()
 	s.loop = newLoop(s)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

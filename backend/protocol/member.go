@@ -9,8 +9,5 @@ type ProxyMember struct {
 	Sidecar bool   `json:"sidecar,omitempty"` // it is replaced rather than restarted, as a container is
 }
 
-// MaxDescription limits the JSON with which a proxy describes itself: a ProxyMember, and its settings if they fit.
-const MaxDescription = 1200
-
 // KindProxyPlain is the Condition.Kind that a sentinel with tls-group-optional reports while a proxy has no TLS.
 const KindProxyPlain = "proxy-plain"

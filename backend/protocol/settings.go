@@ -16,10 +16,6 @@ const CapSettings = "settings"
 // proxy. The values apply to all proxies of the group, and override their configuration files.
 type EndpointSettings map[string]string
 
-// SharedSettingsField is the field of INFO in which a node lists its shared settings as a JSON object. Those
-// that it omits have their defaults.
-const SharedSettingsField = "holdfast_shared_settings"
-
 const outputLimits = "client-output-buffer-limit"
 
 // IsEndpointSetting reports whether proxies enforce a directive themselves and take it from CONFIG SET.

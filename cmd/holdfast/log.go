@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -21,55 +22,33 @@ const levelVerbose = slog.Level(-2)
 // openLog creates the logger that cfg describes. role returns the process's current role letter in Redis's
 // log format (M, S, X …). level is called for every line, so CONFIG SET loglevel applies immediately.
 func openLog(cfg *conf.Common, role func() byte, level func() string) (*slog.Logger, io.Closer, error) {
-	line := new(currentLine)
-	var out io.WriteCloser = nopCloser{journal.At(os.Stdout, line)}
+	var out io.Writer = os.Stdout
+	var closer io.Closer = io.NopCloser(nil)
 	if cfg.LogFile != "" {
 		f, err := openLogFile(cfg.LogFile)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot open the logfile: %w", err)
 		}
-		out, f.fallback = f, journal.At(os.Stderr, line)
+		out, closer = f, f
 	}
 	if cfg.LogFormat == "json" {
-		h := slog.NewJSONHandler(out, &slog.HandlerOptions{Level: levelFunc(level)})
-		return slog.New(serialHandler{h, line}).With("pid", os.Getpid()), out, nil
+		h := slog.NewJSONHandler(jsonLines{out}, &slog.HandlerOptions{Level: levelFunc(level)})
+		return slog.New(h).With("pid", os.Getpid()), closer, nil
 	}
-	return slog.New(serialHandler{&redisHandler{out: out, role: role, level: levelFunc(level)}, line}), out, nil
+	return slog.New(&redisHandler{out: out, mu: new(sync.Mutex), role: role, level: levelFunc(level)}), closer, nil
 }
 
-// currentLine is the level of the line that a log is writing.
-type currentLine struct {
-	sync.Mutex
-	slog.LevelVar
+// jsonLines gives each line of a slog.JSONHandler the priority that it names, which precedes any free text.
+type jsonLines struct{ out io.Writer }
+
+// Write implements io.Writer.
+func (w jsonLines) Write(line []byte) (int, error) {
+	_, rest, _ := bytes.Cut(line, []byte(`"level":"`))
+	name, _, _ := bytes.Cut(rest, []byte(`"`))
+	var level slog.Level
+	_ = level.UnmarshalText(name) // slog has written it
+	return journal.At(w.out, level).Write(line)
 }
-
-// serialHandler writes one line at a time, and tells the log's writer its level, whatever the format.
-type serialHandler struct {
-	slog.Handler
-	line *currentLine
-}
-
-// Handle implements slog.Handler.
-func (h serialHandler) Handle(ctx context.Context, r slog.Record) error {
-	h.line.Lock()
-	defer h.line.Unlock()
-	h.line.Set(r.Level)
-	return h.Handler.Handle(ctx, r)
-}
-
-// WithAttrs implements slog.Handler.
-func (h serialHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return serialHandler{h.Handler.WithAttrs(attrs), h.line}
-}
-
-// WithGroup implements slog.Handler.
-func (h serialHandler) WithGroup(name string) slog.Handler {
-	return serialHandler{h.Handler.WithGroup(name), h.line}
-}
-
-type nopCloser struct{ io.Writer }
-
-func (nopCloser) Close() error { return nil }
 
 // levelFunc returns the current value of the loglevel directive.
 type levelFunc func() string
@@ -95,6 +74,7 @@ func (f levelFunc) Level() slog.Level {
 //
 // Attributes follow the message as name=value.
 type redisHandler struct {
+	mu    *sync.Mutex // serializes writes to out; shared by all handlers of one log
 	out   io.Writer
 	role  func() byte
 	level slog.Leveler
@@ -119,7 +99,9 @@ func (h *redisHandler) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	b = append(b, '\n')
-	_, err := h.out.Write(b)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, err := journal.At(h.out, r.Level).Write(b)
 	return err
 }
 

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"regexp"
+	"sync"
 	"testing"
 )
 
 func TestLinesAreRedisLines(t *testing.T) {
 	var out bytes.Buffer
 	role, level := byte('S'), "notice"
-	log := slog.New(&redisHandler{out: &out,
+	log := slog.New(&redisHandler{out: &out, mu: new(sync.Mutex),
 		role: func() byte { return role }, level: levelFunc(func() string { return level })})
 	for _, tc := range []struct {
 		name string

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,8 +14,7 @@ import (
 // logFile is a log writer that reopens its path if the file was renamed or removed. As with Redis, logrotate
 // therefore does not need to send a signal.
 type logFile struct {
-	path     string
-	fallback io.Writer // takes the lines while there is no file
+	path string
 
 	mu     sync.Mutex
 	file   *os.File    // nil until the disk has allowed opening it
@@ -28,7 +26,7 @@ func openLogFile(name string) (*logFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &logFile{path: path, fallback: os.Stderr}
+	l := &logFile{path: path}
 	if err = l.open(); conf.Unwritable(err) {
 		fmt.Fprintf(journal.At(os.Stderr, slog.LevelWarn), "Logging to standard error until the logfile can be opened: %v\n", err)
 		return l, nil
@@ -63,7 +61,7 @@ func (l *logFile) Write(line []byte) (int, error) {
 		_ = l.open() // if reopening fails, for example for lack of descriptors, the line goes to the old file
 	}
 	if l.file == nil {
-		return l.fallback.Write(line)
+		return os.Stderr.Write(line)
 	}
 	return l.file.Write(line)
 }

@@ -47,7 +47,6 @@ func run(args []string) int {
 func execute(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
-	root.SetOut(journal.At(os.Stdout, slog.LevelInfo))
 	root.SetErr(journal.At(os.Stderr, slog.LevelWarn))
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfIdleFlags(cmd, args) }
 	err := root.ExecuteContext(ctx)

@@ -54,9 +54,6 @@ type Setup struct {
 	last   uint64     // replication offset just after the last change to scripts, users or settings
 
 	deletions deletions
-
-	shared   string           // caches the result of SharedSettings
-	sharedOf *conf.NodeConfig // the configuration that shared describes
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.

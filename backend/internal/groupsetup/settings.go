@@ -1,11 +1,6 @@
 package groupsetup
 
-import (
-	"encoding/json"
-
-	"holdfast/backend/protocol"
-	"holdfast/conf"
-)
+import "holdfast/conf"
 
 // Holds reports whether the group has a value for a setting, which then overrides this node's file.
 func (g *Setup) Holds(name string) bool { return g.values[Key{Setting, name}] != nil }
@@ -27,19 +22,4 @@ func (g *Setup) Unset(names []string) {
 		g.due = true
 		g.Announce()
 	}
-}
-
-// SharedSettings returns the line of INFO with protocol.SharedSettingsField.
-func (g *Setup) SharedSettings() string {
-	if cfg := g.Config(); cfg != g.sharedOf {
-		values := map[string]string{}
-		for _, d := range conf.Directives(conf.Node) {
-			if text, _ := g.Settings.Value(d.Name); d.OfGroup && text != d.DefaultText() {
-				values[d.Name] = text
-			}
-		}
-		text, _ := json.Marshal(values) // strings cannot fail to marshal
-		g.sharedOf, g.shared = cfg, protocol.SharedSettingsField+":"+string(text)+"\r\n"
-	}
-	return g.shared
 }

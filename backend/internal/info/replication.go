@@ -41,10 +41,9 @@ type Replication struct {
 	Waits          ackgate.Waits
 	WaitingClients int64 // number of clients whose replies are waiting for replica acknowledgements
 
-	Refusal        string // why a master refuses writes; "" if it accepts them
-	DiskError      string // why the node cannot write to its disk; "" if it can
-	SharedSettings string // a line of INFO
-	Conditions     string // the node's health problems and notices, already formatted as INFO lines
+	Refusal    string // why a master refuses writes; "" if it accepts them
+	DiskError  string // why the node cannot write to its disk; "" if it can
+	Conditions string // the node's health problems and notices, already formatted as INFO lines
 }
 
 // Backlog is the part of the replication stream that replicas can continue from.
@@ -108,9 +107,6 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
 	r.printObstacles(b)
-	if r.Group != "" {
-		b.WriteString(r.SharedSettings)
-	}
 	b.WriteString(r.Conditions)
 }
 

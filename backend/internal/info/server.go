@@ -17,7 +17,7 @@ import (
 // Server holds the values of the INFO section Server.
 type Server struct {
 	TLS          string // the lines of the TLS section
-	Edits        string // see conf.Settings.Edits
+	Outline      string // see conf.Outline
 	UsesTLS      bool
 	Config       *conf.NodeConfig
 	ConfigFile   string // the path given at startup
@@ -71,8 +71,8 @@ func (s *Server) print(b *text) {
 	}
 	b.field("holdfast_control_port", s.ControlPort)
 	b.field("holdfast_admin", s.Admin)
-	if s.Edits != "" {
-		b.field(conf.EditsField, s.Edits)
+	if s.Outline != "" {
+		b.field("holdfast_settings", s.Outline)
 	}
 }
 

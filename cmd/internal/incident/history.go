@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/view"
-	"holdfast/conf"
 )
 
 // History is the merged history of a group. Scripts depend on the JSON names.
@@ -44,8 +43,8 @@ func AskHistory(ctx context.Context, g *view.Group) History {
 		}
 	}
 	for _, n := range g.Nodes { // the sentinels read these only every ten seconds
-		for at, text := range conf.ParseEdits(n.Edits) {
-			all = append(all, Event{At: at, Kind: "setting", Subject: "node " + n.Addr, Text: text})
+		for _, e := range n.Outline().Edits {
+			all = append(all, Event{At: e.At, Kind: "setting", Subject: "node " + n.Addr, Text: e.Text})
 		}
 	}
 	h.Events = merge(all)
@@ -90,7 +89,7 @@ func merge(all []Event) []Event {
 		if i := original(merged, e); i < 0 {
 			merged = append(merged, e)
 		} else {
-			merged[i].SeenBy = slices.Compact(slices.Sorted(slices.Values(append(merged[i].SeenBy, e.SeenBy...))))
+			merged[i].SeenBy = append(merged[i].SeenBy, e.SeenBy...)
 		}
 	}
 	return fold(merged)
@@ -101,27 +100,29 @@ const sameMoment = 30 * time.Second
 
 // original returns the index of the event that e repeats, or -1.
 func original(merged []Event, e Event) int {
-	for i, o := range slices.Backward(merged) {
-		if o.Kind != e.Kind || o.Subject != e.Subject || (o.SeenBy == nil) != (e.SeenBy == nil) {
-			continue
-		}
-		switch same := o.Text == e.Text; {
-		case e.SeenBy == nil: // a sentinel that missed the beginning of a failover words it differently
-			if o.At.Equal(e.At) && (same || e.Kind == "failover") {
+	if e.SeenBy == nil { // a sentinel that missed the beginning of a failover words it differently
+		return slices.IndexFunc(merged, func(o Event) bool {
+			return o.At.Equal(e.At) && o.Subject == e.Subject && o.Kind == e.Kind && (o.Text == e.Text || e.Kind == "failover")
+		})
+	}
+	for i, latest := range slices.Backward(merged) {
+		if latest.SeenBy != nil && latest.Kind == e.Kind && latest.Subject == e.Subject {
+			if confirms(e, latest) {
 				return i
 			}
-		case same && e.At.Sub(o.At) < sameMoment && !slices.Contains(o.SeenBy, e.SeenBy[0]):
-			return i
-		case e.Kind == "setting":
-		// A sentinel that was away learns late what the others know. But one that was cut off found all others down,
-		// which must not hide their real failure later.
-		case isUp(o) && isUp(e), same && (e.Text != "down" || len(o.SeenBy) > 1):
-			return i
-		default:
-			return -1
+			break
 		}
 	}
 	return -1
+}
+
+// confirms reports whether the observation e adds only a witness to the latest one of the same member. It may come much
+// later, from a sentinel that was away. But one that was cut off found all others down, which must not hide their
+// real failure later.
+func confirms(e, latest Event) bool {
+	isUp := func(e Event) bool { return e.Text == "joined" || e.Text == "back" }
+	doubtful := latest.Text == "down" && len(latest.SeenBy) == 1 && e.At.Sub(latest.At) > sameMoment
+	return !doubtful && !slices.Contains(latest.SeenBy, e.SeenBy[0]) && (e.Text == latest.Text || isUp(e) && isUp(latest))
 }
 
 // fold makes one event of a change that reached several components, as a replicated CONFIG SET does.
@@ -139,8 +140,6 @@ func fold(all []Event) []Event {
 	}
 	return folded
 }
-
-func isUp(e Event) bool { return e.Text == "joined" || e.Text == "back" }
 
 // Print writes a line for each event.
 func (h History) Print(w io.Writer) {

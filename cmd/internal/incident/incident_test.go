@@ -19,7 +19,7 @@ func TestEachEventIsListedOnce(t *testing.T) {
 		{"cut off before", "node", "1 a x down,99 b x down,99 c x down", "x down,x down"},
 		{"other words", "failover", "1 - x asked,1 - x down", "x asked"},
 		{"replicated", "setting", "1 - x on,1 - y on,1 - x on,2 - x off,2 - x on", "x, y on,x off,x on"},
-		{"two reloads", "setting", "1 a x p,1 a x q,2 b x p,2 b x q,9 a x q,9 b x q", "x p,x q,x q"},
+		{"two reloads", "setting", "1 - x p,1 - x q,1 - x p,1 - x q,9 - x q,9 - x q", "x p,x q,x q"},
 	} {
 		var all []Event
 		for line := range strings.SplitSeq(c.told, ",") {

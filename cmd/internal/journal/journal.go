@@ -1,5 +1,5 @@
 // Package journal gives lines their priority in systemd's journal, by a prefix such as <4>. It changes nothing that
-// goes elsewhere. The Go runtime prints a panic without a prefix, so the units make err the default priority.
+// goes elsewhere. A line without a prefix counts as information.
 package journal
 
 import (
@@ -11,9 +11,9 @@ import (
 	"syscall"
 )
 
-// Receives reports whether w is the stream that systemd has connected to the journal. The variable alone proves
+// receives reports whether w is the stream that systemd has connected to the journal. The variable alone proves
 // nothing, because a process with redirected output inherits it too.
-func Receives(w io.Writer) bool {
+func receives(w io.Writer) bool {
 	f, isFile := w.(*os.File)
 	stream := os.Getenv("JOURNAL_STREAM")
 	if !isFile || stream == "" {
@@ -28,28 +28,24 @@ func Receives(w io.Writer) bool {
 }
 
 // At returns a writer whose lines have the given level in the journal, or w itself if it leads elsewhere.
-// The writer is not safe for concurrent use.
-func At(w io.Writer, level slog.Leveler) io.Writer {
-	if !Receives(w) {
+// Each write must consist of whole lines.
+func At(w io.Writer, level slog.Level) io.Writer {
+	if !receives(w) {
 		return w
 	}
-	return &writer{out: w, level: level}
+	return writer{w, prefix(level)}
 }
 
 type writer struct {
 	out    io.Writer
-	level  slog.Leveler
-	inLine bool // the last write did not end its line
+	prefix string
 }
 
 // Write makes one write of its own, because the processes of a machine share the stream.
-func (w *writer) Write(text []byte) (int, error) {
+func (w writer) Write(text []byte) (int, error) {
 	var b []byte
 	for line := range bytes.Lines(text) {
-		if !w.inLine {
-			b = append(b, prefix(w.level.Level())...)
-		}
-		b, w.inLine = append(b, line...), line[len(line)-1] != '\n'
+		b = append(append(b, w.prefix...), line...)
 	}
 	if _, err := w.out.Write(b); err != nil {
 		return 0, err

@@ -18,7 +18,6 @@ import (
 	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/exporter"
-	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -272,7 +271,7 @@ func (m *machine) announce(ctx context.Context, proxy *conf.ProxyConfig) {
 	if proxy.Admin != "" {
 		text += ", status page at http://" + proxy.Admin + "/"
 	}
-	fmt.Fprintln(journal.At(m.out, slog.LevelInfo), text+supervise.DescribeTLS(m.plan.self, &proxy.Common))
+	fmt.Fprintln(m.out, text+supervise.DescribeTLS(m.plan.self, &proxy.Common))
 }
 
 func (m *machine) isReady(ctx context.Context) bool {

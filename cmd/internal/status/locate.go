@@ -64,7 +64,11 @@ func (o *Options) locate() (target, error) {
 	switch _, missing := os.Stat(o.File); {
 	case err == nil && !o.FileGiven:
 		access, err := state.Access(o.Dir)
-		return target{group: up.Group, state: state, access: access}, err
+		t := target{group: up.Group, state: state, access: access}
+		if proxies, _ := up.Configs[conf.ProxyConfig](o.Dir, conf.Proxy); len(proxies) > 0 {
+			t.proxyAdmin = proxies[0].Admin
+		}
+		return t, err
 	case o.DirGiven && err != nil:
 		return target{}, err
 	case o.FileGiven || !errors.Is(missing, fs.ErrNotExist):

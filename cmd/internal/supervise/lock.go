@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/cmd/internal/journal"
 	"holdfast/conf"
 )
 
@@ -64,7 +62,7 @@ func LockComponents(ctx context.Context, dir string, out io.Writer) (f *os.File,
 	name := filepath.Join(dir, componentsLock)
 	f, err = lock(ctx, name, 0)
 	if waited = errors.Is(err, errLocked); waited {
-		fmt.Fprintf(journal.At(out, slog.LevelInfo), "waiting for the previous group in %s to save its data and exit\n", dir)
+		fmt.Fprintf(out, "waiting for the previous group in %s to save its data and exit\n", dir)
 		f, err = lock(ctx, name, SaveWait)
 	}
 	if err != nil {

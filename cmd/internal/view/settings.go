@@ -2,10 +2,8 @@ package view
 
 import (
 	"context"
-	"encoding/json"
 
 	"holdfast/backend/client"
-	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -23,8 +21,8 @@ func Do(ctx context.Context, kind conf.Part, addr string, args ...string) (v res
 	return v, err
 }
 
-// SharedSettings returns the node's protocol.SharedSettingsField, or nil if it has not reported that.
-func (n Node) SharedSettings() (values map[string]string) {
-	_ = json.Unmarshal([]byte(n.info[protocol.SharedSettingsField]), &values) // 0.2.0 lacks the field
-	return values
-}
+// Outline returns what the node tells about its settings.
+func (n Node) Outline() conf.Outline { return conf.ParseOutline(n.info["holdfast_settings"]) }
+
+// SharedSettings returns the node's values that are not the default, or nil if it has not reported them.
+func (n Node) SharedSettings() map[string]string { return n.Outline().Values }

@@ -19,7 +19,6 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
-	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/election/verdict"
 )
@@ -40,7 +39,6 @@ type Node struct {
 	Keys     int64  // number of keys in all databases
 	Version  string // of Holdfast; "" for Redis and Valkey
 	Zone     string
-	Edits    string // see conf.ParseEdits
 	WaitsFor string // why the node cannot take its role in a group yet; "" if it can
 
 	DiskTrouble string // describes the node's failure to write a snapshot or its append-only file, or is ""
@@ -112,7 +110,7 @@ func (n *Node) fromInfo(info resp.Info) {
 	n.LinkUp = info["master_link_status"] == "up"
 	n.Replicas, _ = strconv.Atoi(info["connected_slaves"])
 	n.Version, n.Zone = info["holdfast_version"], info["availability_zone"]
-	n.WaitsFor, n.Edits = info["holdfast_waits_for"], info[conf.EditsField]
+	n.WaitsFor = info["holdfast_waits_for"]
 	if info["rdb_last_bgsave_status"] == "err" {
 		n.DiskTrouble = "its last save failed"
 	}

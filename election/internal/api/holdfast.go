@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/conf"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
 	"holdfast/election/internal/roster"
@@ -94,7 +95,10 @@ func (c *conn) watch(name string, description []string) {
 		return
 	}
 	from := &watcher{group: name, user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
-	s.watchers.edits.compare(s.History, name, from, description)
+	var said struct{ Settings json.RawMessage } // a token's proxy may write nothing into the history
+	if len(description) == 3 && from.Token == "" && json.Unmarshal([]byte(description[2]), &said) == nil {
+		s.History.Outlined(name, conf.Proxy, from.ID, from.Addr, string(said.Settings))
+	}
 	s.watchers.set(name, from, true)
 	defer s.watchers.set(name, from, false)
 	gone := make(chan struct{})

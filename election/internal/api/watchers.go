@@ -24,8 +24,6 @@ import (
 // watchers holds, for each group, the HOLDFAST WATCH connections of live proxies. Every proxy of the group keeps such
 // a connection to every sentinel.
 type watchers struct {
-	edits proxyEdits
-
 	mu      sync.Mutex
 	byGroup map[string]map[*watcher]bool
 	lists   map[string]roster.List // caches the result of Server.LiveProxies
@@ -45,6 +43,11 @@ var (
 	proxyID  = regexp.MustCompile(`^\w{1,40}$`)             // differs from the IDs of tokens, and from those that describeWatcher makes
 )
 
+const (
+	maxDescription = 16 << 10 // limits the JSON with which a proxy describes itself and its settings
+	maxMember      = 1200     // limits the part of it that raft replicates
+)
+
 // describeWatcher describes the sender of HOLDFAST WATCH by the arguments after the group's name.
 func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
 	p := group.Proxy{Version: protocol.SilentVersion, Addr: c.remoteHost(), Plain: c.tcp != nil && !netio.TLSStateOf(c.nc).HandshakeComplete}
@@ -54,7 +57,8 @@ func (c *conn) describeWatcher(args []string) (group.Proxy, error) {
 	}
 	switch {
 	case len(args) == 3:
-		if len(args[2]) > protocol.MaxDescription || json.Unmarshal([]byte(args[2]), &p.ProxyMember) != nil || !proxyID.MatchString(p.ID) {
+		if len(args[2]) > maxDescription || json.Unmarshal([]byte(args[2]), &p.ProxyMember) != nil ||
+			!proxyID.MatchString(p.ID) || len(p.Zone+p.Machine) > maxMember {
 			return p, errors.New("ERR invalid description of a proxy: expected a short JSON object whose id is one word")
 		}
 	case len(args) == 0 && c.knowsVersions, c.bearer.Token != "":

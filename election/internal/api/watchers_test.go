@@ -52,7 +52,7 @@ func TestProxiesAreListedByVersion(t *testing.T) {
 	if got := s.LiveProxies("many").InfoLines("many", "0.3.0")[0]; !strings.Contains(got, "count=100,") || len(strings.Fields(got)) != 16 {
 		t.Errorf("100 proxies are listed as %q", got)
 	}
-	for _, bad := range []string{"", "{}", `{"id":"app.1/a"}`, `{"id":"a","zone":"` + strings.Repeat("z", protocol.MaxDescription) + `"}`} {
+	for _, bad := range []string{"", "{}", `{"id":"app.1/a"}`, `{"id":"a","zone":"` + strings.Repeat("z", maxMember+1) + `"}`} {
 		if _, err := connect(s, "10.0.0.7", true).describeWatcher([]string{"0.3.0", "a:1", bad}); err == nil {
 			t.Errorf("the description %q is accepted", bad)
 		}

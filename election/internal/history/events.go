@@ -31,7 +31,7 @@ const (
 func (l *Log) Add(name string, e Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.At = e.At.UTC().Truncate(time.Millisecond)
+	e.At = e.At.UTC()
 	all := l.content.Events[name]
 	if slices.Contains(all, e) {
 		return
@@ -40,6 +40,10 @@ func (l *Log) Add(name string, e Event) {
 	slices.SortStableFunc(all, func(a, b Event) int { return a.At.Compare(b.At) })
 	all = limit(all, keptOfSubject, func(o Event) bool { return o.Kind == e.Kind && o.Subject == e.Subject })
 	l.content.Events[name] = limit(all, keptOfKind, func(o Event) bool { return o.Kind == e.Kind })
+	l.saveSoon()
+}
+
+func (l *Log) saveSoon() {
 	select {
 	case l.minor <- struct{}{}:
 	default:
@@ -65,10 +69,25 @@ func (l *Log) Events(name string) []Event {
 	return append([]Event{}, l.content.Events[name]...)
 }
 
-// AddEdits records a component's conf.Settings.Edits.
-func (l *Log) AddEdits(name, component, edits string) {
-	for at, text := range conf.ParseEdits(edits) {
-		l.Add(name, Event{At: at, Kind: "setting", Subject: component, Text: text})
+// keptOutlines limits the components of a group whose settings are remembered, because proxies come and go.
+const keptOutlines = 256
+
+// Outlined records the changes in the conf.Outline of a component, whose id outlasts its restarts.
+func (l *Log) Outlined(name string, part conf.Part, id, addr, outline string) {
+	l.mu.Lock()
+	was := l.content.Outlines[name][id]
+	if outline == "" || outline == was {
+		l.mu.Unlock()
+		return
+	}
+	if n := len(l.content.Outlines[name]); n == 0 || n > keptOutlines {
+		l.content.Outlines[name] = map[string]string{} // the nodes and this sentinel soon tell theirs again
+	}
+	l.content.Outlines[name][id] = outline
+	l.mu.Unlock()
+	l.saveSoon()
+	for _, e := range conf.ParseOutline(outline).Since(part, conf.ParseOutline(was)) {
+		l.Add(name, Event{At: e.At, Kind: "setting", Subject: part.String() + " " + addr, Text: e.Text})
 	}
 }
 
@@ -99,6 +118,10 @@ func describe(g *group.Group, e group.Event, add func(kind, subject, text string
 		add("node", net.JoinHostPort(words[2], words[3]), "restarted")
 	case "+set": // the event hides a password
 		add("setting", "group", strings.ToLower(words[4])+" set to "+words[5])
+	case "+zone-degraded":
+		add("write-acks", "", "no copy outside the master's zone")
+	case "-zone-degraded":
+		add("write-acks", "", "a copy outside the master's zone again")
 	case "+floating-address":
 		add("floating-address", words[1], fmt.Sprintf("given to %s (%s)", cmp.Or(g.Floating.Holder, "no machine"), why))
 	}

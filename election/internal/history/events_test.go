@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
 
@@ -40,5 +41,20 @@ func TestEventsSurviveFloodsRestartsAndReplays(t *testing.T) {
 			t.Fatalf("got %d events: %q", len(got), got)
 		}
 		apply(l)
+	}
+}
+
+func TestSettingChangedWhileTheSentinelWasDown(t *testing.T) {
+	dir := t.TempDir()
+	var got []Event
+	for i, value := range []string{"1", "2", "2"} {
+		l := Open(dir, slog.New(slog.DiscardHandler))
+		l.Outlined("g", conf.Node, "a", "a", "") // the node is loading
+		l.Outlined("g", conf.Node, "a", "a", conf.Outline{Started: start.AddDate(0, 0, i), Values: map[string]string{"hz": value}}.String())
+		got = l.Events("g")
+		l.Close()
+	}
+	if want := []Event{{At: start.AddDate(0, 0, 1).UTC(), Kind: "setting", Subject: "node a", Text: "hz set to 2"}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -20,10 +20,11 @@ const version = 1
 
 // content is the JSON structure of the file.
 type content struct {
-	Version   int                `json:"version"`
-	Groups    map[string]Summary `json:"groups"`
-	Failovers []Failover         `json:"failovers"`        // oldest first
-	Events    map[string][]Event `json:"events,omitempty"` // by group, oldest first; 0.2.0 drops them
+	Version   int                          `json:"version"`
+	Groups    map[string]Summary           `json:"groups"`
+	Failovers []Failover                   `json:"failovers"`          // oldest first
+	Events    map[string][]Event           `json:"events,omitempty"`   // by group, oldest first; 0.2.0 drops them
+	Outlines  map[string]map[string]string `json:"settings,omitempty"` // by group and component; see Outlined
 }
 
 // Open reads the failover history in dir. If the file cannot be read, it logs a warning and starts
@@ -52,6 +53,9 @@ func Open(dir string, log *slog.Logger) *Log {
 	}
 	if l.content.Events == nil {
 		l.content.Events = map[string][]Event{}
+	}
+	if l.content.Outlines == nil {
+		l.content.Outlines = map[string]map[string]string{}
 	}
 	go l.write()
 	return l

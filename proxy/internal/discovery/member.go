@@ -42,9 +42,6 @@ func (s *Source) watchArgs(capabilities []string, localHost string) []string {
 			protocol.ProxyMember
 			Settings conf.Outline `json:"settings"`
 		}{s.Member, conf.OutlineOf(s.cfg)})
-		if len(member) > protocol.MaxDescription {
-			member, _ = json.Marshal(s.Member)
-		}
 		args = append(args, string(member))
 	}
 	return args
