@@ -27,7 +27,7 @@ type Outline struct {
 // Edit is a change of one setting.
 type Edit struct {
 	At   time.Time `json:"at"`
-	Text string    `json:"text"` // begins with the setting's name
+	Text string    `json:"text"`
 }
 
 // keptEdits limits the changes that a process remembers until the sentinels have read them.
@@ -66,16 +66,16 @@ func (o Outline) set(d *Directive, text string) {
 	}
 }
 
-// edit describes a change of d to the value that it has in o.
-func (o Outline) edit(d *Directive, at time.Time) Edit {
+// describe words a change of d to the value that it has in o.
+func (o Outline) describe(d *Directive) string {
 	value, isSet := o.Values[d.Name]
 	if !isSet {
 		value = d.DefaultText()
 	}
 	if value == "" || !plainValue.MatchString(value) {
-		return Edit{at, d.Name + " changed"}
+		return d.Name + " changed"
 	}
-	return Edit{at, d.Name + " set to " + value}
+	return d.Name + " set to " + value
 }
 
 // Since returns o's edits, and what the restart has changed if was describes an earlier process of the component.
@@ -87,7 +87,7 @@ func (o Outline) Since(part Part, was Outline) []Edit {
 	for _, d := range Directives(part) {
 		edited := func(e Edit) bool { return strings.HasPrefix(e.Text, d.Name+" ") }
 		if o.Values[d.Name] != was.Values[d.Name] && !slices.ContainsFunc(o.Edits, edited) {
-			all = append(all, o.edit(d, o.Started))
+			all = append(all, Edit{o.Started, "started with " + o.describe(d)})
 		}
 	}
 	return append(all, o.Edits...)
@@ -122,7 +122,7 @@ func (s *Settings[C]) Outline() string {
 func (s *Settings[C]) noteEdit(d *Directive, text string) {
 	if o := ParseOutline(s.Outline()); o.Values != nil && isOutlined(d) {
 		o.set(d, text)
-		o.Edits = append(o.Edits[max(0, len(o.Edits)+1-keptEdits):], o.edit(d, time.Now().UTC()))
+		o.Edits = append(o.Edits[max(0, len(o.Edits)+1-keptEdits):], Edit{time.Now().UTC(), o.describe(d)})
 		s.outline.Store(o.String())
 	}
 }

@@ -21,7 +21,7 @@ func TestEveryTextIsConfidentialOrKnownToBePublic(t *testing.T) {
 		a, b := Outline{Values: map[string]string{}}, Outline{Values: map[string]string{}}
 		a.set(d, "planted")
 		b.set(d, "other")
-		if isText && strings.Contains(a.String()+a.edit(d, a.Started).Text, "planted") || d.Confidential() != (a.String() == b.String()) {
+		if isText && strings.Contains(a.String()+a.describe(d), "planted") || d.Confidential() != (a.String() == b.String()) {
 			t.Errorf("the outlines of two values of %s are %v and %v", d.Name, a, b)
 		}
 	}
@@ -49,7 +49,7 @@ func TestOutlineTellsEditsAndWhatARestartChanged(t *testing.T) {
 		got = append(got, e.Text)
 	}
 	slices.Sort(got)
-	if want := []string{"dbfilename changed", "hz set to 20", "hz set to 30", "list-compress-depth set to 2", "maxmemory set to 0"}; !slices.Equal(got, want) {
+	if want := []string{"hz set to 20", "hz set to 30", "started with dbfilename changed", "started with list-compress-depth set to 2", "started with maxmemory set to 0"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -18,7 +17,7 @@ const proxyFile = "/etc/holdfast/proxy.toml"
 
 func statusCommand() *cobra.Command {
 	var wait time.Duration
-	var history, asJSON bool
+	var history bool
 	cmd := &cobra.Command{
 		Use:   "status [ADDR]",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
@@ -58,13 +57,12 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 	f := cmd.Flags()
 	f.DurationVar(&wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	f.BoolVar(&history, "history", false, "list the group's last events")
-	f.BoolVar(&asJSON, "json", false, "print the history as JSON")
 	runOnGroup(cmd, true, func(o status.Options, _ []string) error {
 		switch o.Wait = wait; {
-		case asJSON && !history || history && wait > 0:
-			return seeHelp(cmd, errors.New("--json works only with --history, and --wait only without it"))
+		case history && wait > 0:
+			return seeHelp(cmd, errors.New("--wait does not work with --history"))
 		case history:
-			return printHistory(cmd, o, asJSON)
+			return status.History(cmd.Context(), o, cmd.OutOrStdout())
 		}
 		return status.Run(cmd.Context(), o, cmd.OutOrStdout())
 	})
@@ -96,18 +94,6 @@ func runOnGroup(cmd *cobra.Command, byAddress bool, run func(o status.Options, a
 		}
 		return err
 	}
-}
-
-func printHistory(cmd *cobra.Command, o status.Options, asJSON bool) error {
-	h, err := status.History(cmd.Context(), o)
-	if err != nil {
-		return err
-	}
-	if asJSON {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(h)
-	}
-	h.Print(cmd.OutOrStdout())
-	return nil
 }
 
 // selectGroup completes o with what the flags have resolved.

@@ -14,25 +14,25 @@ import (
 	"holdfast/cmd/internal/view"
 )
 
-// History is the merged history of a group. Scripts depend on the JSON names.
+// History is the merged history of a group.
 type History struct {
-	Group   string   `json:"group"`
-	Events  []Event  `json:"events"`            // oldest first
-	Missing []string `json:"missing,omitempty"` // the sentinels whose events may be missing, and why
+	Events  []Event  // oldest first
+	Missing []string // the sentinels whose events may be missing, and why
 }
 
 // Event is an entry of the history. Package history of the sentinel describes the fields.
 type Event struct {
-	At      time.Time `json:"at"`
-	Kind    string    `json:"kind"`
-	Subject string    `json:"subject,omitempty"`
-	Text    string    `json:"text"`
-	SeenBy  []string  `json:"seen_by,omitempty"` // the sentinels that have observed it; empty for a certain fact
+	At      time.Time
+	Kind    string
+	Subject string
+	Text    string
+	Seen    bool
+	SeenBy  []string // the sentinels that have observed it; empty for a certain fact
 }
 
 // AskHistory merges what the sentinels and nodes remember.
 func AskHistory(ctx context.Context, g *view.Group) History {
-	h, all := History{Group: g.Name}, []Event{}
+	h, all := History{}, []Event{}
 	for _, s := range g.Sentinels {
 		err := s.Err
 		if slices.Contains(g.Answering(), s.Addr) {
@@ -63,10 +63,7 @@ func appendEvents(ctx context.Context, all []Event, sentinel, group string) ([]E
 		}
 		all = append(all, Event{At: f.Ended, Kind: "failover", Text: text})
 	}
-	var told []struct {
-		Event
-		Seen bool
-	}
+	var told []Event
 	err := view.AskJSON(ctx, sentinel, &told, "HOLDFAST", "FAILOVERS", group, "EVENTS")
 	if err != nil && strings.Contains(err.Error(), "wrong number of arguments") {
 		return all, errors.New("up to 0.2.0 it records only failovers")
@@ -75,7 +72,7 @@ func appendEvents(ctx context.Context, all []Event, sentinel, group string) ([]E
 		if e.Seen {
 			e.SeenBy = []string{sentinel}
 		}
-		all = append(all, e.Event)
+		all = append(all, e)
 	}
 	return all, err
 }

@@ -11,19 +11,21 @@ import (
 	"holdfast/cmd/internal/incident"
 )
 
-// History returns the last events of the group that o selects.
-func History(ctx context.Context, o Options) (h incident.History, _ error) {
+// History prints the last events of the group that o selects.
+func History(ctx context.Context, o Options, w io.Writer) error {
 	ctx, g, err := Components(ctx, o)
 	if err != nil {
-		return h, err
+		return err
 	}
 	if len(g.Sentinels) == 0 {
-		return h, errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379")
+		return errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379")
 	}
-	if h = incident.AskHistory(ctx, g); len(h.Events) == 0 && g.Err != nil {
-		return h, fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err)
+	h := incident.AskHistory(ctx, g)
+	if len(h.Events) == 0 && g.Err != nil {
+		return fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err)
 	}
-	return h, nil
+	h.Print(w)
+	return nil
 }
 
 // Gather adds to r what it can learn about the group that o selects. It fails only if it finds no configuration.

@@ -54,7 +54,7 @@ func TestSettingChangedWhileTheSentinelWasDown(t *testing.T) {
 		got = l.Events("g")
 		l.Close()
 	}
-	if want := []Event{{At: start.AddDate(0, 0, 1).UTC(), Kind: "setting", Subject: "node a", Text: "hz set to 2"}}; !slices.Equal(got, want) {
+	if want := []Event{{At: start.AddDate(0, 0, 1).UTC(), Kind: "setting", Subject: "node a", Text: "started with hz set to 2"}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

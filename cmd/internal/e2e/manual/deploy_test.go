@@ -187,6 +187,10 @@ func TestRoutineChanges(t *testing.T) {
 		c.expect("maxmemory-policy allkeys-lru", "-p 6379 config get maxmemory-policy")
 		wants(t, c.run("holdfast cli -p 26379 sentinel master mymaster"), "write-acks-policy\nstrict")
 		c.expect("hahahahah", "--user app -a APP_PASSWORD get abc")
+
+		wants(t, s.do(docpage.Procedure(t, "operations.md", "After an incident")), "SENTINEL FAILOVER was called",
+			"10.0.0.2:6379: restarted", "loglevel set to verbose", "write-acks-policy set to strict", "password changed", "wrote holdfast-report-")
+		a.run("tar -xOf holdfast-report-* >report; grep -q used_memory report; if grep -F -e '" + old + "' -e APP_PASSWORD -e PRIVATE report; then false; fi")
 	})
 }
 

@@ -85,7 +85,7 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 			}
 			inspect := func(file string, wanted []string) error {
 				archive, shown := filepath.Join(t.TempDir(), "report.tar.gz"), ""
-				for _, tool := range [][]string{{"config"}, {"config", "--json"}, {"status", "--history"}, {"status", "--history", "--json"}, {"report", "-o", archive}, {"report", "-o", archive}} {
+				for _, tool := range [][]string{{"config"}, {"config", "--json"}, {"status", "--history"}, {"report", "-o", archive}, {"report", "-o", archive}} {
 					shown += run(append(tool, "--file", file, "--auth-pass", planted, "--sentinel-pass", planted)...)
 				}
 				shown += harness.MustRun(t, "tar", "-xOf", archive)
@@ -118,6 +118,10 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 			do(sentinel, "OK", "SENTINEL", "CONFIG", "SET", "sentinel-pass", planted+"-2")
 			do(sentinel, "sentinel-pass changed", "HOLDFAST", "FAILOVERS", "mymaster", "EVENTS")
 			check(proxy.File, wanted...)
+
+			proxy.Kill()
+			proxy = startPlanted(t, conf.Proxy, byFlag, "group mymaster", "sentinels "+harness.Local(sentinel.Port), fmt.Sprint("port ", proxy.Port), "timeout 77")
+			do(sentinel, "started with timeout set to 77", "HOLDFAST", "FAILOVERS", "mymaster", "EVENTS")
 
 			node.Kill()
 			proxy.Kill()
