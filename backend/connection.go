@@ -119,7 +119,7 @@ func reset(s *session, x *commands.Ctx) {
 	s.unwatch()
 	s.unsubscribeAll()
 	s.untrack()
-	delete(s.node.clients.monitors, s)
+	s.endMonitor()
 	s.db, s.proto, x.Proto, s.name, s.replyMode = 0, 2, 2, "", replyOn
 	s.noEvict, s.noTouch = false, false
 	s.logOut()

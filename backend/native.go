@@ -140,6 +140,11 @@ func settingsReport(n *Node) []byte {
 		settings[protocol.DefaultUserField] = "off"
 	}
 	n.pause.report().AddTo(settings)
+	for m := range n.clients.monitors {
+		if m.native {
+			settings[protocol.MonitoredField] = "yes"
+		}
+	}
 	return settings.AppendTo(nil)
 }
 

@@ -51,8 +51,8 @@ func withSender(line string, from protocol.Sender, cmd string) string {
 	return strings.Join(fields, " ")
 }
 
-// isHousekeeping reports whether a monitor at an endpoint is spared a command: a replicated one, which the master has
-// shown, or one with which components and tools log in to a node and check on it.
+// isHousekeeping reports whether a monitor at an endpoint is spared a command: one with which components and tools
+// log in to a node and check on it.
 func (s *session) isHousekeeping(c *command.Command) bool {
-	return s == &s.node.origin || !s.native && (c.Has(command.NoAuth) || c.Name == "ping" || c.Name == "info" || c.Name == "role")
+	return !s.native && (c.Has(command.NoAuth) || c.Name == "ping" || c.Name == "info" || c.Name == "role")
 }

@@ -41,7 +41,16 @@ func monitor(s *session, x *commands.Ctx) {
 		return
 	}
 	s.node.clients.monitors[s] = struct{}{}
+	reportSettings(s.node)
 	x.OK()
+}
+
+// endMonitor ends the client's MONITOR, if any, and tells the proxies, which may then read at replicas again.
+func (s *session) endMonitor() {
+	if _, monitors := s.node.clients.monitors[s]; monitors {
+		delete(s.node.clients.monitors, s)
+		reportSettings(s.node)
+	}
 }
 
 // feedMonitors sends a command to MONITOR clients in Redis's format. It omits the handshake commands

@@ -245,7 +245,7 @@ func (s *session) forget() {
 	s.endMulti()
 	n.clients.proxies.Remove(s.enlisted)
 	delete(n.clients.all, s.id)
-	delete(n.clients.monitors, s)
+	s.endMonitor()
 	delete(n.scripts.stalled, s)
 	delete(n.pause.stalled, s)
 }

@@ -14,13 +14,14 @@ type Draining interface {
 // that the kernel does not accept. If earlier output is still unsent, Send returns false, which
 // guarantees that no part of p was sent. If the write fails, the connection is closed and
 // Session.Closed runs before Send returns.
-func (c *Conn) Send(p []byte) bool { return c.send(p, false) }
+func (c *Conn) Send(p []byte) bool { return c.SendBehind(nil, p, false) }
 
 // Lend is like Send, but queues the unsent part of p without copying it. The caller must not change p
 // until Untaken has returned 0 or the connection has accepted another Send or Lend.
-func (c *Conn) Lend(p []byte) bool { return c.send(p, true) }
+func (c *Conn) Lend(p []byte) bool { return c.SendBehind(nil, p, true) }
 
-func (c *Conn) send(p []byte, borrow bool) bool {
+// SendBehind is like Send, or like Lend if borrow is set, and puts head before p. Without TLS, both share a system call.
+func (c *Conn) SendBehind(head, p []byte, borrow bool) bool {
 	if c.closed || c.closing || c.Unsent() > 0 {
 		c.refusedSend = true
 		return false
@@ -28,7 +29,14 @@ func (c *Conn) send(p []byte, borrow bool) bool {
 	c.loop.enter()
 	defer c.loop.leave()
 	c.loop.aboutToWrite()
-	if rest := p[c.write(p):]; borrow && len(rest) > 0 {
+	var written int
+	if len(head) == 0 {
+		written = c.write(p)
+	} else {
+		written = c.writeVector([][]byte{head, p})
+		c.sending.addCopy(head[min(written, len(head)):])
+	}
+	if rest := p[max(written-len(head), 0):]; borrow && len(rest) > 0 {
 		c.sending.add(rest, nil)
 	} else {
 		c.sending.addCopy(rest)

@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"encoding/hex"
 	"net/url"
 	"strconv"
 	"strings"
@@ -16,6 +17,9 @@ import (
 
 // MaxSenders bounds the numbers of senders on a connection. 0 stands for the proxy.
 const MaxSenders = 1 << 15
+
+// MonitoredField is present in a reply to SETTINGS while a client of a proxy runs MONITOR at the master.
+const MonitoredField = "monitored"
 
 // Sender describes a client of a proxy.
 type Sender struct {
@@ -49,7 +53,14 @@ func (s Sender) appendFields(b []byte) []byte {
 const maxSenderField = 256
 
 func appendEscaped(b []byte, text string) []byte {
-	return append(b, url.PathEscape(text[:min(len(text), maxSenderField)])...)
+	for _, c := range []byte(text[:min(len(text), maxSenderField)]) {
+		if c <= ' ' || c == '%' {
+			b = hex.AppendEncode(append(b, '%'), []byte{c})
+		} else {
+			b = append(b, c)
+		}
+	}
+	return b
 }
 
 func parseSender(text string) (s Sender) {

@@ -38,7 +38,6 @@ type client struct {
 	lookup      *streamLookup    // finds the stream IDs that $ stands for in the current XREAD; usually nil
 	reserved    *streamLookup    // early lookup of the stream IDs that "$" stands for, for an XREAD that still waits in the input buffer; usually nil
 	undescribed *undescribed     // the latest command that the master could not describe; usually nil
-	taps        *groupMonitor    // nil unless the client monitors a group
 	lastCommand *command.Command // the most recent command; nil if it was unknown or there was none
 
 	connectedAt        uint32

@@ -30,7 +30,7 @@ func (s *session) clientSetName(args [][]byte) []byte {
 	if err := command.CheckClientName(args[2]); err != nil {
 		return appendError(err.Error())
 	}
-	s.Name = string(args[2])
+	s.Name, s.numbers = string(args[2]), s.numbers[:0]
 	return ok
 }
 
@@ -46,6 +46,7 @@ func (s *session) clientSetInfo(args [][]byte) []byte {
 	default:
 		s.LibVersion = string(args[3])
 	}
+	s.numbers = s.numbers[:0]
 	return ok
 }
 

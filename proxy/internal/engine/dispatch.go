@@ -124,7 +124,7 @@ func (c *client) dispatchTo(sh *shard, cmd *command.Command, args [][]byte, fram
 	state := route.State{InMulti: c.tx.inMulti, HasDedicated: c.dedicated != nil, Policy: eng.policy}
 	if c.current != nil {
 		state.PendingAt = c.current.target()
-	} else if eng.masterOnly.active(eng) {
+	} else if sh.needsMaster() {
 		state.Policy = route.MasterOnly
 	}
 	switch route.Choose(k, state) {
@@ -214,7 +214,7 @@ func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame [
 		}
 	} else {
 		if !c.reads.replicaChecked {
-			c.reads.replicaChecked = nq.takesReads(c.loop.engine.policy == route.ReplicaOnly)
+			c.reads.replicaChecked = nq.takesReads(c.loop.engine.policy == route.ReplicaOnly) && !pool.shard.needsMaster()
 		}
 		if !c.reads.replicaChecked || !nq.isFresh(&c.reads, &needs) {
 			return false

@@ -116,6 +116,8 @@ func New(s Shared) *Engine {
 	eng.peers.Answer = func(q peers.Question) string { return eng.partAfterArrivals(q, nil) }
 	eng.peers.Budget = func() int64 { return eng.clientBudgets()[processBudget] / 4 } // merging makes three copies
 	s.Settings.OnChange, s.Settings.OnPause = eng.applySettings, eng.notePause
+	s.Settings.OnMonitor = eng.masterOnly.groupMonitor.note
+	s.Settings.OnUnsubscribed = func() { eng.masterOnly.groupMonitor.loseReports(eng.clock) }
 	return eng
 }
 

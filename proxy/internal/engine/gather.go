@@ -32,6 +32,7 @@ func init() {
 		"client|list":    {part: listPart, merge: mergeList},
 		"client|kill":    {part: killPart, merge: mergeKill},
 		"client|unblock": {part: unblockPart, merge: mergeUnblock},
+		"monitor":        {part: monitorPart},
 		"info":           {part: countPart},
 		"slowlog|get":    {part: usagePart}, // see gatherAs
 	}

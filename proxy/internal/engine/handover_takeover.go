@@ -20,6 +20,9 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
 	}
 	eng.counters.store(w.Counters)
 	eng.scripts.Restore(w.Scripts)
+	if w.Monitored {
+		eng.masterOnly.groupMonitor.expect(eng.clock)
+	}
 	if w.PausedMS > 0 {
 		eng.masterOnly.pausedUntil.Store(eng.clock.elapsed() + w.PausedMS)
 		eng.masterOnly.writePause.until.Store(eng.clock.elapsed() + w.PausedMS)

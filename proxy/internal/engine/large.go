@@ -31,12 +31,17 @@ func retainLarge(e *entry, frame []byte) *largeRequest {
 	return &largeRequest{buffer, buffer}
 }
 
-// write sends the frames of a batch, and reports whether the connection has accepted them.
-func (qc *queueConn) write(b batch) bool {
-	if b.large == nil {
+// write sends the frames of a batch behind its notices, if any, and reports whether the connection has accepted them.
+func (qc *queueConn) write(notices []byte, b batch) bool {
+	switch l := qc.nodeQueue.loop; {
+	case b.large == nil && len(notices) == 0:
 		return len(b.frames) == 0 || qc.nc.Send(b.frames)
-	}
-	if !qc.nc.Lend(b.large.frame) {
+	case b.large == nil && len(b.frames) <= maxJoined:
+		l.notice = append(notices, b.frames...)
+		return qc.nc.Send(l.notice)
+	case b.large == nil:
+		return qc.nc.SendBehind(notices, b.frames, false)
+	case !qc.nc.SendBehind(notices, b.large.frame, true):
 		return false
 	}
 	qc.lent = b.large

@@ -47,14 +47,16 @@ type loop struct {
 	learner learner
 	server  serverIdentity // empty until a master has answered HELLO
 
-	memory    memoryAudit
-	meter     meter
-	stats     stats
-	scratch   []byte              // reusable buffer for requests that the proxy encodes
-	pipelines []protocol.Pipeline // reused for each HOLDFAST PIPELINES, as is notice
-	notice    []byte
-	parser    resp.Requests      // parses a queued request again when its reply arrives
-	buckets   []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
+	memory        memoryAudit
+	meter         meter
+	stats         stats
+	scratch       []byte              // reusable buffer for requests that the proxy encodes
+	pipelines     []protocol.Pipeline // reused for each HOLDFAST PIPELINES, as is notice
+	notice        []byte
+	introductions []byte             // scratch space of senderNotices
+	numberings    uint64             // the latest senderNotices.numbering
+	parser        resp.Requests      // parses a queued request again when its reply arrives
+	buckets       []freshness.Bucket // reusable buffer in which bucketsIn collects the hash buckets of a request's keys
 
 	scriptParser resp.Requests // parses a request that may name scripts when it is queued
 }

@@ -14,25 +14,28 @@ import (
 // proxy runs MONITOR, CLIENT PAUSE is in effect, or a reload is moving the clients to a new proxy
 // process.
 type masterOnly struct {
-	monitors    atomic.Int32
-	tapped      atomic.Int32  // how many of the monitors also see the replicas (groupMonitor)
-	pausedUntil atomic.Uint64 // when CLIENT PAUSE ends, in ms on the proxy's clock; 0 if never paused or after UNPAUSE
-	writePause  writePause
-	groupPause  groupPause
+	monitors     atomic.Int32
+	pausedUntil  atomic.Uint64 // when CLIENT PAUSE ends, in ms on the proxy's clock; 0 if never paused or after UNPAUSE
+	writePause   writePause
+	groupPause   groupPause
+	groupMonitor groupMonitor
 
 	otherProcess atomic.Bool // a reload is in progress, and the other proxy process also has clients
 }
 
-// seesAll reports whether PING and aborted transactions must go to the master now.
-func (m *masterOnly) seesAll(eng *Engine) bool { return m.monitors.Load() > 0 || m.active(eng) }
-
-// active reports whether reads must go to the master now.
+// active reports whether reads and PING must go to the master now.
 func (m *masterOnly) active(eng *Engine) bool {
-	if m.monitors.Load() > m.tapped.Load() || m.otherProcess.Load() {
+	if m.monitors.Load() > 0 || m.otherProcess.Load() {
 		return true
 	}
 	until := m.pausedUntil.Load()
 	return until > 0 && eng.clock.elapsed() < until
+}
+
+// needsMaster is masterOnly.active, and also heeds the monitors at other proxies while the group has a master.
+func (sh *shard) needsMaster() bool {
+	eng := sh.loop.engine
+	return eng.masterOnly.active(eng) || eng.masterOnly.groupMonitor.active(eng.clock) && sh.serves
 }
 
 var (
@@ -102,13 +105,8 @@ func (c *client) noteMonitor(does bool) {
 	c.monitors = does
 	if does {
 		c.loop.engine.masterOnly.monitors.Add(1)
-		if c.loop.anyShard().isGroup() {
-			c.taps = newGroupMonitor(c)
-		}
 	} else {
 		c.loop.engine.masterOnly.monitors.Add(-1)
 		c.loop.cluster.endMonitor(c)
-		c.taps.close()
-		c.taps = nil
 	}
 }

@@ -74,14 +74,11 @@ func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *
 	if !c.claim() {
 		return
 	}
-	nq, muted := c.dedicated, c.muted()
+	nq := c.dedicated
 	nq.beginChange()
-	x := &extra{onReply: func(reply []byte) ([]byte, bool) {
-		nq.noteSetting(cmd, request, on, to, reply)
-		return nil, cmd.Name == "monitor" && !muted && c.taps.delayOK()
-	}}
+	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
 	c.loop.stats.countRequest(nq, route.MasterRead)
-	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: muted}, request)
+	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
 }
 
 // noteSetting records the node's reply to MONITOR, CLIENT NO-TOUCH or CLIENT TRACKING. to is the REDIRECT target.

@@ -268,7 +268,7 @@ func (t *transaction) end() {
 // BUSY error and monitors see the attempt.
 func (t *transaction) execAborted() bool {
 	c := t.client
-	nq, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.loop.engine.masterOnly.seesAll(c.loop.engine)
+	nq, asks := c.pinnedPool().master, c.pinnedPool().shard.busyMaster() != nil || c.pinnedPool().shard.needsMaster()
 	if asks && c.pendingOutside(nq) {
 		return false
 	}

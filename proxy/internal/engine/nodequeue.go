@@ -47,9 +47,8 @@ type nodeQueue struct {
 	rights     login.Comparison // used only for a replica
 
 	// The subscriptions (pubsub_restore.go).
-	mirror    *mirror       // non-nil if the owner has subscriptions, tracking or similar state on the node
-	broadcast *broadcast    // non-nil if subscribers share this node queue
-	tapOf     *groupMonitor // non-nil if the connection only monitors a replica
+	mirror    *mirror    // non-nil if the owner has subscriptions, tracking or similar state on the node
+	broadcast *broadcast // non-nil if subscribers share this node queue
 	restorer  subscriber.Restorer
 	awaited   awaited
 }
@@ -137,9 +136,9 @@ func (nq *nodeQueue) send() {
 	if most > 0 && nq.fifo.inFlight() == 0 { // all earlier requests are answered, so the replication position qc.position includes their writes
 		qc.link.Unchanged(qc.position)
 	}
-	for notice := qc.senders.appendTo(qc.notices.next(qc, most), nq, most); most > 0 && nq.conn == qc && nq.fifo.hasUnsent(); notice = nil {
+	for notice := qc.noticesFor(most); most > 0 && nq.conn == qc && nq.fifo.hasUnsent(); notice = nil {
 		b := nq.fifo.markSent(most) // mark the requests as sent before writing, because a failed write handles the connection's loss at once
-		if !qc.notices.write(qc, notice, b) {
+		if !qc.write(notice, b) {
 			nq.fifo.unmarkSent(b) // queueConn.Drained retries when the socket accepts data again
 			return
 		}

@@ -11,8 +11,8 @@ const (
 	// noticeInterval is the number of replies after which a notice is sent even without a pipeline. It
 	// lets the master drop its copies of those replies.
 	noticeInterval = 64
-	// maxJoined is the size of the largest batch that is copied to share one write with a notice.
-	maxJoined = 32 << 10
+	// maxJoined is the size of the largest batch that is copied behind its notices, to share their TLS record.
+	maxJoined = 16 << 10
 )
 
 // pipelineNotices sends HOLDFAST PIPELINES on one connection.
@@ -20,48 +20,36 @@ type pipelineNotices struct {
 	checked  bool   // wanted has been determined
 	wanted   bool   // the node is a master that knows the notice
 	answered uint64 // fifo.answered at the last notice
-	offered  bool   // next has just returned a notice
 	sent     bool   // the node has had a notice, and so keeps replies
 }
 
-// next returns the notice for the next n unsent entries of qc's queue, or nil if none is needed.
-func (p *pipelineNotices) next(qc *queueConn, n int) []byte {
+// noticesFor returns the notices of both kinds for the next n unsent entries. They count as sent, so it makes none
+// while the socket would refuse them.
+func (qc *queueConn) noticesFor(n int) []byte {
+	if n == 0 || qc.nc.Unsent() > 0 {
+		return nil
+	}
+	l := qc.nodeQueue.loop
+	l.notice = qc.senders.appendTo(qc.notices.appendTo(l.notice[:0], qc, n), qc.nodeQueue, n)
+	return l.notice
+}
+
+// appendTo appends the notice for the next n unsent entries of qc's queue, if one is needed.
+func (p *pipelineNotices) appendTo(b []byte, qc *queueConn, n int) []byte {
 	nq := qc.nodeQueue
-	p.offered = false
 	if !p.checked {
 		p.checked, p.wanted = true, qc.link.Numbered() && nq.leadsToMaster() && qc.hello.Can(protocol.CapPipelines)
 	}
-	if !p.wanted || n == 0 {
-		return nil
+	if !p.wanted {
+		return b
 	}
 	l := nq.loop
 	l.pipelines = appendPipelines(l.pipelines[:0], &nq.fifo, n)
 	if len(l.pipelines) == 0 && p.sent && nq.fifo.answered-p.answered < noticeInterval {
-		return nil
+		return b
 	}
-	p.offered = true
-	l.notice = protocol.Pipelines{Answered: nq.fifo.answered, List: l.pipelines}.AppendTo(l.notice[:0])
-	return l.notice
-}
-
-// write sends a batch behind the notices of both kinds, which may be nil. Its result is that of queueConn.write.
-func (p *pipelineNotices) write(qc *queueConn, notice []byte, b batch) bool {
-	if notice == nil {
-		return qc.write(b)
-	}
-	nq, joined := qc.nodeQueue, b.large == nil && len(b.frames) <= maxJoined
-	answered := nq.fifo.answered
-	if joined {
-		notice = append(notice, b.frames...)
-		nq.loop.notice = notice
-	}
-	if !qc.nc.Send(notice) {
-		return false
-	}
-	if qc.senders.unsent = nil; p.offered {
-		p.sent, p.answered = true, answered
-	}
-	return joined || qc.nodeQueue == nil || qc.write(b) // a failed write has requeued the batch already
+	p.sent, p.answered = true, nq.fifo.answered
+	return protocol.Pipelines{Answered: nq.fifo.answered, List: l.pipelines}.AppendTo(b)
 }
 
 // appendPipelines appends the pipelines among the next n unsent entries of q.

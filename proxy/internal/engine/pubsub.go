@@ -51,7 +51,7 @@ func (c *client) monitor(frame []byte) bool {
 		return false
 	}
 	if !c.monitors {
-		c.sendSetting(c.lastCommand, frame, true, nil)
+		announceMonitor(c, frame)
 	}
 	return true
 }
@@ -80,10 +80,8 @@ func (nq *nodeQueue) takeMessage(frame []byte) bool {
 			return true
 		}
 	case '+':
-		if nq.mirror.Monitoring && isMonitorLine(frame) {
-			if nq.owner != nil && !nq.owner.taps.starting() {
-				nq.deliverMessage(frame)
-			}
+		if nq.mirror.Monitoring && len(frame) > 1 && frame[1] >= '0' && frame[1] <= '9' {
+			nq.deliverMessage(frame)
 			return true
 		}
 	}

@@ -68,7 +68,7 @@ const (
 // that caused the message. It returns true if it delays the message until a replica has that write;
 // otherwise the caller delivers it.
 func (f *messageFence) intercept(c *client, frame []byte) bool {
-	if !f.isNeeded() || frame[0] == '+' { // '+' is MONITOR output, which shows a command before it has any effect
+	if !f.isNeeded() || frame[0] == '+' { // '+' is MONITOR output, during which the master serves all reads anyway
 		return false
 	}
 	f.noteArrival(c)

@@ -69,7 +69,8 @@ func (nq *nodeQueue) hasRefusableWrite(c *client, requests int) bool {
 // sendGuarded queues a PUBLISH or SPUBLISH of the given size by rule 2. It returns false if the request has to wait.
 func (c *client) sendGuarded(pool *queuePool, cmd *command.Command, args [][]byte, size int) bool {
 	nq, right := c.current, &pool.set.scripting
-	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || nq.hasSubscribers() || nq.changesSubscriptions()
+	noticed := c.loop.engine.masterOnly.monitors.Load() > 0 || c.loop.engine.masterOnly.groupMonitor.active(c.loop.engine.clock) ||
+		nq.hasSubscribers() || nq.changesSubscriptions()
 	if noticed || !nq.ready() || c.conn.UnreadBytes() < longPipeline*size || !cmd.ArityOK(len(args)) || !pool.mayRunGuard() {
 		return false
 	}

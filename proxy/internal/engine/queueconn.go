@@ -263,8 +263,6 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 	}
 	switch {
 	case frame[0] == '>' && qc.native && qc.takePush(frame):
-	case nq.tapOf != nil && isMonitorLine(frame):
-		nq.tapOf.forward(nq, frame)
 	case nq.mirror != nil && nq.takeMessage(frame):
 	case nq.broadcast != nil && nq.broadcast.takeMessage(frame):
 	case frame[0] == '>' && nq.set.key.tracker != nil:

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"cmp"
+	"net"
+	"net/netip"
 	"strconv"
 
 	"holdfast/backend/command"
@@ -13,17 +15,19 @@ import (
 // real client (protocol.Senders). It describes a client once, and from then on sends a small number for each run of that
 // client's requests. Asking afterwards would not do: a node does not read from a blocked link, and the client may be gone.
 type senderNotices struct {
-	wanted bool                  // the node knows the notices
-	known  map[int64]*introduced // by client ID
-	unsent []byte                // the introductions that the socket has not taken yet
+	wanted    bool   // the node knows the notices
+	numbering uint64 // identifies the current numbers among those of the loop's connections; 0 before the first notice
+	last      int    // the highest of these numbers
 }
 
-// introduced is a client's number on a connection, and the changeable part of what the node has been told.
-type introduced struct {
-	number                    int
-	name, libName, libVersion string
-	queues                    *queueSet // stands for the user
+// senderNumber stands for a client on one connection. A session drops its numbers when its description changes.
+type senderNumber struct {
+	numbering uint64
+	number    int
 }
+
+// maxSenderNumbers bounds a session's numbers, most of which may be for connections that it no longer uses.
+const maxSenderNumbers = 16
 
 // origin says who has caused a request.
 type origin struct {
@@ -41,7 +45,7 @@ func (e *entry) origin() origin {
 var helloCommand, setNameCommand = command.Named("hello"), command.Named("client|setname")
 
 func senderOf(c *client) protocol.Sender {
-	s := protocol.Sender{ID: strconv.FormatInt(c.id, 10), Addr: c.conn.RemoteAddr().String(), LocalAddr: c.conn.LocalAddr().String(),
+	s := protocol.Sender{ID: strconv.FormatInt(c.id, 10), Addr: addressText(c.conn.RemoteAddr()), LocalAddr: addressText(c.conn.LocalAddr()),
 		Name: c.Name, User: c.queues.key.cred.UserName(), LibName: c.LibName, LibVersion: c.LibVersion}
 	if c.lastCommand == helloCommand && (c.pending == 0 || c.awaitsAnswer) { // otherwise HELLO waits for earlier requests
 		s.Login = "HELLO"
@@ -49,21 +53,31 @@ func senderOf(c *client) protocol.Sender {
 	return s
 }
 
-// appendTo appends the notices for the next n unsent entries of nq to b, which is nil or the loop's notice buffer.
+// addressText is a.String with fewer allocations, which a short-lived client would notice.
+func addressText(a net.Addr) string {
+	if tcp, is := a.(*net.TCPAddr); is {
+		return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), uint16(tcp.Port)).String()
+	}
+	return a.String()
+}
+
+// appendTo appends the notices for the next n unsent entries of nq. The caller must send them.
 func (s *senderNotices) appendTo(b []byte, nq *nodeQueue, n int) []byte {
-	if !s.wanted || n == 0 {
+	if !s.wanted {
 		return b
 	}
-	if b == nil {
-		b = nq.loop.notice[:0]
-	}
 	s.forgetDeparted(nq)
-	b = append(b, '@')
+	l := nq.loop
+	b, l.introductions = append(b, '@'), l.introductions[:0]
 	var run origin
 	requests, full := uint64(0), len(b)+resp.MaxInline-64 // a link's window of requests always fits into one line
 	for i, e := range nq.fifo.unsentEntries {
 		if i == n || len(b) > full {
 			break
+		}
+		if e.client == run.client && e.extra == nil && e.kind < kindLocalReply && !run.internal { // a pipeline goes on
+			requests++
+			continue
 		}
 		if e.kind == kindLocalReply {
 			continue
@@ -75,44 +89,45 @@ func (s *senderNotices) appendTo(b []byte, nq *nodeQueue, n int) []byte {
 			run, requests = from, 0
 		}
 		if requests += e.requests(); e.extra != nil {
-			s.unsent, e.extra.notice = append(s.unsent, e.extra.notice...), nil
+			l.introductions, e.extra.notice = append(l.introductions, e.extra.notice...), nil
 		}
 	}
 	b = protocol.AppendSenderRun(b, s.number(run.client), run.internal, requests)
-	nq.loop.notice = append(append(b, '\n'), s.unsent...)
-	return nq.loop.notice
+	return append(append(b, '\n'), l.introductions...)
 }
 
-// forgetDeparted begins the numbers again when most of them belong to clients that have left. That bounds the tables
-// at both ends.
+// forgetDeparted begins the numbers again when most of them are out of use. That bounds the node's table. One list
+// cannot hold the other half of MaxSenders.
 func (s *senderNotices) forgetDeparted(nq *nodeQueue) {
 	most := 64
 	if !nq.dedicated {
 		most = min(most+2*nq.set.sessions, protocol.MaxSenders/2)
 	}
-	if s.known == nil || len(s.known) > most {
-		s.known = map[int64]*introduced{}
+	if s.numbering == 0 || s.last > most {
+		nq.loop.numberings++
+		s.numbering, s.last = nq.loop.numberings, 0
 	}
 }
 
-// number returns the number of c, which may be nil, and introduces a client that is new or has changed.
+// number returns the number of c, which may be nil, and introduces a client that has none.
 func (s *senderNotices) number(c *client) int {
 	if c == nil {
 		return 0
 	}
-	was := s.known[c.id]
-	if was == nil {
-		was = &introduced{number: len(s.known) + 1}
-		s.known[c.id] = was
-	}
-	now, hello := introduced{was.number, c.Name, c.LibName, c.LibVersion, c.queues}, c.lastCommand == helloCommand
-	if now != *was || hello {
-		*was, s.unsent = now, senderOf(c).AppendIntroduction(s.unsent, now.number)
-		if hello { // Sender.Login holds for this request only
-			was.queues = nil
+	for _, known := range c.numbers {
+		if known.numbering == s.numbering && c.lastCommand != helloCommand {
+			return known.number
 		}
 	}
-	return now.number
+	s.last++
+	c.loop.introductions = senderOf(c).AppendIntroduction(c.loop.introductions, s.last)
+	if len(c.numbers) == maxSenderNumbers {
+		c.numbers = c.numbers[:0]
+	}
+	if c.lastCommand != helloCommand { // Sender.Login holds for this request only
+		c.numbers = append(c.numbers, senderNumber{s.numbering, s.last})
+	}
+	return s.last
 }
 
 // nameApplicant attributes the handshake's next request, a login, to the last client that has asked for the connection.

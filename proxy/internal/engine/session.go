@@ -29,6 +29,7 @@ type session struct {
 	queues     *queueSet  // the node queues for the session's protocol, user and database
 	generation generation // of the user that the client has logged in as
 	tx         transaction
+	numbers    []senderNumber // by which nodes know the client
 }
 
 // proto is the protocol version of the session.
@@ -138,7 +139,7 @@ func onlySubscribersCommands(args [][]byte) []byte {
 // busy, it forwards PING to the master instead, which may answer -BUSY.
 func (c *client) ping(args [][]byte) bool {
 	sh := c.loop.busyOrAnyShard()
-	if n := sh.busyMaster(); n == nil && c.current == nil && c.loop.engine.masterOnly.seesAll(c.loop.engine) {
+	if n := sh.busyMaster(); n == nil && c.current == nil && sh.needsMaster() {
 		return c.send(c.queues.anyMaster(), specOf(pingCommand), route.MasterRead, freshness.NoKeys, resp.AppendRequest(nil, args))
 	} else if n != nil && c.current == nil {
 		x := &extra{onReply: observe(func(frame []byte) { n.answersBusy = bytes.HasPrefix(frame, []byte("-BUSY ")) })}

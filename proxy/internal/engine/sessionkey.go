@@ -90,7 +90,7 @@ func (s *session) moveTo(set *queueSet) {
 	if s.queues != nil {
 		s.queues.sessions--
 	}
-	s.queues = set
+	s.queues, s.numbers = set, s.numbers[:0]
 	s.queues.sessions++
 	set.watchUser()
 }

@@ -27,6 +27,7 @@ type Welcome struct {
 	Master    string                  // the master address in the old process's configuration; empty if none is set
 	Reach     *Reach                  // the sender's connectivity to the master and sentinels; earlier releases do not send it
 	PausedMS  uint64                  // remaining duration of a CLIENT PAUSE, in milliseconds
+	Monitored bool                    `json:",omitempty"` // a client of some proxy runs MONITOR, so reads go to the master
 
 	Settings protocol.EndpointSettings // settings changed by CONFIG SET; earlier releases do not send them
 	Counters aggregate.Counts          // the proxy's counters for INFO

@@ -42,7 +42,9 @@ type Settings struct {
 	Loops    int           // the number of event loops
 	OnChange func(*Config) // receives each new configuration; must be set before Add or Run
 
-	OnPause func(protocol.Pause) // receives the group's CLIENT PAUSE with each of the master's reports; must be set before Run
+	OnPause        func(protocol.Pause) // receives the group's CLIENT PAUSE with each of the master's reports; must be set before Run
+	OnMonitor      func(bool)           // likewise, whether a client of any proxy runs MONITOR
+	OnUnsubscribed func()               // is called when the reports end; must be set before Run
 
 	Loaded *conf.Settings[conf.ProxyConfig] // knows where the startup values came from
 

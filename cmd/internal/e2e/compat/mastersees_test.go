@@ -29,7 +29,9 @@ func TestMonitorAndPauseConcernAllRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.MustDo(t, c.Proxy(), "GET", "k")
-	awaitLine := func(want string) {
+	harness.MustDo(t, c.Proxy(), "PING")
+	harness.WantNext(t, "a transaction", harness.Pipelined(t, c.Proxy(), []string{"MULTI"}, []string{"GET"}, []string{"EXEC"}), "OK", "-ERR wrong number", "-EXECABORT")
+	for _, want := range []string{`"GET" "k"`, `"PING"`, `"multi"`, `"exec"`} {
 		for line := ""; !strings.Contains(line, want); {
 			v, err := monitor.Receive(ctx)
 			if err != nil {
@@ -39,12 +41,6 @@ func TestMonitorAndPauseConcernAllRequests(t *testing.T) {
 				t.Errorf("MONITOR shows what the proxy asks: %s", line)
 			}
 		}
-	}
-	awaitLine(`"GET" "k"`) // a replica's line could arrive after the master's next one
-	harness.MustDo(t, c.Proxy(), "PING")
-	harness.WantNext(t, "a transaction", harness.Pipelined(t, c.Proxy(), []string{"MULTI"}, []string{"GET"}, []string{"EXEC"}), "OK", "-ERR wrong number", "-EXECABORT")
-	for _, want := range []string{`"PING"`, `"multi"`, `"exec"`} {
-		awaitLine(want)
 	}
 	monitor.Close()
 

@@ -73,15 +73,11 @@ func (c named) isIn(info string) bool {
 	return strings.HasPrefix(info, fmt.Sprintf("id=%s addr=%s ", c.id, c.LocalAddr())) && strings.Contains(info, " name="+c.name+" ")
 }
 
-// linesUntilNow returns what a monitor has been shown by all the nodes.
-func (g *group) linesUntilNow(monitor conn, nodes ...*harness.Service) (lines []string) {
-	for _, n := range nodes {
-		g.admin.dial(monitor.t, n.Port).await("ECHO the-end", "the-end")
-	}
-	for left := len(nodes); left > 0; {
-		if line := monitor.Reply(); strings.Contains(line, "the-end") {
-			left--
-		} else {
+// linesUntilNow returns what a monitor has been shown, up to a write at the given port.
+func linesUntilNow(monitor conn, port int) (lines []string) {
+	c := app.dial(monitor.t, port).want("SET app:the-end 1", "OK")
+	for line := monitor.Reply(); !strings.Contains(line, "the-end"); line = monitor.Reply() {
+		if !strings.Contains(line, fmt.Sprint(c.LocalAddr(), "]")) {
 			lines = append(lines, line)
 		}
 	}
@@ -110,7 +106,6 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 		g.admin.dial(t, n.Port).want("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 100000 acllog-max-len 10000", "OK")
 	}
 	admin, monitor := operator.dial(t, strict.Port), operator.dial(t, ports[0]).want("MONITOR", "OK")
-	awaitTaps(g, g.nodes...)
 
 	// Each row runs one command with app:#, and has one with no:# denied.
 	kinds := map[string]string{
@@ -129,6 +124,8 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 		"hello":       "HELLO 3 AUTH no:# " + secret + ";GET app:#",
 		"ownauth":     "WATCH app:w;AUTH no:# " + secret + ";GET app:#",
 		"renamed":     "SET no:# 1;SET app:# 1;CLIENT SETNAME other",
+		"latename":    "CLIENT SETNAME other;INCR app:n;CLIENT SETNAME #;SET no:# 1;SET app:# 1",
+		"batch":       "SET no:# 1;" + strings.Repeat("SET app:l "+strings.Repeat("v", 1000)+";", 50) + "SET app:# 1",
 		"forger":      "@=1 1 1.2.3.4:5 x false;@ 1*9;SET no:# 1;@ -0*9;SET app:# 1",
 		"gone":        "SET no:# 1;SET app:# 1",
 	}
@@ -145,22 +142,23 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 		}
 	}
 	awaitLogs(admin, clients, clients)
-	lines := g.linesUntilNow(monitor, g.nodes...)
+	lines := linesUntilNow(monitor, strict.Port)
 	wantShownOnce(t, lines, clients...)
 	known := map[string]bool{"lua]": true}
 	for _, c := range clients {
 		known[fmt.Sprint(c.LocalAddr(), "]")] = true
 	}
 	for _, line := range lines {
-		if !known[strings.Fields(line)[2]] && !strings.Contains(line, `"NOTICE"`) || secrets.MatchString(line) {
+		if !known[strings.Fields(line)[2]] || secrets.MatchString(line) {
 			t.Errorf("MONITOR shows %.200q", line)
 		}
 	}
+	monitor.Close()
 	atReplicas := func(request string) string {
 		return g.admin.dial(t, g.nodes[1].Port).do(request) + g.admin.dial(t, g.nodes[2].Port).do(request)
 	}
 	reader := dialNamed(t, app, ports[0], 2, "reader")
-	testkit.Eventually(t, "replicas answer the monitor's proxy", func() bool {
+	testkit.Eventually(t, "replicas answer again", func() bool {
 		reader.want("GET app:reader", "$-1").want("GET no:reader", "NOPERM")
 		return strings.Contains(atReplicas("ACL LOG 1"), "name=reader") && strings.Contains(atReplicas("SLOWLOG GET 100"), "app:reader")
 	})
@@ -180,6 +178,7 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 	awaitLogs(admin, clients, nil)
 
 	if *sharedSubscribers {
+		monitor = operator.dial(t, ports[0]).want("MONITOR", "OK")
 		for range 1000 {
 			app.dial(t, strict.Port).Inline("SUBSCRIBE app:news")
 		}
@@ -190,7 +189,7 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 		}
 		awaitLogs(admin, clients, clients)
 		admin.want("PUBSUB NUMSUB app:news", ":1001")
-		wantShownOnce(t, g.linesUntilNow(monitor, g.nodes...), clients...)
+		wantShownOnce(t, linesUntilNow(monitor, strict.Port), clients...)
 	}
 
 	// Similar denials are one entry, which names one of the latest clients.
@@ -230,54 +229,67 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 	}
 }
 
-func awaitTaps(g *group, nodes ...*harness.Service) {
-	for _, n := range nodes {
-		g.admin.dial(g.t, n.Port).await("CLIENT LIST", "flags=O")
-	}
-}
-
-func TestMonitorReportsItsGaps(t *testing.T) {
+func TestMonitorMovesTheReadsOfAllProxies(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t)
-	p := g.proxyWithToken("token")
-	monitor := operator.dial(t, p.Port).want("MONITOR", "OK")
-	awaitNotices := func(text string, count int) {
+	own, other := g.proxyWithToken("own"), g.proxyWithToken("other")
+	reader := app.dial(t, other.Port)
+	for _, n := range g.nodes {
+		g.admin.dial(t, n.Port).want("CONFIG SET slowlog-log-slower-than 0", "OK")
+	}
+	first, second := g.admin.dial(t, g.nodes[1].Port), g.admin.dial(t, g.nodes[2].Port)
+	awaitReplicas := func(key string) {
 		t.Helper()
-		for count > 0 {
-			if strings.Contains(monitor.Reply(), `"HOLDFAST" "NOTICE" "the commands at this node are `+text) {
-				count--
-			}
+		testkit.Eventually(t, "a replica reads "+key, func() bool {
+			reader.want("GET "+key, "$-1")
+			return slices.ContainsFunc([]conn{first, second}, func(n conn) bool {
+				return strings.Contains(n.do("ROLE"), "slave") && strings.Contains(n.do("SLOWLOG GET -1"), key)
+			})
+		})
+	}
+	wantInOrder := func(monitor conn) {
+		t.Helper()
+		reader.want("GET app:1", "$-1").want("SET app:2 v", "OK").want("PING", "PONG").want("GET app:3", "$-1")
+		shown := ""
+		for _, line := range linesUntilNow(monitor, other.Port) {
+			_, request, _ := strings.Cut(strings.TrimSpace(line), fmt.Sprint(reader.LocalAddr(), "] "))
+			shown += request
+		}
+		if !strings.HasSuffix(shown, `"GET" "app:1""SET" "app:2" "v""PING""GET" "app:3"`) {
+			t.Fatalf("MONITOR shows %s", shown)
 		}
 	}
-	complete := func(name string, nodes ...*harness.Service) {
-		t.Helper()
-		writer, reader := dialNamed(t, app, p.Port, 2, "w"+name), dialNamed(t, app, p.Port, 2, "r"+name)
-		awaitTaps(g, nodes...)
-		writer.want("SET app:w"+name+" 1", "OK")
-		reader.want("GET app:r"+name, "$-1")
-		wantShownOnce(t, g.linesUntilNow(monitor, nodes...), writer, reader)
+	awaitReplicas("app:start")
+	for name, end := range map[string]func(conn){
+		"close": func(m conn) { m.Close() },
+		"reset": func(m conn) { m.Send("RESET\r\n") },
+		"quit":  func(m conn) { m.Send("QUIT\r\n") },
+		"kill": func(m conn) {
+			operator.dial(t, own.Port).want(fmt.Sprint("CLIENT KILL LOCAL ADDR ", m.LocalAddr()), ":1")
+		},
+	} {
+		monitor := operator.dial(t, own.Port).want("MONITOR", "OK")
+		wantInOrder(monitor)
+		end(monitor)
+		awaitReplicas("app:" + name)
 	}
-	complete("start", g.nodes...)
 
-	harness.ReplaceProxy(t, p.Process.PID, p.Log)
-	awaitNotices("shown", 2)
-	complete("reload", g.nodes...)
-
-	g.nodes[0].Kill()
-	awaitNotices("shown", 1)
-	complete("failover", g.nodes[1:]...)
-
-	g.nodes[0].Start(t)
-	monitor.Through(harness.Local(g.nodes[0].Port) + `] "HOLDFAST" "NOTICE" "the commands at this node are shown`)
-	monitor.Through("\n")
-	complete("return", g.nodes...)
+	monitor := operator.dial(t, own.Port).want("MONITOR", "OK")
+	operator.dial(t, other.Port).want("MONITOR", "OK").Close() // the first one stays
+	for _, p := range []proxy{own, other} {
+		harness.ReplaceProxy(t, p.Process.PID, p.Log)
+		wantInOrder(monitor)
+	}
 
 	g.nodes[0].Kill()
-	awaitNotices("missing", 1)
+	reader.await("SET app:2 v", "OK")
+	testkit.Eventually(t, "the monitor is back", func() bool { return strings.Contains(first.do("CLIENT LIST")+second.do("CLIENT LIST"), "flags=O") })
+	testkit.Eventually(t, "the other proxy knows it", func() bool {
+		reader.want("PING app:back", "app:back") // reaches a node only then
+		return strings.Contains(first.do("SLOWLOG GET -1")+second.do("SLOWLOG GET -1"), "app:back")
+	})
+	wantInOrder(monitor)
 	monitor.Close()
-	for _, n := range g.nodes[1:] {
-		c := g.admin.dial(t, n.Port)
-		testkit.Eventually(t, "the monitor's connections end", func() bool { return !strings.Contains(c.do("CLIENT LIST"), "flags=O") })
-	}
+	awaitReplicas("app:failover")
 }
