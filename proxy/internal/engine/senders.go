@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -58,7 +59,7 @@ func addressText(a net.Addr) string {
 	if tcp, is := a.(*net.TCPAddr); is {
 		return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), uint16(tcp.Port)).String()
 	}
-	return a.String()
+	return fmt.Sprint(a)
 }
 
 // appendTo appends the notices for the next n unsent entries of nq. The caller must send them.
