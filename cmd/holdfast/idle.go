@@ -74,6 +74,9 @@ var idleRules = map[string][]idleRule{
 		{flags: tlsFlags, with: "ready spare-among"},
 	},
 	"status": {{flags: "dir", with: "file"}},
+	"config": {{flags: "dir", with: "file"}},
+	"report": {{flags: "dir", with: "file"}},
+	"top":    {{flags: "db"}},                  // it measures all databases
 	"remove": {{flags: "auth-user auth-pass"}}, // it talks only to the sentinels
 	"token":  {{flags: "auth-user auth-pass"}}, // for all its subcommands
 	"retire": {{flags: "dir", with: "force"}},

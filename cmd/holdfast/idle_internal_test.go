@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,6 +41,10 @@ var walk = map[string]string{
 	"check-server -p PORT":                              "timeout max-keys",
 	"status --sentinel ADDR":                            "auth-user auth-pass wait",
 	"status -p PORT":                                    "sentinel-user sentinel-pass",
+	"config --sentinel ADDR":                            "auth-user auth-pass",
+	"config reset maxmemory --sentinel ADDR":            "auth-user auth-pass",
+	"report --sentinel ADDR --output report.tar.gz":     "auth-user auth-pass",
+	"top -p PORT -i 100ms":                              "bytes json",
 	"remove h --sentinel ADDR":                          "",
 	"token create t --sentinel ADDR":                    "",
 	"token list --sentinel ADDR":                        "",
@@ -74,8 +79,9 @@ func TestEveryFlagHasAnEffectOrAWarning(t *testing.T) {
 	testkit.Long(t)
 	enterWithCA(t)
 	server := startFake(t, "127.0.0.1:0", nil)
-	varying := regexp.MustCompile(`[\d.]+ (ms|requests/s)|"\d+\.\d+"|[\d.]+[µm]?s\b|\.1:\d+|holdfast-\w+|run this:\n.*`)
+	varying := regexp.MustCompile(`[\d.]+ (ms|requests/s)|"\d+\.\d+"|[\d.]+[µm]?s\b|\.1:\d+|holdfast-\w+|[A-Z2-7]{26}|run this:\n.*`)
 	observe := func(line string) outcome {
+		must(t, os.RemoveAll("report.tar.gz")) // report overwrites nothing
 		o := server.observe(t, strings.NewReplacer("PORT", server.port, "ADDR", server.addr).Replace(line))
 		requests := strings.Split(varying.ReplaceAllString(o.requests, ""), "\n")
 		slices.Sort(requests)
