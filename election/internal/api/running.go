@@ -7,19 +7,24 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"holdfast/election/internal/group"
 )
 
 // runningProxies tracks the proxies that may still have clients. The roster cannot tell: there, one that has stopped
-// is just as gone as one that is frozen or cut off. Here a proxy stays until it closes its connection.
+// is just as gone as one that is frozen or cut off. Here a proxy stays until it says that it stops, or closes its
+// connection and opens no other.
 type runningProxies struct {
 	mu        sync.Mutex
 	connected map[*watcher]bool
-	lost      []*watcher // their connections have timed out; the oldest is first
+	lost      []*watcher // their connections have ended without QUIT; the oldest is first
 }
 
 const maxLostProxies = 1024
+
+// reconnectWait tells a crashed proxy from one that reconnects, as it does after it was frozen or cut off.
+const reconnectWait = 2 * time.Second
 
 // follow reads from a watcher's connection until it ends, and notes how it has ended.
 func (r *runningProxies) follow(w *watcher, conn io.Reader) {
@@ -36,10 +41,16 @@ func (r *runningProxies) follow(w *watcher, conn io.Reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.connected, w)
-	if err != nil && !errors.Is(err, syscall.ECONNRESET) && w.isSilent() {
+	r.lost = slices.DeleteFunc(r.lost, (*watcher).hasCrashed)
+	if timedOut := err != nil && !errors.Is(err, syscall.ECONNRESET) && w.isSilent(); !timedOut {
+		w.backBy = time.Now().Add(reconnectWait)
+	}
+	if !w.stopping && !w.Unnamed && w.ID != "" {
 		r.lost = append(r.lost[max(0, len(r.lost)+1-maxLostProxies):], w)
 	}
 }
+
+func (w *watcher) hasCrashed() bool { return !w.backBy.IsZero() && time.Now().After(w.backBy) }
 
 func (w *watcher) isSilent() bool { return w.unanswered.Load() > maxSilence }
 
@@ -50,7 +61,7 @@ func (r *runningProxies) list(name string, roster []group.Proxy) (words []string
 	defer r.mu.Unlock()
 	for _, w := range slices.AppendSeq(slices.Clone(r.lost), maps.Keys(r.connected)) {
 		switch {
-		case w.group != name || w.ID == "":
+		case w.group != name || w.ID == "" || w.hasCrashed():
 		case w.Unnamed:
 			words = append(words, "", w.Addr)
 		case !w.isSilent() || slices.ContainsFunc(roster, func(p group.Proxy) bool { return p.ID == w.ID }):

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,8 @@ type watcher struct {
 	group       string
 	user        *acl.User
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
+	stopping    bool         // the proxy has sent QUIT; only the reading goroutine uses it
+	backBy      time.Time    // when a proxy that has closed this connection must have opened another; runningProxies.mu guards it
 }
 
 var (
@@ -91,9 +94,10 @@ func (c *conn) remoteHost() string {
 	return cmp.Or(host, "localhost") // a Unix socket has none
 }
 
-// Write takes whatever the proxy sends as a sign of life.
+// Write takes whatever the proxy sends as a sign of life. A QUIT that is split and overlooked only costs reconnectWait.
 func (w *watcher) Write(b []byte) (int, error) {
 	w.unanswered.Store(0)
+	w.stopping = w.stopping || bytes.Contains(b, []byte("QUIT"))
 	return len(b), nil
 }
 

@@ -254,9 +254,17 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 	}
 	capabilities := strings.Fields(hello.Pairs()["capa"].Text)
 	c.Send(s.watchArgs(capabilities, c.LocalHost())...)
+	watching, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer hangUp()
+	defer context.AfterFunc(ctx, func() {
+		if slices.Contains(capabilities, protocol.CapRelease030) {
+			c.Interject("QUIT") // or the sentinel would expect this proxy back, and CLIENT KILL would miss its answer
+		}
+		hangUp()
+	})()
 	began := time.Now()
 	for previous := began; ; {
-		v, err := c.Receive(ctx)
+		v, err := c.Receive(watching)
 		now := time.Now()
 		switch {
 		case isUnknownCommand(v):

@@ -198,6 +198,7 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 	}
 	testkit.Eventually(t, "the proxy stops", func() bool { return !harness.IsAlive(far.Process.PID) })
 	operator.await("CLIENT KILL USER app", ":0\r\n")
+	spared.want("PING", closed)
 	operator.await("INFO clients", "group_connected_clients:1\r\ngroup_missing_proxies:0\r\n")
 }
 
