@@ -182,6 +182,7 @@ func (a *agent) hold() error {
 	if a.tenure != nil { // the address had vanished, perhaps with its interface
 		a.tenure.end()
 	}
+	at.awaitRoute()
 	ctx, end := context.WithCancel(context.Background())
 	a.tenure = &tenure{ctx: ctx, end: end, at: at, taken: a.hook.take(ctx)}
 	a.announce(at) // before any client is woken, which must answer to this machine

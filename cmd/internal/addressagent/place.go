@@ -17,6 +17,9 @@ import (
 // somebody else has configured.
 const lifetime = 3 * time.Second
 
+// routeWait must be shorter than the proxy's deadline for a call.
+const routeWait = 750 * time.Millisecond
+
 // loopbackIndex is the same in every network namespace.
 const loopbackIndex = 1
 
@@ -108,6 +111,16 @@ func (p place) renew() error {
 		return fmt.Errorf("cannot add %s to its interface: %w", p.addr, err)
 	}
 	return nil
+}
+
+// awaitRoute waits until the kernel delivers packets for the address. It adds the route of an IPv6 address in the
+// background, and a client that connects before then hangs. The wait is short, because a VRF hides the route.
+func (p place) awaitRoute() {
+	for deadline := time.Now().Add(routeWait); p.addr.Is6() && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if routes, _ := netlink.RouteGet(p.addr.AsSlice()); len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL {
+			return
+		}
+	}
 }
 
 func (p place) remove() error {

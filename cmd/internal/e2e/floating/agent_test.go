@@ -129,6 +129,23 @@ func TestAgentProbesAndAnnounces(t *testing.T) {
 	})
 }
 
+// Clients are woken as soon as the address is held. The kernel completes an IPv6 address in the background, and does
+// so late while the network's configuration changes.
+func TestHeldAddressAcceptsAtOnce(t *testing.T) {
+	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
+		a := startAgent(newHost(t, 1), addr, "")
+		a.inside(func() { listenShared(t, ":6380") })
+		a.spawn(a.command("sh", "-c", "while ip link add busy up type veth; do ip link del busy; done"))
+		for range 30 {
+			must(t, a.Hold(t.Context(), addr))
+			c, err := a.dial(addr, 6380)
+			must(t, err)
+			c.Close()
+			must(t, a.Release(t.Context(), addr))
+		}
+	})
+}
+
 // A client on the holder itself connects from the floating address, where no other machine can wake it.
 func TestAgentAbortsLocalClients(t *testing.T) {
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
