@@ -63,6 +63,9 @@ func (c *conn) permits(cmd *command.Command, args [][]byte) bool {
 		return c.permitsBearer(cmd, args)
 	}
 	d := c.user.Check(cmd, args)
+	if !d.OK() && cmd.Full == "holdfast|proxies" { // a proxy's rules from 0.2.0 cannot name it
+		d = c.user.Check(command.NamedAtSentinel("holdfast|watch"), args)
+	}
 	if d.OK() {
 		return true
 	}

@@ -156,10 +156,11 @@ func (p *Peers) AddAbsent(ctx context.Context, group string, r *Result) {
 	}
 	known := false
 	for _, a := range sentinels.Ask(ctx, source.Connected(), []string{"HOLDFAST", "PROXIES", group}) {
-		if a.Replies == nil {
+		// A sentinel of 0.2.0 lacks the command, and counts as one that misses no proxy.
+		if a.Replies == nil || a.Replies[0].Err() != nil && !strings.HasPrefix(a.Replies[0].Text, "ERR unknown subcommand") {
 			continue
 		}
-		known = true // also after an error: a sentinel of 0.2.0 lacks the command
+		known = true
 		for list := a.Replies[0].Strings(); len(list) >= 2; list = list[2:] {
 			gap := Gap{list[0], list[1], Silent}
 			if gap.ID == "" {

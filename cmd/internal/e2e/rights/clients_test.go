@@ -192,6 +192,10 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 	g.nodes[0].Kill()
 	operator.await("SET k v", "OK")
 	operator.await("CLIENT KILL USER app", missing)
+	sentinel := g.admin.dial(t, g.sentinel.Port).want("ACL SETUSER near -holdfast|proxies -holdfast|watch", "OK")
+	operator.await("CLIENT KILL USER app", "no sentinel says")
+	sentinel.want("ACL SETUSER near +holdfast|watch", "OK")
+	operator.await("CLIENT KILL USER app", missing)
 	frozen.Thaw()
 	if err := far.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
