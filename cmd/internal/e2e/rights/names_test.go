@@ -77,7 +77,8 @@ func (c named) isIn(info string) bool {
 func linesUntilNow(monitor conn, port int) (lines []string) {
 	c := app.dial(monitor.t, port).want("SET app:the-end 1", "OK")
 	for line := monitor.Reply(); !strings.Contains(line, "the-end"); line = monitor.Reply() {
-		if !strings.Contains(line, fmt.Sprint(c.LocalAddr(), "]")) {
+		// This leaves out c's login. The kernel may have given c's address to a client of another port, too.
+		if !strings.Contains(line, fmt.Sprint(c.LocalAddr(), "]")) || strings.Contains(line, `"app:`) {
 			lines = append(lines, line)
 		}
 	}
