@@ -135,6 +135,27 @@ func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 	endpointAdmin.dial(t, ports[0]).want("CLIENT TRACKING ON REDIRECT "+id, "does not exist")
 }
 
+// The node knows a blocked client by a connection that the proxy opens for it, which takes some round trips.
+func TestUnblockWhileTheClientBeginsToBlock(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	g := startGroup(t)
+	operator, far := endpointAdmin.dial(t, g.proxyWithUser("near").Port), g.proxyWithToken("far")
+	for range 40 {
+		app.dial(t, far.Port).Inline("BLPOP app:none 0") // takes the idle connection
+		c := app.dial(t, far.Port)
+		id := c.infoField("id")
+		c.Inline("BLPOP app:none 0")
+		testkit.Eventually(t, "UNBLOCK finds the client blocked", func() bool {
+			reply := operator.do("CLIENT UNBLOCK " + id)
+			if strings.Contains(reply, "NOPERM") {
+				t.Fatal(reply)
+			}
+			return reply != ":0\r\n"
+		})
+	}
+}
+
 func TestKillNeverHidesAProxy(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
