@@ -67,7 +67,7 @@ func unblockAs(eng *Engine, args []string, asker *gathering) string {
 		if c == nil {
 			return 0
 		}
-		if nq := c.current; nq != nil && nq.dedicated && nq.conn != nil && nq.conn.clientID != 0 { // 0 during the handshake
+		if nq := c.current; nq != nil && nq.dedicated && nq.conn != nil && nq.conn.clientID != 0 { // 0 until the node has given one
 			l, shard, round, idAtNode = at, nq.shard.index, c.wait.round, nq.conn.clientID
 		}
 		return 1

@@ -144,15 +144,19 @@ func TestUnblockWhileTheClientBeginsToBlock(t *testing.T) {
 	for range 40 {
 		app.dial(t, far.Port).Inline("BLPOP app:none 0") // takes the idle connection
 		c := app.dial(t, far.Port)
-		id := c.infoField("id")
+		id, unsure := c.infoField("id"), false
 		c.Inline("BLPOP app:none 0")
 		testkit.Eventually(t, "UNBLOCK finds the client blocked", func() bool {
 			reply := operator.do("CLIENT UNBLOCK " + id)
 			if strings.Contains(reply, "NOPERM") {
 				t.Fatal(reply)
 			}
-			return reply != ":0\r\n"
+			unsure = unsure || incomplete.MatchString(reply) // on a loaded machine, the proxy may act too late to say so
+			return reply == ":1\r\n" || unsure && reply == ":0\r\n"
 		})
+		if !unsure && c.next() != "*-1\r\n" {
+			t.Fatal("the client has not timed out")
+		}
 	}
 }
 
