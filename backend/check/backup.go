@@ -51,6 +51,16 @@ func BackupSettings(c *conf.NodeConfig) error {
 // If source has no backup but the files of a node, these are the history, and live is true: the node may replace
 // them at any time. That Timeline is an io.Closer.
 func OpenBackup(ctx context.Context, source, credentials string) (groups []Timeline, live bool, err error) {
+	return BackupOptions{Credentials: credentials}.Open(ctx, source)
+}
+
+// BackupOptions says how to read a continuous backup.
+type BackupOptions struct {
+	Credentials string // a value of backup-credentials
+}
+
+// Open is OpenBackup with these options.
+func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeline, live bool, err error) {
 	path := source
 	if strings.Contains(source, "://") {
 		location, _ := conf.ParseBackupURL(source) // openStore reports the error
@@ -60,14 +70,14 @@ func OpenBackup(ctx context.Context, source, credentials string) (groups []Timel
 	} else if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("%q does not exist: %s", source, whatIsASource)
 	}
-	if groups, err = openStore(ctx, source, credentials); err == nil || path == "" {
+	if groups, err = o.openStore(ctx, source); err == nil || path == "" {
 		return groups, false, err
 	}
 	return openNode(ctx, path, err)
 }
 
-func openStore(ctx context.Context, source, credentials string) ([]Timeline, error) {
-	store, err := objectstore.OpenExisting(source, credentials)
+func (o BackupOptions) openStore(ctx context.Context, source string) ([]Timeline, error) {
+	store, err := objectstore.OpenExisting(source, o.Credentials)
 	if err != nil {
 		return nil, err
 	}

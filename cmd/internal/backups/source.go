@@ -33,7 +33,7 @@ func (s *Source) Open(ctx context.Context) (err error) {
 	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
 	defer progress.End()
 	if err := poll.Connect(ctx, func() error {
-		s.groups, s.live, err = check.OpenBackup(ctx, s.Name, s.Credentials)
+		s.groups, s.live, err = check.BackupOptions{Credentials: s.Credentials}.Open(ctx, s.Name)
 		return err
 	}); err != nil {
 		return err
