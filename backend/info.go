@@ -206,6 +206,9 @@ func (s infoSource) Replication() info.Replication {
 		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
+	if stamps := n.Stream.Stamps(); !n.Loading.Load() { // the loader changes them without the lock
+		f.WriteEnd, f.FlushEnd, f.Uploaded = stamps.WriteEnd(), stamps.FlushEnd(), stamps.Uploaded()
+	}
 	if n.Fitness.Fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority
 	}

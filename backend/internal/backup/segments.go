@@ -14,30 +14,15 @@ import (
 const segmentSize = 16 << 20
 
 // flushInterval is the least time between two segments, if the second is uploaded early for a flush.
+// Whoever wants to undo a flush looks for it in the backup at once.
 const flushInterval = time.Second
 
 // segmentState is the state of uploadSegments. The engine lock guards all but writer.
 type segmentState struct {
 	writer   archive.SegmentWriter
 	caughtUp time.Time // when a segment last took all that was confirmed
-	flush    flush
-	busy     bool // a segment is being uploaded
+	busy     bool      // a segment is being uploaded
 	err      error
-}
-
-// flush locates the last FLUSHALL or FLUSHDB. It is uploaded early, because whoever wants to undo it looks for it
-// in the backup at once.
-type flush struct {
-	open   bool   // its unit may not be in the stream yet
-	offset uint64 // while open, its unit follows this offset; afterwards it ends there or earlier
-}
-
-// follows reports whether the flush lies after the given offset. writeEnd is the end of the stream's last write.
-func (f *flush) follows(offset, writeEnd uint64) bool {
-	if f.open && writeEnd > f.offset {
-		*f = flush{offset: writeEnd}
-	}
-	return f.open || offset < f.offset
 }
 
 // segment is a part of the stream on its way to the store.
@@ -107,7 +92,7 @@ func (t *term) pending(c *chain, limit uint64) pending {
 	_, seen, writes := stamps.NextWrite(c.end)
 	return pending{
 		bytes: limit - min(c.end, limit), required: !c.reaches(c.goal), writes: writes,
-		flush: t.segments.flush.follows(c.end, stamps.WriteEnd()), age: time.Since(seen), sinceLast: time.Since(t.segments.caughtUp),
+		flush: c.end < stamps.FlushEnd(), age: time.Since(seen), sinceLast: time.Since(t.segments.caughtUp),
 	}
 }
 

@@ -46,7 +46,6 @@ type term struct {
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
 	t := &term{Uploader: u, dir: u.directory(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
-	t.segments.flush.offset = stamps.WriteEnd() // any write before the term may have been a flush
 	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() {
 		t.unprotected = time.Now()
 	}
@@ -143,7 +142,7 @@ func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err)
 
 func (t *term) describe(b *info.Backup) {
 	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, t.err(), t.snapshots.pruneErr
-	b.FlushPending = t.segments.flush.follows(t.stored(), t.Stream.Stamps().WriteEnd())
+	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
 	switch {
 	case b.Err != nil:
 		b.State = info.BackupFailing

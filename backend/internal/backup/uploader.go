@@ -115,8 +115,8 @@ func (u *Uploader) NoteUnrecorded() {
 
 // NoteFlush is called while FLUSHALL or FLUSHDB runs. The engine lock is held.
 func (u *Uploader) NoteFlush() {
+	u.Stream.Stamps().NoteFlush()
 	if u.hasTerm() {
-		u.term.segments.flush = flush{open: true, offset: u.Stream.Offset()}
 		u.term.wakeSegments.send()
 	}
 }

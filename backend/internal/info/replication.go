@@ -28,6 +28,8 @@ type Replication struct {
 	Offset   uint64
 	Backlog  Backlog
 
+	WriteEnd, FlushEnd, Uploaded uint64 // see repl.Stamps; a restore compares its source with them
+
 	Group                          string
 	PromisedEpoch                  uint64
 	FeatureLevel, UsableLevel      int    // what replicas must know, and what clients can use
@@ -93,6 +95,10 @@ func (r *Replication) print(b *text) {
 		b.field("holdfast_waits_for", strings.Join(strings.Fields(r.WaitsFor), " "))
 	}
 	b.field("holdfast_data_epoch", h.DataEpoch())
+	b.field("holdfast_former_replids", repl.FormatAncestors(h.Ancestors()))
+	b.field("holdfast_last_write_offset", r.WriteEnd)
+	b.field("holdfast_last_flush_offset", r.FlushEnd)
+	b.field("holdfast_uploaded_offset", r.Uploaded)
 	b.field("holdfast_holders_version", r.HoldersVersion)
 	b.field("holdfast_holders_pending", r.HoldersPending)
 	b.flag("holdfast_holder", r.Holder)

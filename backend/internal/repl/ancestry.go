@@ -1,6 +1,11 @@
 package repl
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // Ancestor is a former replication ID of a stream. The stream that had this ID is identical to the
 // current one up to the offset Until.
@@ -16,4 +21,24 @@ func (h *History) Ancestors() []Ancestor {
 		all = append(all, Ancestor{a.id, a.until})
 	}
 	return slices.DeleteFunc(all, func(a Ancestor) bool { return a.ID == "" })
+}
+
+// FormatAncestors returns a list of the form id@offset,id@offset.
+func FormatAncestors(all []Ancestor) string {
+	var words []string
+	for _, a := range all {
+		words = append(words, fmt.Sprintf("%s@%d", a.ID, a.Until))
+	}
+	return strings.Join(words, ",")
+}
+
+// ParseAncestors parses the result of FormatAncestors, and skips malformed elements.
+func ParseAncestors(list string) (all []Ancestor) {
+	for word := range strings.SplitSeq(list, ",") {
+		id, digits, _ := strings.Cut(word, "@")
+		if until, err := strconv.ParseUint(digits, 10, 64); err == nil {
+			all = append(all, Ancestor{id, until})
+		}
+	}
+	return all
 }

@@ -36,6 +36,8 @@ type Stamps struct {
 	records  []stamp // the records in the backlog, and the last one before it
 	timed    bool    // the current term has a record
 	writeEnd uint64  // the offset after the last write
+	flushEnd uint64  // see FlushEnd
+	flushing bool    // a flush has run, and its unit is not in the stream yet
 	earliest uint64  // see Earliest
 	uploaded uint64  // see Uploaded
 	resets   uint64
@@ -138,7 +140,21 @@ func (p *Stamps) NoteWrite(end uint64) {
 	if p.writeEnd = end; !p.timed {
 		p.earliest = max(p.earliest, end)
 	}
+	p.endFlush(end)
 }
+
+// NoteFlush takes note that the unit or batch that is being executed empties a database.
+func (p *Stamps) NoteFlush() { p.flushing = true }
+
+func (p *Stamps) endFlush(end uint64) {
+	if p.flushing {
+		p.flushing, p.flushEnd = false, end
+	}
+}
+
+// FlushEnd returns an offset after which the stream has no FLUSHALL or FLUSHDB. Any write before the snapshot
+// that the node has loaded may have been one.
+func (p *Stamps) FlushEnd() uint64 { return p.flushEnd }
 
 // noteTerm takes note that another master writes the stream from the given offset on.
 func (p *Stamps) noteTerm(at uint64) {
@@ -157,6 +173,7 @@ type stampEvent struct {
 
 // relay takes note of the records and writes in a batch.
 func (p *Stamps) relay(b *Batch) {
+	p.endFlush(max(b.writeEnd, p.writeEnd))
 	for _, e := range b.stamps {
 		if p.NoteWrite(e.writeEnd); e.epoch {
 			p.noteTerm(e.at)
@@ -230,6 +247,7 @@ func (p *Stamps) NextWrite(after uint64) (notBefore uint64, seen time.Time, ok b
 // reset forgets everything, because the stream begins anew at pos with data of unknown origin.
 func (p *Stamps) reset(pos uint64) {
 	p.records, p.timed, p.writeEnd, p.earliest = nil, false, pos, pos+1
+	p.flushing, p.flushEnd = false, pos
 	p.resets++
 	p.SetUploaded(0)
 	p.renew()
@@ -254,7 +272,7 @@ func (p *Stamps) Restore(text string) {
 		return
 	}
 	p.records = []stamp{{time: unix, seen: seenBeforeStart(unix)}}
-	p.writeEnd, p.earliest, p.timed = from.writeEnd, from.earliest, from.timed
+	p.writeEnd, p.flushEnd, p.earliest, p.timed = from.writeEnd, from.writeEnd, from.earliest, from.timed
 	if p.SetUploaded(from.uploaded); !p.timed {
 		p.s.log.limitBackup(p.s.log.Written())
 	}
