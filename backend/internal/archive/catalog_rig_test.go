@@ -42,6 +42,20 @@ func (m memoryStore) Get(_ context.Context, name string) (io.ReadCloser, error) 
 	return nil, fs.ErrNotExist
 }
 
+func (m memoryStore) Stat(ctx context.Context, name string) (objectstore.Object, error) {
+	_, err := m.Get(ctx, name)
+	return objectstore.Object{Name: name, Size: int64(len(m[name].data)), Modified: utc(m[name].modified)}, err
+}
+
+func (m memoryStore) Entries(_ context.Context, dir string) (entries []string, _ error) {
+	for _, name := range m.names() {
+		if rest, ok := strings.CutPrefix(name, strings.TrimSuffix(dir, "/")+"/"); ok || dir == "" {
+			entries = append(entries, strings.SplitAfter(rest, "/")[0])
+		}
+	}
+	return slices.Compact(entries), nil
+}
+
 func (m memoryStore) List(_ context.Context, dir string) (objects []objectstore.Object, _ error) {
 	for _, name := range m.names() {
 		if dir == "" || strings.HasPrefix(name, dir+"/") {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -112,10 +113,42 @@ func (d Dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	file, err := os.Open(d.path(name))
-	if err != nil {
-		return nil, d.explain(err)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w: %w", ErrUnreadable, d.explain(err))
+	} else if err != nil {
+		return nil, err
 	}
 	return fileReader{ctx, file}, nil
+}
+
+// Stat implements Store.
+func (d Dir) Stat(ctx context.Context, name string) (Object, error) {
+	file, err := d.Get(ctx, name)
+	if err != nil {
+		return Object{}, err
+	}
+	defer file.Close()
+	return d.describe(name)
+}
+
+// Entries implements Store.
+func (d Dir) Entries(ctx context.Context, dir string) (names []string, _ error) {
+	prefix, err := listPrefix(dir)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(d.path(prefix))
+	for _, entry := range entries {
+		switch name := entry.Name(); {
+		case !validName(name) || name == "lost+found": // which belongs to root
+		case entry.IsDir():
+			names = append(names, name+"/")
+		default:
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, d.explain(unlessMissing(err))
 }
 
 // fileReader reads a file until a context ends.
@@ -131,48 +164,30 @@ func (r fileReader) Read(p []byte) (int, error) {
 	return r.ReadCloser.Read(p)
 }
 
-// List implements Store.
-func (d Dir) List(ctx context.Context, dir string) ([]Object, error) {
-	prefix, err := listPrefix(dir)
-	if err := cmp.Or(err, ctx.Err()); err != nil {
-		return nil, err
-	}
-	var objects []Object
-	if err := d.walk(ctx, prefix, &objects); err != nil {
-		return nil, d.explain(err)
-	}
-	sortByName(objects)
-	return objects, nil
-}
-
-// walk appends the objects below a directory. It skips what vanishes meanwhile. A directory that it cannot read is
-// an error, because the objects in it would seem lost. The exception is lost+found, which belongs to root.
-func (d Dir) walk(ctx context.Context, prefix string, objects *[]Object) error {
-	entries, err := os.ReadDir(d.path(prefix))
-	if err != nil {
-		return unlessMissing(err)
-	}
+// List implements Store. It skips what vanishes meanwhile.
+func (d Dir) List(ctx context.Context, dir string) (objects []Object, _ error) {
+	entries, err := d.Entries(ctx, dir)
 	for _, entry := range entries {
-		switch name := prefix + entry.Name(); {
-		case !validName(name) || entry.Name() == "lost+found":
-		case entry.IsDir():
-			err = d.walk(ctx, name+"/", objects)
-		default:
-			err = d.describe(name, objects)
+		found := make([]Object, 1)
+		if name := path.Join(dir, entry); strings.HasSuffix(entry, "/") {
+			found, err = d.List(ctx, name)
+		} else if found[0], err = d.describe(name); errors.Is(err, fs.ErrNotExist) {
+			found, err = nil, nil
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return err
+			return nil, err
 		}
+		objects = append(objects, found...)
 	}
-	return nil
+	return objects, err
 }
 
-func (d Dir) describe(name string, objects *[]Object) error {
+func (d Dir) describe(name string) (Object, error) {
 	info, err := os.Stat(d.path(name))
-	if err == nil && info.Mode().IsRegular() {
-		*objects = append(*objects, Object{name, info.Size(), info.ModTime()})
+	if err != nil || !info.Mode().IsRegular() {
+		return Object{}, cmp.Or(d.explain(err), fs.ErrNotExist)
 	}
-	return unlessMissing(err)
+	return Object{name, info.Size(), info.ModTime()}, nil
 }
 
 // Delete implements Store. It also removes the directories below the root that become empty.

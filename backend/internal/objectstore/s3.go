@@ -76,20 +76,32 @@ func (s *s3) do(ctx context.Context, verb, name string, operation func(context.C
 }
 
 // List implements Store.
-func (s *s3) List(ctx context.Context, dir string) ([]Object, error) {
+func (s *s3) List(ctx context.Context, dir string) ([]Object, error) { return s.list(ctx, dir, true) }
+
+// Entries implements Store.
+func (s *s3) Entries(ctx context.Context, dir string) (names []string, _ error) {
+	objects, err := s.list(ctx, dir, false)
+	for _, o := range objects { // some services ignore the delimiter, and list everything below dir
+		names = append(names, strings.SplitAfter(strings.TrimPrefix(o.Name[len(dir):], "/"), "/")[0])
+	}
+	return slices.Compact(names), err
+}
+
+func (s *s3) list(ctx context.Context, dir string, recursive bool) ([]Object, error) {
 	prefix, err := listPrefix(dir)
 	if err != nil {
 		return nil, err
 	}
 	var objects []Object
 	err = s.do(ctx, "listing", prefix, func(ctx context.Context) error {
-		options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: true, FetchOwner: new(false)}
+		options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
 		for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
 			if o.Err != nil {
 				return o.Err
 			}
-			if name, ok := strings.CutPrefix(o.Key, s.Prefix); ok && validName(name) { // consoles create "folder/"
-				objects = append(objects, Object{name, o.Size, o.LastModified})
+			rest, ok := strings.CutPrefix(o.Key, options.Prefix)
+			if ok && (validName(rest) || !recursive && validName(strings.TrimSuffix(rest, "/"))) { // consoles create "folder/"
+				objects = append(objects, Object{prefix + rest, o.Size, o.LastModified})
 			}
 		}
 		return ctx.Err() // the iterator ends early without an error when its context does

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -26,6 +27,11 @@ const (
 )
 
 var errNotS3 = errors.New("the reply is not that of an S3 service; check that the endpoint is its API, not its console")
+
+const reading = "reading" // the verb of Get and Stat
+
+// withholds matches the codes with which a service may refuse to return one object, and yet return others.
+var withholds = regexp.MustCompile(`^(InvalidObjectState|AccessDenied|Forbidden|KMS\..*(Denied|Disabled|NotFound|InvalidState).*)$`).MatchString
 
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
@@ -53,7 +59,9 @@ func (s *s3) explain(ctx context.Context, verb, name string, err error) error {
 		return nil
 	}
 	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		err = explainRefusal(refusal)
+		if err = explainRefusal(refusal); verb == reading && withholds(refusal.Code) {
+			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
+		}
 	} else if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	} else {

@@ -9,6 +9,27 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
+// Stat implements Store. It asks for one byte: HEAD succeeds for an object that cannot be read, and names no cause.
+func (s *s3) Stat(ctx context.Context, name string) (o Object, _ error) {
+	if err := checkNames(name); err != nil {
+		return o, err
+	}
+	var options minio.GetObjectOptions
+	options.Set("Range", "bytes=0-0")
+	err := s.do(ctx, reading, name, func(ctx context.Context) error {
+		body, info, header, err := s.client.GetObject(ctx, s.Bucket, s.Prefix+name, options)
+		if err == nil {
+			defer body.Close()
+			_, _ = fmt.Sscanf(header.Get("Content-Range"), "bytes 0-0/%d", &info.Size) // absent if the service ignores Range
+		} else if minio.ToErrorResponse(err).Code == minio.InvalidRange { // the object is empty
+			info, err = s.client.StatObject(ctx, s.Bucket, s.Prefix+name, minio.StatObjectOptions{})
+		}
+		o = Object{name, info.Size, info.LastModified}
+		return err
+	})
+	return o, err
+}
+
 // Get implements Store.
 func (s *s3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := checkNames(name); err != nil {

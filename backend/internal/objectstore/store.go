@@ -8,6 +8,7 @@ package objectstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,6 +16,10 @@ import (
 	"strings"
 	"time"
 )
+
+// ErrUnreadable is wrapped by the error for an object that the store refuses to return: it is in cold storage, or
+// access to it or to its key is denied. Only a read of another object shows whether the store refuses them all.
+var ErrUnreadable = errors.New("the object cannot be read")
 
 // Store holds objects. A name is a path with slashes, relative to the store's URL, in which no element is
 // empty or begins with a dot. All methods are safe for concurrent use, and end when their context does.
@@ -24,6 +29,10 @@ type Store interface {
 	Put(ctx context.Context, name string, body io.ReaderAt, size int64) error
 	// Get opens an object. The error wraps fs.ErrNotExist if there is none.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
+	// Stat describes an object without downloading it. It fails whenever Get would.
+	Stat(ctx context.Context, name string) (Object, error)
+	// Entries returns the sorted names directly below dir, relative to it. Those of directories end with a slash.
+	Entries(ctx context.Context, dir string) ([]string, error)
 	// List returns the objects below a directory, or all of them if dir is empty, sorted by name.
 	List(ctx context.Context, dir string) ([]Object, error)
 	// Delete removes objects, in the given order, and stops at the first that it cannot remove. One that does not

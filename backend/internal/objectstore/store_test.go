@@ -37,6 +37,9 @@ var conformance = map[string]func(*testing.T, Store){
 		for name, size := range map[string]int{"empty": 0, "g/1-a/0-1.aof.zst": 1, "a b/ü+%20&=?#": 1000, "large": 2*copyBuffer + 1} {
 			put(t, s, name, noise(size))
 			wantObject(t, s, name, noise(size))
+			if o, err := s.Stat(t.Context(), name); err != nil || o.Name != name || o.Size != int64(size) || time.Since(o.Modified).Abs() > time.Hour {
+				t.Errorf("Stat(%q) = %v, %v", name, o, err)
+			}
 		}
 	},
 	"stores only size bytes": func(t *testing.T, s Store) {
@@ -53,6 +56,9 @@ var conformance = map[string]func(*testing.T, Store){
 		wantNames(t, s, "")
 	},
 	"reports a missing object": func(t *testing.T, s Store) {
+		if _, err := s.Stat(t.Context(), "g/a"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("got %v", err)
+		}
 		if _, err := s.Get(t.Context(), "g/a"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("got %v", err)
 		}
@@ -65,6 +71,11 @@ var conformance = map[string]func(*testing.T, Store){
 		wantNames(t, s, "a", "a/1", "a/b-1", "a/b/2")
 		wantNames(t, s, "a/b/", "a/b/2")
 		wantNames(t, s, "missing")
+		for dir, want := range map[string]string{"": "a-1 a/ ab/", "a": "1 b-1 b/", "a/b/": "2", "missing": ""} {
+			if got, err := s.Entries(t.Context(), dir); err != nil || strings.Join(got, " ") != want {
+				t.Errorf("Entries(%q) = %q, %v", dir, got, err)
+			}
+		}
 	},
 	"lists the size and the time": func(t *testing.T, s Store) {
 		put(t, s, "a", noise(7))
