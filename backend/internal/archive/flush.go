@@ -13,18 +13,16 @@ const shortly = 10 * 60
 
 // flush is a unit with a FLUSHALL or a FLUSHDB.
 type flush struct {
-	chain  *chain
-	offset uint64 // at which the unit begins
-	time   int64
-	all    bool
-	db     int
+	write
+	all bool
+	db  int
 }
 
 // RestoreFlush is the spelling of FLUSHALL that a restore uses if its user cannot delete keys one by one. The
 // stream keeps a command's spelling, so the search for the last flush can skip this one.
 const RestoreFlush = "fLuShaLL"
 
-func (f flush) String() string {
+func (f flush) command() string {
 	switch {
 	case f.all:
 		return "FLUSHALL"
@@ -34,10 +32,39 @@ func (f flush) String() string {
 	return fmt.Sprintf("FLUSHDB in database %d", f.db)
 }
 
-func (f flush) restorable() bool { return f.chain.restorable() && f.chain.start() <= f.offset }
+func (f flush) String() string {
+	if f.second == 0 {
+		return f.command()
+	}
+	return f.command() + " at " + formatSecond(f.second)
+}
 
-// beforeLastFlush searches the surviving history from its end, and then the unrelated ones before it.
-func (r resolver) beforeLastFlush() (Point, error) {
+// flushList ends with the last flush, after some that came shortly before it.
+type flushList []flush
+
+// add is a writeVisitor that adds the last flush in u, if it has one.
+func (l *flushList) add(u *aof.Unit, w write) {
+	for _, c := range slices.Backward(u.Commands) {
+		name := string(c.Args[0])
+		if all := strings.EqualFold(name, "flushall") && name != RestoreFlush; all || strings.EqualFold(name, "flushdb") {
+			*l = append(*l, flush{w, all, c.DB}).recent()
+			return
+		}
+	}
+}
+
+// recent drops the old flushes. Of a long series it keeps the last ones and the first, before which nothing was lost.
+func (l flushList) recent() flushList {
+	const most = 5
+	l = slices.DeleteFunc(slices.Clone(l), func(f flush) bool { return f.second < lastOf(l).second-shortly })
+	if len(l) > most {
+		return slices.Delete(l, 1, 1+len(l)-most)
+	}
+	return l
+}
+
+// searchFlushes searches the surviving history from its end, and then the unrelated ones before it.
+func (r resolver) searchFlushes() (flushSearch, error) {
 	var later []*chain // those that have no flush
 	for _, b := range r.all {
 		if b.undone() {
@@ -46,41 +73,29 @@ func (r resolver) beforeLastFlush() (Point, error) {
 		for _, c := range slices.Backward(b.chains) {
 			found, err := r.lastFlushes(c)
 			if err != nil {
-				return Point{}, err
+				return flushSearch{}, err
 			}
 			if len(found) > 0 {
-				return r.beforeFlush(found, b, later)
+				return r.beforeFlush(found, b, c, later), nil
 			}
 			later = append(later, c)
 		}
 	}
-	return Point{}, r.refuse("the backup has no FLUSHALL or FLUSHDB; one that precedes the first snapshot, or lies in a gap, cannot be undone")
+	return flushSearch{}, nil
 }
 
-// beforeFlush returns the point before found[0]. A gap may hide a later flush. That is an error if an object
+// beforeFlush ends a search that has found flushes in c. A gap may hide a later one. That is an error if an object
 // was lost there, and a warning if a master could not upload.
-func (r resolver) beforeFlush(found []flush, b *branch, later []*chain) (Point, error) {
-	f := found[0]
-	position := f.chain.position(f.offset)
-	if !f.restorable() {
-		return Point{}, r.refuse("the last flush, %s at %s, is older than the first snapshot that could undo it", f, formatSecond(f.time))
+func (r resolver) beforeFlush(found flushList, b *branch, c *chain, later []*chain) flushSearch {
+	s, offset := flushSearch{found: found}, lastOf(found).before.offset
+	if !lastOf(found).restorable {
+		return s
 	}
-	if slices.ContainsFunc(later, func(c *chain) bool { return !c.restarted() }) || r.lostAfter(b, f.offset) {
-		return Point{}, r.refuse("a missing or damaged object may hide the last flush; the last one that can be read is %s at %s, "+
-			"and the position %s is just before it", f, formatSecond(f.time), position)
+	s.hidden = slices.ContainsFunc(later, func(c *chain) bool { return !c.restarted() }) || r.lostAfter(b, offset)
+	if s.before = r.point(c, offset); len(later) > 0 {
+		s.before.Warnings = []string{fmt.Sprintf("The backup has a gap after %s, which could hide a later flush.", formatSecond(lastOf(c.readings).time))}
 	}
-	p := r.point(f.chain, f.offset)
-	p.Flush, p.FlushTime = f.String(), utc(f.time)
-	if len(later) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("The backup has a gap after %s, which could hide a later flush.", formatSecond(lastOf(f.chain.readings).time)))
-	}
-	for _, e := range found[1:] {
-		if e.restorable() {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("There was an earlier %s at %s. The position %s is just before it.",
-				e, formatSecond(e.time), e.chain.position(e.offset)))
-		}
-	}
-	return p, nil
+	return s
 }
 
 // lostAfter reports whether damage has made a hole in b after offset, or in a later history.
@@ -101,19 +116,28 @@ func (v *view) hasHole(b *branch, offset uint64) bool {
 	})
 }
 
-// lastFlushes returns the last flush of a chain, followed by up to four that came shortly before it.
-func (r resolver) lastFlushes(c *chain) (found []flush, err error) {
+// lastFlushes returns the recent flushes of a chain.
+func (r resolver) lastFlushes(c *chain) (found flushList, err error) {
 	pieces := slices.Clone(c.pieces)
 	slices.Reverse(pieces)
 	for got := range fetch(r.ctx, r.store, pieces) {
-		flushes, db, err := c.flushesIn(got)
-		if err != nil && len(found) == 0 {
+		var earlier flushList
+		at := c.cursorAt(c.from)
+		if at.second = got.object.time; at.start <= got.from {
+			at.second = c.readingAt(got.from).time
+		}
+		if err := at.read(got, earlier.add); err != nil && len(found) == 0 {
 			return nil, err
 		} else if err != nil {
 			break // the rest would only add detail
 		}
-		found = addFlushes(found, flushes, db)
-		if len(found) > 0 && got.object.time < found[0].time-shortly && !slices.ContainsFunc(found, flush.lacksDB) {
+		for i := range found {
+			if found[i].lacksDB() {
+				found[i].db = at.db
+			}
+		}
+		found = append(earlier, found...).recent()
+		if len(found) > 0 && got.object.time < lastOf(found).second-shortly && !slices.ContainsFunc(found, flush.lacksDB) {
 			break
 		}
 	}
@@ -121,50 +145,3 @@ func (r resolver) lastFlushes(c *chain) (found []flush, err error) {
 }
 
 func (f flush) lacksDB() bool { return !f.all && f.db == aof.Unselected }
-
-// addFlushes adds the flushes of the piece before those in found. db is selected at the end of that piece. Of a
-// long series it keeps the last ones and the first, before which everything was intact.
-func addFlushes(found, earlier []flush, db int) []flush {
-	const most = 5
-	for i := range found {
-		if found[i].lacksDB() {
-			found[i].db = db
-		}
-	}
-	for _, f := range slices.Backward(earlier) {
-		if len(found) == 0 || f.time >= found[0].time-shortly {
-			found = append(found[:min(len(found), most-1)], f)
-		}
-	}
-	return found
-}
-
-// flushesIn returns the flushes in a piece, and the database that it selects last.
-func (c *chain) flushesIn(got fetched) (flushes []flush, db int, err error) {
-	second, db := got.object.time, aof.Unselected
-	if c.restorable() && c.start() <= got.from {
-		second = c.readingAt(got.from).time
-	}
-	err = got.walk(func(u *aof.Unit, offset uint64) {
-		if t, ok := recordedSecond(u); ok {
-			second = t
-		}
-		if f, ok := flushIn(u); ok {
-			f.chain, f.offset, f.time = c, offset, second
-			flushes = append(flushes, f)
-		}
-		db = u.DB
-	})
-	return flushes, db, err
-}
-
-// flushIn returns the kind and the database of the last flush in u.
-func flushIn(u *aof.Unit) (_ flush, ok bool) {
-	for _, c := range slices.Backward(u.Commands) {
-		name := string(c.Args[0])
-		if all := strings.EqualFold(name, "flushall") && name != RestoreFlush; all || strings.EqualFold(name, "flushdb") {
-			return flush{all: all, db: c.DB}, true
-		}
-	}
-	return flush{}, false
-}

@@ -21,7 +21,7 @@ func OpenNode(ctx context.Context, dir string) (Timeline, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &nodeTimeline{resolved: make(map[string]nodePoint)}
+	t := &nodeTimeline{}
 	if err := t.open(ctx, found); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -33,13 +33,6 @@ func OpenNode(ctx context.Context, dir string) (Timeline, error) {
 type nodeTimeline struct {
 	histories []*nodeHistory // the furthest first
 	skipped   []error        // why other files could not be opened
-	resolved  map[string]nodePoint
-}
-
-// nodePoint is a position in the files of one node.
-type nodePoint struct {
-	in *nodeHistory
-	nodeMark
 }
 
 func (t *nodeTimeline) open(ctx context.Context, found []nodePaths) error {
@@ -77,68 +70,39 @@ func (t *nodeTimeline) Ranges() []Range {
 	return slices.MinFunc(current, func(a, b *nodeHistory) int { return a.base.compare(b.base) }).ranges()
 }
 
-func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (Point, error) {
-	p, err := t.locate(ctx, target)
-	if err != nil {
-		return Point{}, err
-	}
-	furthest := t.histories[0]
-	point := Point{
-		Position: p.position(), Time: unixOrZero(p.time), Bytes: p.in.files.bytesUpTo(p.nodeMark), Warnings: t.warnings(p, target),
-		Files: p.in.files.name, FilesTime: furthest.files.last().modified, FilesEnd: furthest.end.offset,
-	}
-	if target.LastFlush {
-		point.Flush, point.FlushTime = p.in.lastFlush().command, unixOrZero(p.in.lastFlush().time)
-	}
-	t.resolved[point.Position] = p
-	return point, nil
-}
-
-// locate returns the furthest point that any history gives for a target. A time never includes a later
+// Resolve returns the furthest point that any history gives for a target. A time never includes a later
 // write, but a replica that lagged has stamped some earlier ones too late.
-func (t *nodeTimeline) locate(ctx context.Context, target Target) (best nodePoint, err error) {
+func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (best Point, err error) {
+	furthest := t.histories[0]
 	for _, h := range t.histories {
-		if !h.canAnswer(target, t.histories[0]) {
+		if !h.canAnswer(target, furthest) || best.in != nil && target.Time.IsZero() {
 			continue
 		}
-		m, failed := h.locate(ctx, target)
-		switch {
-		case failed != nil:
+		if unfit := h.unfitFor(target); unfit != nil {
+			err = cmp.Or(err, unfit)
+		} else if p, failed := resolve(nodeResolver{h, ctx}, target); failed != nil {
 			err = cmp.Or(err, failed)
-		case target.Time.IsZero():
-			return nodePoint{h, m}, nil
-		case best.in == nil || m.compare(best.nodeMark) > 0:
-			best = nodePoint{h, m}
+		} else if best.in == nil || p.at.compare(best.at) > 0 {
+			best = p
 		}
 	}
 	if best.in == nil {
 		return best, err
 	}
+	best.FilesTime, best.FilesEnd = furthest.files.last().modified, furthest.end.offset
+	for _, err := range t.skipped {
+		best.Warnings = append(best.Warnings, fmt.Sprintf("Files that may have later writes were left out: %v.", err))
+	}
 	return best, nil
 }
 
-func (t *nodeTimeline) warnings(p nodePoint, target Target) (all []string) {
-	for _, err := range t.skipped {
-		all = append(all, fmt.Sprintf("Files that may have later writes were left out: %v.", err))
-	}
-	switch {
-	case target.LastFlush:
-		all = append(all, p.in.flushWarnings()...)
-	case !target.Time.IsZero():
-		all = append(all, p.in.timeWarnings(target.Time.Unix(), p.nodeMark)...)
-	}
-	return all
-}
-
-func (t *nodeTimeline) Read(ctx context.Context, point Point, progress io.Writer) (io.ReadCloser, error) {
-	p, ok := t.resolved[point.Position]
-	if !ok {
-		var err error
-		if p, err = t.locate(ctx, Target{Position: point.Position}); err != nil {
+func (t *nodeTimeline) Read(ctx context.Context, p Point, progress io.Writer) (_ io.ReadCloser, err error) {
+	if !slices.Contains(t.histories, p.in) || p.Position != p.at.position() { // p is not from t.Resolve
+		if p, err = t.Resolve(ctx, Target{Position: p.Position}); err != nil {
 			return nil, err
 		}
 	}
-	return io.NopCloser(p.in.files.readUpTo(ctx, p.nodeMark, progress)), nil
+	return io.NopCloser(p.in.files.readUpTo(ctx, p.at, progress)), nil
 }
 
 func (t *nodeTimeline) Verify(ctx context.Context, progress io.Writer) []error {

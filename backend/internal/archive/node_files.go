@@ -112,8 +112,8 @@ func (f *nodeFiles) close() (err error) {
 
 func (f *nodeFiles) last() nodeFile { return f.parts[len(f.parts)-1] }
 
-// bytesUpTo returns the size of the files before a mark.
-func (f *nodeFiles) bytesUpTo(m nodeMark) int64 {
+// bytesUpTo returns the size of the files before a place.
+func (f *nodeFiles) bytesUpTo(m place) int64 {
 	size := m.end
 	for _, part := range f.parts[:m.file] {
 		size += part.size
@@ -121,8 +121,8 @@ func (f *nodeFiles) bytesUpTo(m nodeMark) int64 {
 	return size
 }
 
-// readUpTo returns the files before a mark as one. Each file begins in database 0.
-func (f *nodeFiles) readUpTo(ctx context.Context, m nodeMark, progress io.Writer) io.Reader {
+// readUpTo returns the files before a place as one. Each file begins in database 0.
+func (f *nodeFiles) readUpTo(ctx context.Context, m place, progress io.Writer) io.Reader {
 	var all []io.Reader
 	for i, part := range f.parts[:m.file+1] {
 		if i > 0 {

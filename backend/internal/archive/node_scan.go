@@ -15,48 +15,23 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// nodeMark is a place in a node's files, and the position of the data there. A point is always the end of
-// the base or of a write, because a node extends the annotation of omitted messages in place.
-type nodeMark struct {
-	epoch, offset uint64
-	id            string // replication ID; "" in files that have no position, such as those of Redis
-	sum           uint64 // hash of the writes so far, which stands for a missing ID
-
-	file int   // index in nodeFiles.parts
-	end  int64 // offset in that file
-	time int64 // second of the last write; 0 if unknown
-}
-
-func (m nodeMark) streamID() string {
-	if m.id == "" {
-		return fmt.Sprintf("%0*x", repl.IDLen, m.sum)
-	}
-	return m.id
-}
-
-func (m nodeMark) position() string {
-	return Term{Epoch: m.epoch, ID: m.streamID()}.position(m.offset)
-}
-
-func (m nodeMark) compare(other nodeMark) int {
-	return cmp.Or(cmp.Compare(m.epoch, other.epoch), cmp.Compare(m.offset, other.offset))
-}
-
 // nodeScanner is an aof.Sink that builds a nodeHistory.
 type nodeScanner struct {
 	*nodeHistory
 	inBase bool  // the units belong to the base
 	second int64 // time of the last hf:backup record of the current master; 0 if there is none
+	wrote  writeVisitor
 
 	// passed, if not nil, is called with the positions from one to another at which the data is that of
 	// nodeHistory.last.
-	passed func(from uint64, to nodeMark)
+	passed func(from uint64, to place)
 }
 
 var errOnlyHeader = errors.New("the rest of the snapshot is not needed")
 
 func newNodeScanner(files *nodeFiles) *nodeScanner {
-	return &nodeScanner{nodeHistory: &nodeHistory{files: files, ids: make(map[string]bool)}}
+	h := &nodeHistory{files: files, ids: make(map[string]bool)}
+	return &nodeScanner{nodeHistory: h, wrote: h.flushes.add}
 }
 
 // scan reads the commands of the files. It returns an error only if nothing can be restored.
@@ -119,7 +94,7 @@ func (s *nodeScanner) Snapshot(r *bufio.Reader) error {
 // begin takes the position and the time from the header of a snapshot of the given size.
 func (s *nodeScanner) begin(info rdb.Info, size int64) {
 	info = info.AsLogBase()
-	s.end = nodeMark{epoch: info.DataEpoch, offset: info.StreamOffset, id: info.StreamID, time: info.Created,
+	s.end = place{epoch: info.DataEpoch, offset: info.StreamOffset, id: info.StreamID, time: info.Created,
 		sum: xxh3.HashString(fmt.Sprint(info.Created, info.UsedMemory, size))}
 	s.ids[info.StreamID] = true
 	if order, err := store.ParseScanOrder(info.ScanOrder); err == nil {
@@ -159,16 +134,10 @@ func (s *nodeScanner) Unit(u *aof.Unit) error {
 		return nil
 	}
 	s.end.end, s.end.time = u.End, cmp.Or(s.second, u.Stamp)
-	s.noteFlush(u)
+	s.wrote(u, write{s.end.time, s.last, true})
 	s.addWrite(s.end)
 	s.pass(s.end.offset)
 	return nil
-}
-
-func (s *nodeScanner) noteFlush(u *aof.Unit) {
-	if f, ok := flushIn(u); ok {
-		s.addFlush(nodeFlush{f.String(), s.end.time, s.last})
-	}
 }
 
 // readRecords notes a new epoch, and the master's time. That time is preferred to a timestamp, because a

@@ -13,34 +13,25 @@ import (
 
 // Resolve implements Timeline.
 func (c *Catalog) Resolve(ctx context.Context, t Target) (Point, error) {
-	for {
-		p, err := resolver{c.view, ctx, c.store}.resolve(t)
+	for len(c.view.all) > 0 {
+		p, err := resolve(resolver{c.view, ctx, c.store}, t)
 		d, ok := errors.AsType[*damage](err)
 		if !ok {
 			return p, err
 		}
 		c.exclude(ctx, d)
 	}
+	return Point{}, c.view.refuse("the backup is empty")
 }
 
-// resolver is one attempt to resolve a target. It ends at the first damaged object.
+// resolver is the history in a store, for one attempt to resolve a target. It ends at the first damaged object.
 type resolver struct {
 	*view
 	ctx   context.Context
 	store objectstore.Store
 }
 
-func (r resolver) resolve(t Target) (Point, error) {
-	switch {
-	case len(r.all) == 0:
-		return Point{}, r.refuse("the backup is empty")
-	case t.Position != "":
-		return r.atPosition(t.Position)
-	case t.LastFlush:
-		return r.beforeLastFlush()
-	case !t.Time.IsZero():
-		return r.atSecond(t.Time.Unix())
-	}
+func (r resolver) atLatest() (Point, error) {
 	p, err := r.atEnd("the latest state")
 	if err == nil {
 		p.Warnings = append(p.Warnings, r.undoneWarnings(p, r.all[0].end, latest)...)
@@ -85,15 +76,9 @@ func (r resolver) lastWrite(c *chain, offset uint64) time.Time {
 		if wrote {
 			return utc(p.object.time)
 		}
-		var second, written int64
-		err := fetchOne(r.ctx, r.store, piece{p.object, p.from, min(p.to, offset)}).walk(func(u *aof.Unit, _ uint64) {
-			if t, ok := recordedSecond(u); ok {
-				second = t
-			}
-			if u.Writes() {
-				written, wrote = second, true
-			}
-		})
+		var written int64
+		got := fetchOne(r.ctx, r.store, piece{p.object, p.from, min(p.to, offset)})
+		err := new(cursor).read(got, func(_ *aof.Unit, w write) { written, wrote = w.second, true })
 		if err != nil { // the restore may not need this segment
 			break
 		} else if written != 0 {
@@ -131,12 +116,9 @@ func (v *view) locate(id string, offset uint64, position string) (*chain, error)
 	return nil, v.refuse("the position %s cannot be restored", position)
 }
 
-func (r resolver) atPosition(position string) (Point, error) {
-	id, offset, err := parsePosition(position)
-	if err != nil {
-		return Point{}, err
-	}
-	c, err := r.locate(id, offset, position)
+func (r resolver) atPlace(want place) (Point, error) {
+	offset, position := want.offset, want.position()
+	c, err := r.locate(want.id, offset, position)
 	if err != nil {
 		return Point{}, err
 	}

@@ -52,4 +52,6 @@ type Point struct {
 	Files     string    // path of the manifest or snapshot that has the position
 	FilesTime time.Time // when the files with the furthest position were last written
 	FilesEnd  uint64    // the replication offset at their end
+	in        *nodeHistory
+	at        place
 }

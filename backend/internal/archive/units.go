@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/repl"
@@ -11,11 +12,16 @@ import (
 // walk calls visit for each command or transaction of a piece. offset is the last place before it at which a
 // restore may end: an hf:mark record outside a transaction belongs to the command that follows it.
 func (f fetched) walk(visit func(u *aof.Unit, offset uint64)) error {
+	return f.walkIn(aof.Unselected, visit)
+}
+
+// walkIn is walk for a piece at whose beginning db is selected.
+func (f fetched) walkIn(db int, visit func(u *aof.Unit, offset uint64)) error {
 	if f.err != nil {
 		return f.err
 	}
 	offset, marked := f.from, false
-	err := aof.Units(bytes.NewReader(f.stream), aof.Unselected, func(u *aof.Unit) error {
+	err := aof.Units(bytes.NewReader(f.stream), db, func(u *aof.Unit) error {
 		visit(u, offset)
 		if marked = leavesMark(u, marked); !marked {
 			offset = f.from + uint64(u.End)
@@ -26,6 +32,34 @@ func (f fetched) walk(visit func(u *aof.Unit, offset uint64)) error {
 		return &damage{f.object, fmt.Errorf("no complete command or transaction at offset %d", offset)}
 	}
 	return nil
+}
+
+// cursor is what a reader of a chain carries from one piece to the next.
+type cursor struct {
+	second int64 // of the last hf:backup record; 0 if unknown
+	db     int
+	start  uint64 // the first offset that can be restored
+}
+
+// cursorAt returns the cursor of a reader that lacks the stream before offset.
+func (c *chain) cursorAt(offset uint64) *cursor {
+	at := &cursor{db: aof.Unselected, start: unlimited}
+	if i := slices.IndexFunc(c.snapshots, func(s *object) bool { return s.to >= offset }); i >= 0 {
+		at.start = c.snapshots[i].to
+	}
+	return at
+}
+
+// read visits the writes of a piece.
+func (at *cursor) read(f fetched, visit writeVisitor) error {
+	return f.walkIn(at.db, func(u *aof.Unit, offset uint64) {
+		if second, ok := recordedSecond(u); ok {
+			at.second = second
+		}
+		if at.db = u.DB; u.Writes() {
+			visit(u, write{at.second, place{epoch: f.object.term.Epoch, id: f.object.term.ID, offset: offset}, offset >= at.start})
+		}
+	})
 }
 
 // leavesMark reports whether an hf:mark record still awaits its command after u. marked is the same for before u.
