@@ -18,6 +18,7 @@ type Backup struct {
 	//	none      no node that answers has backup-url
 	//	starting  the master stores its first snapshot, or looks for the end of the backup
 	//	ok        the store has accepted all but the latest writes
+	//	at-risk   like ok, but a replica that may become the master cannot reach the store, or sees another one
 	//	behind    writes have waited for the store much longer than backup-interval
 	//	failing   the master's last request to the store has failed
 	//	stopped   other nodes have backup-url, and the master does not
@@ -39,8 +40,12 @@ const (
 // backup returns the state of the backup, and the notices about it.
 func (g *group) backup() (Backup, []Finding) {
 	b := g.backupState()
+	blind := g.backupChecks(b)
+	if len(blind) > 0 {
+		b.State = "at-risk"
+	}
 	var notices []Finding
-	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), g.backupSettings()) {
+	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), g.backupSettings(), blind) {
 		notices = append(notices, Finding{"the nodes", c})
 	}
 	return b, notices
@@ -117,6 +122,16 @@ func (g *group) backupSettings() (cs protocol.Conditions) {
 			cs.Noticef("backup-not-on-replica", "the replica %s has no backup-url or runs an earlier release, so the backup would stop if it became the master: upgrade it, set backup-url, and restart it", n.Addr)
 		default:
 			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
+		}
+	}
+	return cs
+}
+
+// backupChecks names the replicas whose check of the store fails, although the master's backup works.
+func (g *group) backupChecks(b Backup) (cs protocol.Conditions) {
+	for _, n := range g.replicas {
+		if err := n.Info["holdfast_backup_check_error"]; err != "" && b.State == "ok" && n.mayLead() {
+			cs.Noticef("backup-at-risk", "the replica %s could not continue the backup if it became the master: %s", n.Addr, err)
 		}
 	}
 	return cs

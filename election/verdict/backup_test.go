@@ -54,6 +54,8 @@ func TestBackup(t *testing.T) {
 		{"a replica without the setting", but(1, nil), nil, "ok backup-not-on-replica", "m1:7001"},
 		{"such a replica that never leads", but(1, resp.Info{"slave_priority": "0"}), nil, "ok", ""},
 		{"another URL", but(1, backingUp("url", "s3://other")), nil, "ok backup-urls-differ", "s3://other"},
+		{"a replica without keys", but(1, backingUp("check_error", "no keys")), nil, "at-risk backup-at-risk", "m1:7001 could not continue"},
+		{"a replica of a master that has stored nothing", all("state", "starting", "check_error", "no objects"), nil, "starting", ""},
 		{"a silent replica", all(), func(w *world) { w.lose(1) }, "ok", ""},
 		{"a silent master", all(), func(w *world) { w.lose(0) }, "unknown", ""},
 		{"no backup on several hosts", nil, nil, "none no-backup", "set backup-url"},

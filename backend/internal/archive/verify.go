@@ -34,6 +34,16 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	return faults
 }
 
+// Requests estimates how many requests to S3 it took to load c.
+func (c *Catalog) Requests() int {
+	const pageSize = 1000
+	objects := 0
+	for _, ofTerm := range c.view.objects {
+		objects += len(ofTerm)
+	}
+	return 1 + objects/pageSize + len(c.view.terms)
+}
+
 // readAll reads every object, and passes the result to proceed until that returns false.
 func (c *Catalog) readAll(ctx context.Context, progress io.Writer, proceed func(error) bool) {
 	var segments []piece

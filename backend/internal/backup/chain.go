@@ -6,25 +6,22 @@ import (
 	"holdfast/backend/internal/archive"
 )
 
-// checkIntervals is the least time between two requests of checkSnapshot, as a multiple of backup-interval.
-const checkIntervals = 6
-
 const tooSlow = "the store did not accept writes before the backlog had to release them; use a faster store, or raise repl-backlog-max-size and the node's memory"
 
 // chain is a snapshot and the segments that follow it without a gap.
 type chain struct {
-	end        uint64 // the store has accepted the segments up to this offset
-	sending    uint64 // the end of the last segment that was compressed, for which the backlog is not needed any more
-	goal       uint64 // the segments must reach this offset even without a write
-	hasSegment bool   // the store has accepted a segment of this term, which tells the history; it may be empty
+	end     uint64 // the store has accepted the segments up to this offset
+	sending uint64 // the end of the last segment that was compressed, for which the backlog is not needed any more
+	goal    uint64 // the segments must reach this offset even without a write
 
-	snapshot string    // the name of its newest stored snapshot, or empty
-	checked  time.Time // when checkSnapshot last looked for it
+	segment  string // the name of this term's last stored segment, which tells the history even if it has no bytes; or empty
+	snapshot string // the name of its newest stored snapshot, or empty
 }
 
 // reaches reports whether this term's segments have reached an offset.
-func (c *chain) reaches(offset uint64) bool { return c.hasSegment && c.end >= offset }
+func (c *chain) reaches(offset uint64) bool { return c.hasSegment() && c.end >= offset }
 
+func (c *chain) hasSegment() bool  { return c.segment != "" }
 func (c *chain) hasSnapshot() bool { return c.snapshot != "" }
 
 // attach asks the store where the backup of this stream ends.
@@ -33,6 +30,7 @@ func (t *term) attach() error {
 	if err != nil {
 		return err
 	}
+	t.listed, t.listCost = time.Now(), catalog.Requests()
 	var offset uint64
 	t.locked(func() {
 		if offset = t.limit; !t.ended {
@@ -50,7 +48,7 @@ func (t *term) continueAt(c archive.Continuation, found, empty bool) {
 	t.attached = true
 	switch stamps := t.Stream.Stamps(); {
 	case t.streamReplaced():
-	case !found && empty:
+	case !found && empty && !t.unprotected.IsZero(): // the stream knows of no backup either
 		t.dropChain()
 	case !found:
 		t.countGap("the store has no snapshot on which this master's data builds")
@@ -59,7 +57,7 @@ func (t *term) continueAt(c archive.Continuation, found, empty bool) {
 	case !t.Stream.Reaches(c.End):
 		t.countGap("the backlog of this node begins after the end of the backup")
 	default:
-		t.chain, t.unprotected = &chain{end: c.End, goal: t.confirmed(), snapshot: c.Object, checked: time.Now()}, time.Time{}
+		t.chain, t.unprotected = &chain{end: c.End, goal: t.confirmed(), snapshot: c.Object}, time.Time{}
 		t.snapshots.inherit(c.Snapshot)
 		t.retain(c.End)
 		t.Log.Info("Continuing the backup", "url", t.stats.URL, "offset", c.End)
@@ -78,25 +76,6 @@ func (t *term) checkChain() {
 	default:
 		t.dropChain()
 	}
-}
-
-// checkSnapshot counts a gap if the store has lost the chain's snapshot, as when someone has emptied the bucket.
-// It is called only after an upload, so an idle group makes no request.
-func (t *term) checkSnapshot(c *chain) {
-	var name string
-	t.locked(func() {
-		if time.Since(c.checked) >= checkIntervals*t.Config().BackupInterval {
-			name, c.checked = c.snapshot, time.Now()
-		}
-	})
-	if name == "" || !t.lacks(name) {
-		return
-	}
-	t.locked(func() {
-		if c == t.chain && c.snapshot == name {
-			t.countGap("the snapshot " + name + " has disappeared from the store; only the master may delete objects, not a lifecycle rule")
-		}
-	})
 }
 
 func (t *term) countGap(why string) {

@@ -12,11 +12,12 @@
 //  3. The stream says when each write was made, and from which offset the backup needs it (repl.Stamps). Every
 //     node retains it from there. That offset passes only what the store has accepted.
 //  4. A new master continues where the backup ends. If it lacks a write after that offset, or the write has no
-//     time, it counts a gap and begins again with a snapshot. So does a master that finds its snapshot
-//     missing from the store. A master that stops or steps down first uploads what is confirmed.
+//     time, it counts a gap and begins again with a snapshot. So does a master that finds a part of
+//     its chain lost. A master that stops or steps down first uploads what is confirmed.
 //  5. A snapshot goes to a temporary file, so that a slow store delays no other snapshot. It is uploaded once its
 //     offset is confirmed, and after the segments that lead to it.
 //  6. After each snapshot the master deletes its own group's expired objects.
+//  7. Every node checks now and then that it reaches the store and sees the master's objects (storeCheck).
 //
 // Clients never wait for the store. In return, the backup has a gap if the store stays away for longer than the
 // backlog can retain the stream. While writes need no acknowledgement, it may hold writes that a failover undid.

@@ -1,8 +1,7 @@
 package backup
 
 import (
-	"errors"
-	"io/fs"
+	"context"
 	"time"
 
 	"holdfast/backend/internal/archive"
@@ -53,22 +52,24 @@ func (t *term) report(last *error, err error) {
 	}
 }
 
-// request calls the store, which has its own timeouts. It returns soon after the term is canceled even if the call
+// request calls the store, which has its own timeouts. It returns soon after ctx has ended even if the call
 // does not, as on a file system whose server is gone. That call is left behind, so that the node can stop.
-func (t *term) request(call func() error) error {
+func request(ctx context.Context, call func() error) error {
 	result := make(chan error, 1)
 	go func() { result <- call() }()
 	select {
 	case err := <-result:
 		return err
-	case <-t.ctx.Done():
+	case <-ctx.Done():
 	}
 	select {
 	case <-result: // a working store is not written after the node has stopped
 	case <-time.After(cancelWait):
 	}
-	return t.ctx.Err()
+	return ctx.Err()
 }
+
+func (t *term) request(call func() error) error { return request(t.ctx, call) }
 
 func (t *term) list() (*archive.Catalog, error) {
 	var catalog *archive.Catalog
@@ -82,15 +83,12 @@ func (t *term) list() (*archive.Catalog, error) {
 	return catalog, nil
 }
 
-// lacks reports whether the store says that it does not have an object.
-func (t *term) lacks(name string) bool {
-	return errors.Is(t.request(func() error {
-		body, err := t.store.Get(t.ctx, name)
-		if err != nil {
-			return err
-		}
-		return body.Close()
-	}), fs.ErrNotExist)
+// stat returns why an object cannot be read, or nil.
+func (t *term) stat(name string) error {
+	return t.request(func() error {
+		_, err := t.store.Stat(t.ctx, name)
+		return err
+	})
 }
 
 // put stores an object. Repeating it does no harm, because a name always has the same content.

@@ -59,7 +59,7 @@ func (t *term) nextSegment() (*segment, time.Duration) {
 	if c == nil {
 		return nil, idlePoll
 	}
-	if !c.hasSegment && !c.hasSnapshot() { // an empty segment shows where a chain begins, even if its snapshot never arrives
+	if !c.hasSegment() && !c.hasSnapshot() { // an empty segment shows where a chain begins, even if its snapshot never arrives
 		limit = min(limit, c.end)
 	}
 	size := min(segmentSize, t.Stream.Backlog().Capacity()/4)
@@ -139,9 +139,8 @@ func (t *term) upload(s *segment) (stored bool) {
 	if !t.retry(&t.segments.err, quickRetry, func() error { return t.put(s.name, body) }, nil) {
 		return false
 	}
-	t.checkSnapshot(s.chain)
 	t.locked(func() {
-		if s.chain.end, s.chain.hasSegment = s.To, true; s.chain == t.chain {
+		if s.chain.end, s.chain.segment = s.To, s.name; s.chain == t.chain {
 			t.retain(s.To)
 		}
 		t.segments.busy = false

@@ -57,7 +57,7 @@ func (t *term) outstanding() (writes, segment bool) {
 		return false, false
 	}
 	writes = min(t.Stream.Stamps().WriteEnd(), t.confirmed()) > stored
-	return writes, stored > 0 && (!t.attached || t.chain != nil && !t.chain.hasSegment)
+	return writes, stored > 0 && (!t.attached || t.chain != nil && !t.chain.hasSegment())
 }
 
 // canBeginChain reports whether a snapshot that begins the chain can be uploaded without further acknowledgements.

@@ -190,7 +190,7 @@ func (t *term) noteResult(f *snapshotFile, stored bool) {
 	}
 	t.snapshots.label, t.snapshots.taken = time.Unix(f.unix, 0), f.taken
 	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", f.offset, "bytes", f.body.size)
-	f.chain.snapshot, f.chain.checked = t.dir.Snapshot(f.offset, f.unix), time.Now()
+	f.chain.snapshot = t.dir.Snapshot(f.offset, f.unix)
 	switch {
 	case current:
 		t.unprotected = time.Time{}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -29,6 +30,9 @@ type term struct {
 	wakeSegments  signal
 	wakeSnapshots signal
 
+	listed   time.Time // when attach, and later audit, last listed the group
+	listCost int       // how many requests that took
+
 	// The engine lock guards the fields below.
 	ended       bool
 	attached    bool      // the term has found where the backup ends
@@ -46,9 +50,7 @@ type term struct {
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
 	t := &term{Uploader: u, dir: u.directory(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
-	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() {
-		t.unprotected = time.Now()
-	}
+	t.unprotected = u.unprotectedSince()
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up
 	return t
 }
@@ -141,7 +143,7 @@ func (t *term) oldest() time.Time {
 func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err) }
 
 func (t *term) describe(b *info.Backup) {
-	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, t.err(), t.snapshots.pruneErr
+	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, cmp.Or(t.err(), b.CheckErr), t.snapshots.pruneErr
 	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
 	switch {
 	case b.Err != nil:

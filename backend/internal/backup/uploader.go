@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -34,6 +35,8 @@ type Uploader struct {
 	changed signal            // a term may have to begin
 	term    *term             // the current term, or the last one; nil before the first
 	stats   info.Backup
+	check   storeCheck
+	exposed time.Time // the last result of unprotectedSince
 }
 
 // Open prepares the store without contacting it, and makes the stream record the times of writes. steady is
@@ -58,8 +61,12 @@ func (u *Uploader) Open(steady *int64) (err error) {
 // Run begins a term whenever the node serves as a master, and lets full resyncs overtake its snapshots, until
 // the node stops. The node calls it once it has loaded its data.
 func (u *Uploader) Run() {
+	if u.store != nil {
+		u.Tasks.Go(func() { u.check.run(u.Tasks.Context(), u) })
+	}
 	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, idlePoll) {
 		u.locked(func() {
+			u.exposed = u.unprotectedSince()
 			if u.beginIfDue(); u.hasTerm() && u.Snapshots.ForReplicas() {
 				u.term.snapshots.yield()
 			}
@@ -74,6 +81,18 @@ func (u *Uploader) beginIfDue() {
 		u.term.ctx, u.term.cancel = context.WithCancel(u.Tasks.Context())
 		u.Tasks.Go(u.term.run)
 	}
+}
+
+// unprotectedSince returns since when the data has had no backup, under whichever master, or zero if it has one.
+func (u *Uploader) unprotectedSince() time.Time {
+	regrouped := u.term != nil && u.Role.Kind == role.Master && u.term.dir.Group != u.directory().Group
+	switch stamps := u.Stream.Stamps(); {
+	case u.hasTerm():
+		return u.term.unprotected
+	case stamps.Uploaded() == 0, stamps.Uploaded() < stamps.Earliest(), regrouped:
+		return cmp.Or(u.exposed, time.Now())
+	}
+	return time.Time{}
 }
 
 // hasTerm reports whether a term is current.
@@ -124,7 +143,7 @@ func (u *Uploader) NoteFlush() {
 // Info returns the backup's fields of INFO. The engine lock is held.
 func (u *Uploader) Info() info.Backup {
 	b, cfg := u.stats, u.Config()
-	b.Interval, b.SnapshotInterval = cfg.BackupInterval, cfg.BackupSnapshotInterval
+	b.Interval, b.SnapshotInterval, b.CheckErr = cfg.BackupInterval, cfg.BackupSnapshotInterval, u.check.result()
 	switch {
 	case u.hasTerm():
 		u.term.describe(&b)

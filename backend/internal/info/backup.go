@@ -25,7 +25,7 @@ type Backup struct {
 
 	LastUpload, LastSnapshot, LastGap time.Time
 	Gaps, Failures, Bytes             int64
-	Err, PruneErr                     error
+	Err, PruneErr, CheckErr           error
 }
 
 func (p *Backup) age() time.Duration {
@@ -51,6 +51,7 @@ func (p *Backup) print(b *text) {
 	b.field("holdfast_backup_last_gap_time", unixOrZero(p.LastGap))
 	b.field("holdfast_backup_failures", p.Failures)
 	b.field("holdfast_backup_bytes", p.Bytes)
+	b.field("holdfast_backup_check_error", errorLine(p.CheckErr))
 	b.field("holdfast_backup_prune_error", errorLine(p.PruneErr))
 	b.field("holdfast_backup_error", errorLine(p.Err))
 }
@@ -58,7 +59,7 @@ func (p *Backup) print(b *text) {
 var (
 	backupEnabled          = node("backup_enabled", "1 if backup-url is set.")
 	backupAge              = node("backup_age_seconds", "Age of the oldest write that the backup's store has not accepted; 0 on a replica.")
-	backupFailing          = node("backup_failing", "1 while this master cannot upload to the backup's store.")
+	backupFailing          = node("backup_failing", "1 while this master cannot upload to the backup's store, or this node's check of the store fails.")
 	backupInterval         = node("backup_interval_seconds", "Value of backup-interval.")
 	backupSnapshotInterval = node("backup_snapshot_interval_seconds", "Value of backup-snapshot-interval.")
 	backupSnapshot         = node("backup_last_snapshot_timestamp_seconds", "Time of the backup's newest snapshot; 0 on a replica, or if there is none.")
@@ -73,7 +74,7 @@ func (p *Backup) write(m admin.Metrics) {
 		return
 	}
 	m.Gauge(backupAge, p.age().Seconds())
-	m.Flag(backupFailing, p.State == BackupFailing)
+	m.Flag(backupFailing, p.State == BackupFailing || p.CheckErr != nil)
 	m.Gauge(backupInterval, p.Interval.Seconds())
 	m.Gauge(backupSnapshotInterval, p.SnapshotInterval.Seconds())
 	m.Gauge(backupSnapshot, float64(unixOrZero(p.LastSnapshot)))

@@ -14,7 +14,7 @@ var verdictDesc = prometheus.NewDesc("holdfast_proxy_verdict",
 	"1 if the verdict on a Holdfast group is yes, as on the status page: serving, quorum, failover_possible or whole.", []string{"verdict"}, nil)
 
 var backupDesc = prometheus.NewDesc("holdfast_proxy_backup_state",
-	"1 for the current state of a Holdfast group's backup, as on the status page: none, starting, ok, behind, failing, stopped or unknown.", []string{"state"}, nil)
+	"1 for the current state of a Holdfast group's backup, as on the status page: none, starting, ok, at-risk, behind, failing, stopped or unknown.", []string{"state"}, nil)
 
 // WithVerdicts returns a collector of the given metrics and of the page's verdicts.
 func (p *Page) WithVerdicts(others prometheus.Collector) prometheus.Collector {

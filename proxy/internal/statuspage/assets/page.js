@@ -16,7 +16,7 @@ const quorum = { yes: ["good", "Reached"], no: ["bad", "Not reached"], unknown: 
 const wholeness = { yes: ["good", "Whole"], no: ["warn", "Not whole"], unknown: ["plain", "Unknown"] };
 const backups = {
   ok: ["good", "Current"], starting: ["plain", "Starting"], behind: ["warn", "Behind"], failing: ["bad", "Failing"],
-  stopped: ["bad", "Stopped"], none: ["plain", "None"], unknown: ["plain", "Unknown"],
+  "at-risk": ["warn", "At risk"], stopped: ["bad", "Stopped"], none: ["plain", "None"], unknown: ["plain", "Unknown"],
 };
 const upgrades = { complete: ["good", "Complete"], incomplete: ["warn", "Incomplete"], unknown: ["plain", "Unknown"] };
 
