@@ -140,7 +140,7 @@ func TestLongDurationsHaveDaysAndNeedAUnit(t *testing.T) {
 // A client that could change the store could send the data, or a file's keys, anywhere.
 func TestClientsCannotRedirectTheBackup(t *testing.T) {
 	s := Of(Default[NodeConfig]())
-	for _, pair := range []Pair{{"backup-url", "file:///tmp"}, {"backup-credentials", "instance"}} {
+	for _, pair := range []Pair{{"backup-url", "file:///tmp"}, {"backup-credentials", "instance"}, {"backup-recipients", "age1"}} {
 		if err := s.Set(true, pair); !errors.Is(err, ErrImmutable) {
 			t.Errorf("%s: %v", pair.Name, err)
 		}

@@ -117,6 +117,7 @@ type NodeConfig struct {
 	// Continuous backup.
 	BackupURL              string        `conf:"backup-url"` // empty: no backup
 	BackupCredentials      string        `conf:"backup-credentials"`
+	BackupRecipients       []string      `conf:"backup-recipients"`
 	BackupInterval         time.Duration `conf:"backup-interval"`
 	BackupSnapshotInterval time.Duration `conf:"backup-snapshot-interval"`
 	BackupRetention        time.Duration `conf:"backup-retention"` // 0: nothing is deleted

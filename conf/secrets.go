@@ -27,7 +27,8 @@ func variablePlace(directive string) Place { return Place{File: "$" + Variable(d
 func environment(part Part) (all []setting) {
 	for _, d := range Directives(part) {
 		// The zone has a variable too, because earlier releases refuse its flag, and a pod's label cannot reach a file.
-		if !d.Has(Secret) && d.Name != "availability-zone" || isMonitorKey(d) {
+		// So do the recipients: if theirs were ignored, the backup would be stored in the clear.
+		if !d.Has(Secret) && d.Name != "availability-zone" && d.Name != "backup-recipients" || isMonitorKey(d) {
 			continue
 		}
 		if os.Getenv(Variable(d.Name)) != "" {
@@ -45,7 +46,7 @@ func secretInEnvironment(directive string) string {
 
 // namesSecret matches text that may contain the name of a Secret directive, even a misspelled one. Errors do not quote
 // what follows such a name.
-var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir|join`).MatchString
+var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir|join|recip`).MatchString
 
 // withoutSecret makes a word of the configuration safe to quote in an error. For example,
 // "requirepass=x" becomes "requirepass=…", and a URL loses its login and its parameters, which can be keys.

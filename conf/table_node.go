@@ -105,6 +105,7 @@ var nodeTable = []Directive{
 	// Continuous backup.
 	{Name: "backup-url", Type: String, In: Node, Doc: "where the master keeps a continuous backup: s3://bucket/prefix or file:///directory. Empty: nowhere"},
 	{Name: "backup-credentials", Type: String, In: Node, Doc: "file with the keys for S3, or \"instance\" for the machine's role. Empty: the AWS_* environment variables"},
+	{Name: "backup-recipients", Type: List, In: Node, Doc: "public keys from age-keygen, for which the backup is encrypted. Empty: no encryption"},
 	{Name: "backup-interval", Type: Duration, Default: "10s", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "how long a write may wait before the master uploads it"},
 	{Name: "backup-snapshot-interval", Type: Duration, Default: "24h", Min: 1, In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "time between two snapshots of the backup"},
 	{Name: "backup-retention", Type: Duration, Default: "168h", In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "how far back the backup can restore; older objects are deleted. 0: delete nothing"},

@@ -16,7 +16,7 @@ var unused = []struct {
 	{"read-policy", map[string]string{"consistency": "fresh", "sentinels": "", "join": ""}, "with consistency fresh and without sentinels, the master answers all reads"},
 	{"client-rate-burst", map[string]string{"client-rate-limit": "0"}, "it applies only with client-rate-limit"},
 	{"unixsocketperm", map[string]string{"unixsocket": ""}, "it applies only with unixsocket"},
-	{"backup-credentials", map[string]string{"backup-url": ""}, "it applies only with backup-url"},
+	{"backup-credentials backup-recipients", map[string]string{"backup-url": ""}, "it applies only with backup-url"},
 }
 
 // warnOfUnused skips default values, which sample files contain, and the environment, which components share.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
 	"holdfast/conf"
 )
@@ -22,6 +23,8 @@ type (
 	Target = archive.Target
 	// Point is the fixed position that a Target stands for.
 	Point = archive.Point
+	// Identities are the private keys of an encrypted backup.
+	Identities = encryption.Identities
 )
 
 // ErrRetry is wrapped by an error of a Timeline's reader if a second attempt can avoid the damaged object.
@@ -36,8 +39,8 @@ const whatIsASource = "give the value of backup-url, or the directory of a node"
 // BackupSettings returns the error with which a node would refuse to start because of its backup's settings, the
 // files that they name, or the AWS_* variables. It does not contact the store.
 func BackupSettings(c *conf.NodeConfig) error {
-	if c.BackupURL == "" {
-		return nil
+	if _, err := encryption.ParseRecipients(c.BackupRecipients); err != nil || c.BackupURL == "" {
+		return err
 	}
 	if _, err := objectstore.Open(c.BackupURL, c.BackupCredentials); err != nil {
 		return fmt.Errorf("backup-url: %w", err)
@@ -57,7 +60,11 @@ func OpenBackup(ctx context.Context, source, credentials string) (groups []Timel
 // BackupOptions says how to read a continuous backup.
 type BackupOptions struct {
 	Credentials string // a value of backup-credentials
+	Identities  Identities
 }
+
+// ReadIdentities returns the private keys in files from age-keygen.
+func ReadIdentities(files []string) (Identities, error) { return encryption.ReadIdentities(files) }
 
 // Open is OpenBackup with these options.
 func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeline, live bool, err error) {
@@ -81,7 +88,7 @@ func (o BackupOptions) openStore(ctx context.Context, source string) ([]Timeline
 	if err != nil {
 		return nil, err
 	}
-	groups, err := archive.Open(ctx, store)
+	groups, err := archive.Open(ctx, archive.KeyedStore{Store: store, Keys: o.Identities})
 	if err == nil && len(groups) == 0 {
 		err = fmt.Errorf("%s holds neither a backup nor the files of a node: %s", source, whatIsASource)
 	}

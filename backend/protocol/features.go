@@ -50,7 +50,7 @@ type GroupFeatures struct {
 // NodeFeatures is the part of the reply to PROBE that concerns the feature level.
 type NodeFeatures struct {
 	Group  GroupFeatures // what the node knows about its group
-	Wanted FeatureLevel  // the level that a client's command has asked for
+	Wanted FeatureLevel  // the level that a client's command or a directive has asked for
 	Used   FeatureLevel  // the level that the node's data needs
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/backend/check"
 	"holdfast/cmd/internal/backups"
 	"holdfast/conf"
 )
@@ -35,16 +36,24 @@ func registerSource(cmd *cobra.Command, s *backups.Source) {
 	cmd.Flags().StringVar(&s.Group, "group", "", "only the group whose `id` begins like this")
 	cmd.Flags().StringVar(&s.Credentials, "credentials", "",
 		"`file` with the keys for S3, or \"instance\" for the machine's role; default: HOLDFAST_BACKUP_CREDENTIALS, or the AWS_* variables")
+	cmd.Flags().StringArray("identity", nil, "`file` with private keys for the data of an encrypted backup; repeatable; default: HOLDFAST_BACKUP_IDENTITY")
 }
 
 // withSource returns a RunE that completes s with the command's argument, calls run, and closes s.
 func withSource(s *backups.Source, run func(*cobra.Command) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
+	return func(cmd *cobra.Command, args []string) (err error) {
 		s.Name, s.Progress = args[0], cmd.ErrOrStderr()
 		if s.Credentials != "" && !strings.HasPrefix(s.Name, "s3://") {
 			fmt.Fprintln(s.Progress, "Warning: --credentials has no effect without an s3:// source")
 		}
 		s.Credentials = cmp.Or(s.Credentials, os.Getenv(conf.Variable("backup-credentials")))
+		files, _ := cmd.Flags().GetStringArray("identity") // registerSource has defined it
+		if file := os.Getenv("HOLDFAST_BACKUP_IDENTITY"); len(files) == 0 && file != "" {
+			files = []string{file}
+		}
+		if s.Identities, err = check.ReadIdentities(files); err != nil {
+			return err
+		}
 		defer s.Close()
 		return run(cmd)
 	}

@@ -86,7 +86,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, server reach.Server, target
 	o.RefuseEmpty = target.Time.IsZero() && target.Position == "" // the accident may be the latest write, or have been repeated
 	o.ResumeFrom = func(file string) string {
 		words := []string{os.Args[0], "cli", "--restore", file, fmt.Sprint("--functions=", o.Functions)}
-		return resumeCommand(flags, words, "group", "credentials", "to", "functions")
+		return resumeCommand(flags, words, "group", "credentials", "identity", "to", "functions")
 	}
 	m, err := r.findFor(ctx, o, target, now)
 	switch {

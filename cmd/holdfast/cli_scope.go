@@ -85,9 +85,14 @@ func resumeCommand(flags *pflag.FlagSet, words []string, omitted ...string) stri
 }
 
 // flagWords returns the arguments that give a flag its value, without a password.
-func flagWords(flag *pflag.Flag) []string {
+func flagWords(flag *pflag.Flag) (words []string) {
 	name, value := "--"+flag.Name, flag.Value.String()
-	switch {
+	switch list, repeated := flag.Value.(pflag.SliceValue); {
+	case repeated:
+		for _, value := range list.GetSlice() {
+			words = append(words, name, value)
+		}
+		return words
 	case flag.Name == "password" || flag.Name == "pass":
 		return nil
 	case strings.Contains(value, "://") && (flag.Name == "uri" || flag.Name == "host"):

@@ -124,9 +124,10 @@ func (v *view) refuse(format string, args ...any) error {
 
 // Continuation says where a master's stream ends in the backup.
 type Continuation struct {
-	End      uint64    // the highest offset of the stream that can be restored
-	Snapshot time.Time // of the newest snapshot that End builds on
-	Object   string    // the name of that snapshot
+	End        uint64    // the highest offset of the stream that can be restored
+	Snapshot   time.Time // of the newest snapshot that End builds on
+	Object     string    // the name of that snapshot
+	Recipients []string  // of that snapshot and the segments after it, without repeats; see encryption.Label
 }
 
 // Continuation returns how much the backup has of a master's stream, which has the history h and ends at
@@ -138,5 +139,9 @@ func (c *Catalog) Continuation(h *repl.History, offset uint64) (_ Continuation, 
 		return Continuation{}, false
 	}
 	snapshot := lastOf(chain.snapshots)
-	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Object: snapshot.name}, true
+	keys := []string{c.view.keys[snapshot.term.ID]}
+	for _, p := range chain.between(snapshot.to, chain.to) {
+		keys = append(keys, c.view.keys[p.object.term.ID])
+	}
+	return Continuation{End: chain.to, Snapshot: utc(snapshot.time), Object: snapshot.name, Recipients: slices.Compact(keys)}, true
 }

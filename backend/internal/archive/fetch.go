@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
 )
 
@@ -100,10 +101,23 @@ func (d *download) close() {
 	}
 }
 
-// classify turns an error from decoding the download into damage, unless the store caused it.
+// KeyedStore is a store with the private keys of its objects. Open accepts it like any other.
+type KeyedStore struct {
+	objectstore.Store
+	Keys encryption.Identities
+}
+
+func (d *download) decrypt() (io.Reader, encryption.Label, error) {
+	keyed, _ := d.store.(KeyedStore)
+	return keyed.Keys.Decrypt(d)
+}
+
+// classify turns an error from decoding the download into damage, unless the store or a missing key caused it.
 func (d *download) classify(err error) error {
 	if err == nil || d.err != nil {
 		return d.err
+	} else if errors.Is(err, encryption.ErrKey) {
+		return fmt.Errorf("cannot read %s: %w", d.object.name, err)
 	}
 	return &damage{d.object, err}
 }
@@ -120,7 +134,7 @@ func fetchOne(ctx context.Context, store objectstore.Store, p piece) fetched {
 	defer d.close()
 	s, err := decodeSegment(p.object, d)
 	if err = d.classify(err); err != nil {
-		return fetched{piece: p, err: err}
+		return fetched{piece: p, segment: s, err: err}
 	}
 	s.stream = s.stream[p.from-p.object.from : p.to-p.object.from]
 	return fetched{piece: p, segment: s}

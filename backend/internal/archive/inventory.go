@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/repl"
 )
@@ -15,6 +16,7 @@ import (
 type inventory struct {
 	terms   []Term               // the newest first
 	objects map[string][]*object // by replication id, in the order of their names
+	keys    map[string]string    // by replication id, the public keys that the term encrypts for
 	links   []link
 	lineage lineage
 	damaged map[string]*damage // by the object's name
@@ -22,7 +24,7 @@ type inventory struct {
 }
 
 func newInventory(ctx context.Context, store objectstore.Store, objects []*object) (*inventory, error) {
-	v := &inventory{objects: map[string][]*object{}, damaged: map[string]*damage{}, now: time.Now().Unix()}
+	v := &inventory{objects: map[string][]*object{}, keys: map[string]string{}, damaged: map[string]*damage{}, now: time.Now().Unix()}
 	for _, o := range objects {
 		if v.objects[o.term.ID] == nil {
 			v.terms = append(v.terms, o.term)
@@ -54,8 +56,9 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 		for got := range fetch(ctx, store, pieces) {
 			d, damaged := errors.AsType[*damage](got.err)
 			switch {
-			case got.err == nil:
-				v.links = append(v.links, linksOf(got.object.term.ID, got.ancestors())...)
+			case got.err == nil, errors.Is(got.err, encryption.ErrKey):
+				v.keys[got.object.term.ID] = got.recipients
+				v.links = append(v.links, linksOf(got.object.term.ID, repl.ParseAncestors(got.former))...)
 				continue
 			case !damaged:
 				return got.err

@@ -101,13 +101,17 @@ func report(progress io.Writer, size int64) {
 func (c *Catalog) copySnapshot(ctx context.Context, w io.Writer, o *object, progress io.Writer) error {
 	d := &download{ctx: ctx, store: c.store, object: o}
 	defer d.close()
+	in, _, err := d.decrypt()
+	if err != nil {
+		return d.classify(err)
+	}
 	var head bytes.Buffer
-	info, _, err := rdb.ReadHeader(io.TeeReader(io.LimitReader(d, maxSnapshotHeader), &head))
+	info, _, err := rdb.ReadHeader(io.TeeReader(io.LimitReader(in, maxSnapshotHeader), &head))
 	if err == nil && (info.StreamID != o.term.ID || info.StreamOffset != o.to || info.DataEpoch != o.term.Epoch) {
 		err = errors.New("its header does not have the position in its name")
 	}
 	if err == nil {
-		err = copyChecked(w, io.MultiReader(&head, d), progress)
+		err = copyChecked(w, io.MultiReader(&head, in), progress)
 	}
 	return d.classify(err)
 }

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/repl"
 )
 
@@ -33,8 +32,11 @@ const (
 	maxReserved  = 1 << 30 // bytes that are allocated before they arrive, since a name can state any length
 )
 
-// SegmentWriter compresses segments, one after the other. The zero value is ready to use.
-type SegmentWriter struct{ enc *zstd.Encoder }
+// SegmentWriter compresses and encrypts segments, one after the other. The zero value is ready to use.
+type SegmentWriter struct {
+	Recipients encryption.Recipients
+	enc        *zstd.Encoder
+}
 
 // Write writes a segment to w. h is the master's history, and stream has its stream from the given offset on.
 func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream io.Reader) (err error) {
@@ -44,23 +46,22 @@ func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream 
 			return err
 		}
 	}
-	s.enc.Reset(w)
-	if _, err := s.enc.Write(encodeHeader(h, from)); err != nil {
-		return err
-	}
-	if _, err := io.Copy(s.enc, stream); err != nil {
-		return err
-	}
-	return s.enc.Close()
+	header := encodeHeader(h, from) // the label repeats it, because masters have no private key
+	return s.Recipients.Encrypt(w, header, func(w io.Writer) error {
+		s.enc.Reset(w)
+		if _, err := s.enc.Write(header); err != nil {
+			return err
+		}
+		if _, err := io.Copy(s.enc, stream); err != nil {
+			return err
+		}
+		return s.enc.Close()
+	})
 }
 
 func encodeHeader(h *repl.History, from uint64) []byte {
-	var former []string
-	for _, a := range recentAncestors(h) {
-		former = append(former, fmt.Sprintf("%s@%d", a.ID, a.Until))
-	}
 	header := aof.AppendPlace(nil, aof.Place{ID: h.ID, Offset: from, Epoch: h.DataEpoch()})
-	return fmt.Appendf(header, "%s%s\r\n%s%s\r\n", historyPrefix, h, formerPrefix, strings.Join(former, ","))
+	return fmt.Appendf(header, "%s%s\r\n%s%s\r\n", historyPrefix, h, formerPrefix, repl.FormatAncestors(recentAncestors(h)))
 }
 
 func recentAncestors(h *repl.History) []repl.Ancestor {
@@ -70,23 +71,28 @@ func recentAncestors(h *repl.History) []repl.Ancestor {
 
 // segment is the content of a segment.
 type segment struct {
-	former string // the annotation, without its prefix
-	stream []byte
+	former     string // the annotation, without its prefix
+	recipients string // as in an encryption.Label
+	stream     []byte
 }
 
 var decoders sync.Pool // of *zstd.Decoder
 
-// decodeSegment reads a segment, and checks it against its name.
-func decodeSegment(o *object, in io.Reader) (segment, error) {
-	content, err := decompress(in, int64(o.length())+maxHeader)
-	if err != nil {
+// decodeSegment reads a segment, and checks it against its name. With encryption.ErrKey it returns all but the stream.
+func decodeSegment(o *object, d *download) (segment, error) {
+	in, label, err := d.decrypt()
+	content := label.Note
+	if err == nil {
+		content, err = decompress(in, int64(o.length())+maxHeader)
+	}
+	if err != nil && !errors.Is(err, encryption.ErrKey) {
 		return segment{}, err
 	}
 	stream, ok := bytes.CutPrefix(content, aof.AppendPlace(nil, aof.Place{ID: o.term.ID, Offset: o.from, Epoch: o.term.Epoch}))
 	if !ok {
 		return segment{}, errors.New("its header does not have the position in its name")
 	}
-	var s segment
+	s := segment{recipients: label.Recipients}
 	for len(stream) > 0 && stream[0] == '#' {
 		var line []byte
 		line, stream, _ = bytes.Cut(stream, []byte("\r\n"))
@@ -94,10 +100,10 @@ func decodeSegment(o *object, in io.Reader) (segment, error) {
 			s.former = string(former)
 		}
 	}
-	if s.stream = stream; uint64(len(stream)) != o.length() {
+	if s.stream = stream; err == nil && uint64(len(stream)) != o.length() {
 		return segment{}, fmt.Errorf("it does not have the %d bytes that its name states", o.length())
 	}
-	return s, nil
+	return s, err
 }
 
 // decompress returns the content, or limit+1 bytes of it if it is longer than limit.
@@ -115,15 +121,4 @@ func decompress(in io.Reader, limit int64) (_ []byte, err error) {
 	content := bytes.NewBuffer(make([]byte, 0, min(limit, maxReserved)+bytes.MinRead))
 	_, err = content.ReadFrom(io.LimitReader(dec, limit+1))
 	return content.Bytes(), err
-}
-
-// ancestors returns the former replication ids in the header.
-func (s segment) ancestors() (all []repl.Ancestor) {
-	for word := range strings.SplitSeq(s.former, ",") {
-		id, digits, _ := strings.Cut(word, "@")
-		if until, err := strconv.ParseUint(digits, 10, 64); err == nil {
-			all = append(all, repl.Ancestor{ID: id, Until: until})
-		}
-	}
-	return all
 }

@@ -1,6 +1,7 @@
 package features
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"time"
@@ -35,6 +36,7 @@ type Gate struct {
 	deadline time.Time             // when commands stop waiting for state.Wanted
 	waiting  bool                  // a command waits in Allow
 	orders   int                   // number of sentinel requests that hold the engine lock or wait for it
+	settings protocol.FeatureLevel // the level that AllowDirective has asked for
 }
 
 // New returns the gate of a node.
@@ -96,6 +98,16 @@ func (g *Gate) awaitCommit() {
 		g.changed.Wait()
 	}
 	g.waiting = false
+}
+
+// AllowDirective asks the sentinels for level 2, and returns an error until they have committed it. It does not wait.
+func (g *Gate) AllowDirective(name string) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.settings = protocol.Release030Level; !g.inGroup() || g.level() >= g.settings {
+		return nil
+	}
+	return errors.New(name + ": " + cmp.Or(g.state.Group.Obstacle, "this needs a leading sentinel of Holdfast 0.3.0 or later: upgrade and start all sentinels"))
 }
 
 // NoteUse records that the node is about to replay a command that earlier releases do not know.
@@ -170,7 +182,9 @@ func (g *Gate) EndOrder() {
 func (g *Gate) Report() protocol.NodeFeatures {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.state
+	state := g.state
+	state.Wanted = max(state.Wanted, g.settings)
+	return state
 }
 
 // Levels returns the level that replicas must know, and the highest level that clients can use.

@@ -19,8 +19,9 @@ import (
 
 // Source is a continuous backup, or the directory of a node.
 type Source struct {
-	Name        string    // a URL or a path
-	Credentials string    // as backup-credentials
+	Name        string // a URL or a path
+	Credentials string // as backup-credentials
+	Identities  check.Identities
 	Group       string    // if not empty, only the group whose id begins so is used
 	Progress    io.Writer // receives a line every few seconds
 
@@ -33,7 +34,7 @@ func (s *Source) Open(ctx context.Context) (err error) {
 	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
 	defer progress.End()
 	if err := poll.Connect(ctx, func() error {
-		s.groups, s.live, err = check.BackupOptions{Credentials: s.Credentials}.Open(ctx, s.Name)
+		s.groups, s.live, err = check.BackupOptions{Credentials: s.Credentials, Identities: s.Identities}.Open(ctx, s.Name)
 		return err
 	}); err != nil {
 		return err

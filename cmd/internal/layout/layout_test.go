@@ -67,7 +67,7 @@ var directions = []struct {
 	{"backend/internal/governor", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/types")},
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
-	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
+	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
 	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
 	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
@@ -76,7 +76,8 @@ var directions = []struct {
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
-	{"backend/internal/archive", []string{"backend/resp", "backend/internal/aof", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
+	{"backend/internal/archive", []string{"backend/resp", "backend/internal/aof", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
+	{"backend/internal/encryption", []string{"conf"}},
 	{"backend/internal/objectstore", []string{"conf"}},
 	{"backend/internal/member", []string{"conf"}},
 	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
@@ -121,6 +122,7 @@ var owners = map[string]string{
 	"github.com/hashicorp/raft": "election/internal/consensus",
 	"github.com/mdlayher":       "cmd/internal/addressagent",
 	"github.com/vishvananda":    "cmd/internal/addressagent",
+	"filippo.io/age":            "backend/internal/encryption",
 	"github.com/minio":          "backend/internal/objectstore",
 }
 

@@ -23,7 +23,7 @@ import (
 //  4. A node that does not know the level is a witness (witness.go): it is never chosen, and does not
 //     become a holder.
 //  5. Only an operator lowers the level, and only while no node reports data that needs it.
-//  6. Each level above 1 stands for a release. Only an operator's command raises it, the proxies
+//  6. Each level above 1 stands for a release. Only an operator's command or setting raises it, the proxies
 //     must know it too, and it is never lowered.
 
 // introductionsFor is how long the members of a new group get to report their releases before clients
@@ -103,13 +103,25 @@ func (s *step) raiseFeatures() {
 	level := protocol.FieldExpiryLevel
 	if why, _ := featureObstacle(s.g, s.a); level > s.g.FeatureLevel && (why == "" || p.Features.Used >= level) {
 		s.commit(&group.Set{FeatureLevel: &level})
+	} else if next := protocol.Release030Level; s.g.FeatureLevel == level && p.Features.Wanted >= next && s.releaseObstacle() == "" {
+		s.commit(&group.Set{FeatureLevel: &next})
 	}
+}
+
+// releaseObstacle returns why the master cannot have level 2, or "" if it can or does not want it.
+func (s *step) releaseObstacle() string {
+	if p := s.a.node(s.g.Master.Addr).probe; p != nil && p.Features.Wanted >= protocol.Release030Level {
+		if err := s.a.checkGate(s.g, protocol.Release030Level); err != nil {
+			return strings.TrimPrefix(err.Error(), "ERR ")
+		}
+	}
+	return ""
 }
 
 // announceFeatures sends the feature level, or the reason why it cannot rise, to each node that reports
 // something else.
 func (s *step) announceFeatures() {
-	features := protocol.GroupFeatures{Level: s.g.FeatureLevel}
+	features := protocol.GroupFeatures{Level: s.g.FeatureLevel, Obstacle: s.releaseObstacle()}
 	if features.Level < protocol.FieldExpiryLevel {
 		why, certain := featureObstacle(s.g, s.a)
 		if !certain && s.g.Epoch == 1 && s.inPhase() < introductionsFor {

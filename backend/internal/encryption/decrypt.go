@@ -1,0 +1,87 @@
+package encryption
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"filippo.io/age"
+
+	"holdfast/conf"
+)
+
+// ErrKey is wrapped by the error for an object with an intact Label that names none of the Identities.
+var ErrKey = errors.New("give --identity a file with the private key")
+
+var privateKey = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1\w{20,}`)
+
+// Identities are private keys, by their public keys.
+type Identities map[string]age.Identity
+
+// ReadIdentities returns the private keys in the files, and ignores the text around them. Its errors quote no key.
+func ReadIdentities(files []string) (Identities, error) {
+	all := Identities{}
+	for _, file := range files {
+		if privateKey.MatchString(file) {
+			return nil, errors.New("the identity must be the name of a file, not the private key itself")
+		}
+		text, err := conf.ReadText(file)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the identity: %w", err)
+		}
+		words := privateKey.FindAllString(text, -1)
+		if words == nil {
+			return nil, fmt.Errorf("%s has no private key, AGE-SECRET-KEY-1…: give the file from age-keygen, without a passphrase", file)
+		}
+		for i, word := range words {
+			key, err := age.ParseX25519Identity(strings.ToUpper(word))
+			if err != nil {
+				return nil, fmt.Errorf("private key %d in %s is mistyped, or is not an X25519 key", i+1, file)
+			}
+			all[key.Recipient().String()] = key
+		}
+	}
+	return all, nil
+}
+
+// Decrypt returns the content of an object, which need not be encrypted. The Label is valid with ErrKey too.
+func (ids Identities) Decrypt(object io.Reader) (io.Reader, Label, error) {
+	const magic = "age-encryption.org/"
+	in, u := bufio.NewReader(object), unwrapper{keys: ids}
+	if head, err := in.Peek(len(magic)); string(head) != magic {
+		return in, Label{}, err
+	}
+	content, err := age.Decrypt(in, &u)
+	if err != nil && !errors.Is(err, ErrKey) { // age's own error would blame the key for a damaged stanza
+		err = errors.New("its encryption header is invalid")
+	}
+	return content, u.Label, err
+}
+
+// unwrapper reads an object's Label, and chooses the key by it.
+type unwrapper struct {
+	Label
+	keys Identities
+}
+
+// Unwrap implements age.Identity.
+func (u *unwrapper) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	s := stanzas[0] // age refuses a header without one
+	if len(s.Args) != 2 || s.Args[1] != (Label{s.Args[0], s.Body}).checksum() {
+		return nil, age.ErrIncorrectIdentity
+	}
+	u.Label = Label{s.Args[0], s.Body}
+	for public := range strings.SplitSeq(u.Recipients, ",") {
+		if key := u.keys[public]; key != nil {
+			return key.Unwrap(stanzas)
+		}
+	}
+	fault := "the wrong key"
+	if len(u.keys) == 0 {
+		fault = "no key"
+	}
+	return nil, fmt.Errorf("it is encrypted, and %s was given: %w of %s", fault, ErrKey, strings.ReplaceAll(u.Recipients, ",", " or "))
+}
