@@ -81,7 +81,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.saves.Init(deps)
 	n.backup.Deps = backup.Deps{
 		State: state, Snapshots: n.snapshots, Describe: n.snapshotHeader, Confirmed: n.gate.committedOffset,
-		FreeMemory: func() int64 { return n.memory.Guard.Room() },
+		FreeMemory: func() int64 { return n.memory.Guard.Room() }, Allow: n.features.AllowDirective,
 	}
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Durable: aof.NewDurableOffset(),

@@ -28,6 +28,7 @@ type Backup struct {
 
 	// The master reports these. They are zero if it has no backup-url.
 	URL          string `json:"url,omitempty"`
+	Recipients   string `json:"recipients,omitempty"`   // the public keys, if the backup is encrypted
 	AgeSeconds   int64  `json:"ageSeconds"`             // of the oldest write that the store has not accepted
 	LastSnapshot int64  `json:"lastSnapshot,omitempty"` // in Unix seconds
 }
@@ -36,6 +37,8 @@ const (
 	uploadGrace = time.Minute    // how much longer than backup-interval a write may wait before the backup is behind
 	recentGap   = 24 * time.Hour // how long a gap is reported
 )
+
+const recipientsField = "holdfast_backup_recipients"
 
 // backup returns the state of the backup, and the notices about it.
 func (g *group) backup() (Backup, []Finding) {
@@ -78,6 +81,9 @@ func (n *node) backupProgress() Backup {
 	if b.LastSnapshot != 0 {
 		snapshot = fmt.Sprintf("last snapshot %v ago", n.since(b.LastSnapshot))
 	}
+	if b.Recipients = n.Info[recipientsField]; b.Recipients != "" {
+		snapshot += ", encrypted"
+	}
 	b.Reason = fmt.Sprintf("age %v, %s, at %s", seconds(b.AgeSeconds), snapshot, b.URL)
 	return b
 }
@@ -117,11 +123,13 @@ func (g *group) backupGap() (cs protocol.Conditions) {
 func (g *group) backupSettings() (cs protocol.Conditions) {
 	for _, n := range g.replicas {
 		switch url, want := n.backupURL(), g.master.backupURL(); {
-		case want == "" || url == want || n.Err != nil || !n.mayLead():
+		case want == "" || n.Err != nil || !n.mayLead():
 		case url == "":
 			cs.Noticef("backup-not-on-replica", "the replica %s has no backup-url or runs an earlier release, so the backup would stop if it became the master: upgrade it, set backup-url, and restart it", n.Addr)
-		default:
+		case url != want:
 			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
+		case n.Info[recipientsField] != g.master.Info[recipientsField]:
+			cs.Noticef("backup-recipients-differ", "the replica %s has the backup-recipients %q, and the master %q, so a failover would change who can read the backup: give all nodes the same, and restart those that change", n.Addr, n.Info[recipientsField], g.master.Info[recipientsField])
 		}
 	}
 	return cs

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/backend/internal/archive"
@@ -59,6 +60,7 @@ func (t *term) continueAt(c archive.Continuation, found, empty bool) {
 	default:
 		t.chain, t.unprotected = &chain{end: c.End, goal: t.confirmed(), snapshot: c.Object}, time.Time{}
 		t.snapshots.inherit(c.Snapshot)
+		t.snapshots.newKeys = !slices.Equal(c.Recipients, []string{t.keys.Text})
 		t.retain(c.End)
 		t.Log.Info("Continuing the backup", "url", t.stats.URL, "offset", c.End)
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"holdfast/backend/internal/rdb"
@@ -20,6 +21,7 @@ type snapshotState struct {
 	cancel    context.CancelFunc // of the snapshot that is being written; may be nil
 	began     time.Time          // when it began; zero while it waits for another snapshot
 	yielded   bool               // the last snapshot was abandoned for a full resync
+	newKeys   bool               // a snapshot is due, so that the present keys alone restore the latest state
 	err       error
 	pruneErr  error
 }
@@ -77,7 +79,7 @@ func (t *term) snapshotDueIn() time.Duration {
 		return idlePoll
 	case t.chain == nil && t.finishing:
 		return min(time.Until(s.notBefore), s.pause)
-	case t.chain == nil:
+	case t.chain == nil, s.newKeys:
 		return time.Until(s.notBefore)
 	default:
 		return max(time.Until(s.notBefore), t.Config().BackupSnapshotInterval-time.Since(s.taken))
@@ -103,13 +105,15 @@ func (t *term) write(f *snapshotFile) bool {
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
 	t.locked(func() { t.snapshots.cancel, t.snapshots.began = cancel, time.Time{} })
-	err := t.Snapshots.Take(ctx, rdb.NewWriter(true), func() rdb.Info {
-		if !t.maySnapshot() {
-			cancel()
-			return rdb.Info{}
-		}
-		return t.cut(f)
-	}, f.body)
+	err := t.keys.Encrypt(f.body, nil, func(w io.Writer) error {
+		return t.Snapshots.Take(ctx, rdb.NewWriter(true), func() rdb.Info {
+			if !t.maySnapshot() {
+				cancel()
+				return rdb.Info{}
+			}
+			return t.cut(f)
+		}, w)
+	})
 	t.locked(func() { t.noteWritten(f, err, ctx.Err() != nil) })
 	return err == nil && f.chain != nil
 }
@@ -188,7 +192,7 @@ func (t *term) noteResult(f *snapshotFile, stored bool) {
 		}
 		return
 	}
-	t.snapshots.label, t.snapshots.taken = time.Unix(f.unix, 0), f.taken
+	t.snapshots.label, t.snapshots.taken, t.snapshots.newKeys = time.Unix(f.unix, 0), f.taken, false
 	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", f.offset, "bytes", f.body.size)
 	f.chain.snapshot = t.dir.Snapshot(f.offset, f.unix)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
 )
@@ -16,6 +17,7 @@ const (
 	confirmPoll   = 20 * time.Millisecond // how often a goroutine looks for acknowledgements that it waits for
 	idlePoll      = time.Second           // how often it looks for changed settings
 	remainderTime = 30 * time.Second      // how long uploads may continue after their term has ended
+	levelTime     = 5 * time.Second       // how long the sentinels may take to allow encryption before the backup is failing
 )
 
 // term is the work for one period in which the node is a master, with one replication ID.
@@ -51,6 +53,7 @@ func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
 	t := &term{Uploader: u, dir: u.directory(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
 	t.unprotected = u.unprotectedSince()
+	t.segments.writer.Recipients = u.keys
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up
 	return t
 }
@@ -58,13 +61,23 @@ func newTerm(u *Uploader) *term {
 func (t *term) run() {
 	defer t.cancel()
 	t.locked(t.announce)
-	if !t.retry(&t.segments.err, quickRetry, t.attach, nil) {
+	if !t.retry(&t.segments.err, firstRetry, t.awaitLevel, nil) || !t.retry(&t.segments.err, quickRetry, t.attach, nil) {
 		return
 	}
 	var snapshots sync.WaitGroup
 	snapshots.Go(t.takeSnapshots)
 	t.uploadSegments()
 	snapshots.Wait()
+}
+
+// awaitLevel returns an error unless every component can continue an encrypted backup. It does nothing without keys.
+func (t *term) awaitLevel() (err error) {
+	for began := time.Now(); t.keys.Text != "" && time.Since(began) < levelTime; {
+		if err = t.Allow("backup-recipients"); err == nil || engine.Sleep(t.ctx, confirmPoll) != nil {
+			break
+		}
+	}
+	return err
 }
 
 // confirmed returns the offset up to which the term may upload (rule 1).
@@ -148,7 +161,7 @@ func (t *term) describe(b *info.Backup) {
 	switch {
 	case b.Err != nil:
 		b.State = info.BackupFailing
-	case t.chain == nil || !t.chain.hasSnapshot():
+	case t.chain == nil || !t.chain.hasSnapshot() || t.snapshots.newKeys:
 		b.State = info.BackupStarting
 	default:
 		b.State = info.BackupOK

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/objectstore"
@@ -21,9 +22,10 @@ type Deps struct {
 	*engine.State
 	Snapshots *snapshot.Snapshotter
 
-	Describe   func(repl.Cut) rdb.Info // returns the header of a snapshot taken now
-	Confirmed  func() uint64           // returns the offset up to which no failover can undo a master's stream
-	FreeMemory func() int64            // returns how many more bytes the process may use
+	Describe   func(repl.Cut) rdb.Info      // returns the header of a snapshot taken now
+	Confirmed  func() uint64                // returns the offset up to which no failover can undo a master's stream
+	FreeMemory func() int64                 // returns how many more bytes the process may use
+	Allow      func(directive string) error // is features.Gate.AllowDirective
 }
 
 // Uploader makes the backup of one node. Without backup-url its methods do nothing. The engine lock guards its
@@ -32,8 +34,9 @@ type Uploader struct {
 	Deps
 
 	store   objectstore.Store // nil without backup-url
-	changed signal            // a term may have to begin
-	term    *term             // the current term, or the last one; nil before the first
+	keys    encryption.Recipients
+	changed signal // a term may have to begin
+	term    *term  // the current term, or the last one; nil before the first
 	stats   info.Backup
 	check   storeCheck
 	exposed time.Time // the last result of unprotectedSince
@@ -43,13 +46,13 @@ type Uploader struct {
 // described at repl.Stamps.Enable.
 func (u *Uploader) Open(steady *int64) (err error) {
 	cfg := u.Config()
-	if cfg.BackupURL == "" {
-		return nil
+	if u.keys, err = encryption.ParseRecipients(cfg.BackupRecipients); err != nil || cfg.BackupURL == "" {
+		return err
 	}
 	if u.store, err = objectstore.Open(cfg.BackupURL, cfg.BackupCredentials); err != nil {
 		return fmt.Errorf("backup-url: %w", err)
 	}
-	u.changed, u.stats.URL = newSignal(), cfg.BackupURL
+	u.changed, u.stats.URL, u.stats.Recipients = newSignal(), cfg.BackupURL, u.keys.Text
 	u.Stream.Stamps().Enable(steady, func() {
 		if u.term != nil {
 			u.term.wakeSegments.send()

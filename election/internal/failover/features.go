@@ -103,31 +103,25 @@ func (s *step) raiseFeatures() {
 	level := protocol.FieldExpiryLevel
 	if why, _ := featureObstacle(s.g, s.a); level > s.g.FeatureLevel && (why == "" || p.Features.Used >= level) {
 		s.commit(&group.Set{FeatureLevel: &level})
-	} else if next := protocol.Release030Level; s.g.FeatureLevel == level && p.Features.Wanted >= next && s.releaseObstacle() == "" {
+	} else if next := protocol.Release030Level; s.g.FeatureLevel == level && p.Features.Wanted >= next && s.a.checkGate(s.g, next) == nil {
 		s.commit(&group.Set{FeatureLevel: &next})
 	}
-}
-
-// releaseObstacle returns why the master cannot have level 2, or "" if it can or does not want it.
-func (s *step) releaseObstacle() string {
-	if p := s.a.node(s.g.Master.Addr).probe; p != nil && p.Features.Wanted >= protocol.Release030Level {
-		if err := s.a.checkGate(s.g, protocol.Release030Level); err != nil {
-			return strings.TrimPrefix(err.Error(), "ERR ")
-		}
-	}
-	return ""
 }
 
 // announceFeatures sends the feature level, or the reason why it cannot rise, to each node that reports
 // something else.
 func (s *step) announceFeatures() {
-	features := protocol.GroupFeatures{Level: s.g.FeatureLevel, Obstacle: s.releaseObstacle()}
+	features := protocol.GroupFeatures{Level: s.g.FeatureLevel}
 	if features.Level < protocol.FieldExpiryLevel {
 		why, certain := featureObstacle(s.g, s.a)
 		if !certain && s.g.Epoch == 1 && s.inPhase() < introductionsFor {
 			return
 		}
 		features.Obstacle = why
+	} else if p := s.a.node(s.g.Master.Addr).probe; p != nil && p.Features.Wanted > features.Level {
+		if err := s.a.checkGate(s.g, p.Features.Wanted); err != nil {
+			features.Obstacle = strings.TrimPrefix(err.Error(), "ERR ")
+		}
 	}
 	for _, addr := range s.g.Addrs() {
 		n := s.a.node(addr)

@@ -34,7 +34,7 @@ func (n *modelNode) lacks(level protocol.FeatureLevel) bool {
 }
 
 func (n *modelNode) learn(f protocol.GroupFeatures) {
-	if n.features.Group = f; f != (protocol.GroupFeatures{}) {
+	if n.features.Group = f; f != (protocol.GroupFeatures{}) && n.features.Wanted < protocol.Release030Level { // a directive keeps asking
 		n.features.Wanted = protocol.BaseLevel
 	}
 }
@@ -80,6 +80,8 @@ func TestModelFeatureLevelRises(t *testing.T) {
 		"older node":         {(*modelNode).downgrade, wanted, 0, "runs an earlier release"},
 		"older node down":    {func(n *modelNode) { n.downgrade(); n.w.run(200); killAll(n); n.w.elect() }, wanted, 0, "is unreachable"},
 		"older sentinel":     {func(n *modelNode) { n.w.level = group.LevelMembers }, wanted, 0, "a sentinel"},
+		"directive":          {func(*modelNode) {}, protocol.NodeFeatures{Wanted: 2}, 2, ""},
+		"directive, 0.2.0":   {(*modelNode).goBackOneRelease, protocol.NodeFeatures{Wanted: 2}, 1, "upgrade node "},
 		"imported, old node": {(*modelNode).downgrade, used, 1, ""},
 	} {
 		w := featureWorld(t, 1)
