@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -105,4 +106,9 @@ func openNode(ctx context.Context, path string, otherwise error) (groups []Timel
 		return nil, false, err
 	}
 	return []Timeline{own}, true, nil
+}
+
+// FindKey prints the commands that changed a key in database db, or in any if db is negative. t must be from OpenBackup.
+func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer) error {
+	return archive.FindKey(ctx, t, key, db, out)
 }

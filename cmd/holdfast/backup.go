@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,10 +24,10 @@ func backupCommand() *cobra.Command {
 		Long: `Backup reads what the nodes have stored at their backup-url. Its SOURCE is that URL. It
 may also be the directory of a node or of holdfast serve, whose append-only file reaches
 back to its last rewrite. The node may keep running.`,
-		Args: followedBy("list, verify or restore"),
+		Args: followedBy("list, find, verify or restore"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupRestoreCommand())
+	cmd.AddCommand(backupListCommand(), backupFindCommand(), backupVerifyCommand(), backupRestoreCommand())
 	return cmd
 }
 
@@ -122,5 +123,40 @@ A gap after an outage of the store is listed, but is no error.`,
 			maxAge, err = backups.ParseSpan(text)
 			return err
 		})
+	return cmd
+}
+
+func backupFindCommand() *cobra.Command {
+	var source backups.Source
+	var db int
+	cmd := &cobra.Command{
+		Use:   "find SOURCE KEY",
+		Short: "Print the commands that changed a key",
+		Long: `Find prints each command that changed KEY, and each flush and SWAPDB, with its time and
+the position just before it. A KEY in double quotes may have escapes: '"id:\x00\xff"'.
+It exits 1 if a part of the stream is missing or cannot be read.`,
+		Example: "  holdfast backup find s3://backups/holdfast order:1042",
+		RunE: withSource(&source, func(cmd *cobra.Command) error {
+			key := cmd.Flags().Arg(1)
+			if plain, err := strconv.Unquote(key); err == nil && key[0] == '"' {
+				key = plain
+			}
+			err := source.Open(cmd.Context())
+			if err == nil {
+				err = source.FindKey(cmd.Context(), cmd.OutOrStdout(), key, db)
+			} else if _, absent := os.Stat(key); absent == nil || strings.Contains(key, "://") {
+				err = fmt.Errorf("%w. SOURCE comes first, and then KEY", err)
+			}
+			return orInterrupted(err)
+		}),
+	}
+	registerSource(cmd, &source)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) != 2 {
+			return seeHelp(cmd, errors.New("find takes a SOURCE, which is the backup-url or a node's directory, and then a KEY"))
+		}
+		return nil
+	}
+	cmd.Flags().IntVarP(&db, "db", "n", -1, "only the database with this `number`; -1: all")
 	return cmd
 }

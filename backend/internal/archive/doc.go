@@ -13,6 +13,7 @@
 // Resolve reads the few segments that it needs to turn a target into a position (resolve.go, moment.go,
 // flush.go), and Read returns the newest snapshot before that position and the stream after it (read.go).
 // An object that proves damaged is left out of all later plans. expire.go decides what a master deletes.
+// A node's files are the other source (node.go). history.go and search.go serve both.
 //
 // The package does not notice that the newest objects are missing, and cannot tell the true time of a write
 // whose master had a wrong clock. A wrong clock that began and ended within one segment does not show in Ranges.

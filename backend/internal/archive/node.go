@@ -64,10 +64,12 @@ func (t *nodeTimeline) Close() (err error) {
 
 func (t *nodeTimeline) Group() string { return t.histories[0].group }
 
-// Ranges returns those of the history that reaches back furthest.
-func (t *nodeTimeline) Ranges() []Range {
+func (t *nodeTimeline) Ranges() []Range { return t.longest().ranges() }
+
+// longest returns the history that reaches back furthest, of those that have the last write.
+func (t *nodeTimeline) longest() *nodeHistory {
 	current := slices.DeleteFunc(slices.Clone(t.histories), func(h *nodeHistory) bool { return !h.hasAllOf(t.histories[0]) })
-	return slices.MinFunc(current, func(a, b *nodeHistory) int { return a.base.compare(b.base) }).ranges()
+	return slices.MinFunc(current, func(a, b *nodeHistory) int { return a.base.compare(b.base) })
 }
 
 // Resolve returns the furthest point that any history gives for a target. A time never includes a later

@@ -33,6 +33,19 @@ func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (
 	return &Moment{p, target, t, s.Progress}, err
 }
 
+// FindKey prints the commands that changed a key in database db, or in any if db is negative.
+func (s *Source) FindKey(ctx context.Context, w io.Writer, key string, db int) error {
+	t, err := s.only(nil)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "Changes of %q (searching %s), each with the position just before it:\n", key, extent(t.Ranges()))
+	if err := check.FindKey(ctx, t, key, db, w); err != nil {
+		return fmt.Errorf("the list may be incomplete: %w", err)
+	}
+	return nil
+}
+
 // isFuture reports whether a time has not come yet, here or at the group. Such a time is a mistake, often in the
 // zone, and would restore the latest state: that after the accident.
 func isFuture(at, now time.Time, ranges []check.Range) bool {

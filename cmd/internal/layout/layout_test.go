@@ -76,7 +76,7 @@ var directions = []struct {
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/snapshot", []string{"backend/resp", "backend/internal/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/types"}},
-	{"backend/internal/archive", []string{"backend/resp", "backend/internal/aof", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
+	{"backend/internal/archive", []string{"backend/resp", "backend/command", "backend/internal/aof", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
 	{"backend/internal/encryption", []string{"conf"}},
 	{"backend/internal/objectstore", []string{"conf"}},
 	{"backend/internal/member", []string{"conf"}},

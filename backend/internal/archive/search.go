@@ -1,0 +1,125 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/backend/command"
+	"holdfast/backend/internal/aof"
+)
+
+// FindKey prints, oldest first, the gaps in t's surviving history and the commands that changed a key in database db,
+// or in any if db is negative. It continues past data that is missing or cannot be read, and then returns an error.
+func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer) error {
+	visit := func(u *aof.Unit, w write) {
+		for _, c := range u.Commands {
+			if at := changedArg(c, key); at >= 0 && (db < 0 || changesDB(c, strconv.Itoa(db))) {
+				fmt.Fprintln(out, describeChange(w, c, at))
+			}
+		}
+	}
+	if node, ok := t.(*nodeTimeline); ok {
+		s := newNodeScanner(node.longest().files)
+		s.wrote = visit
+		err := s.scan(ctx)
+		return errors.Join(err, s.damage, errors.Join(node.skipped...))
+	}
+	return t.(*Catalog).search(ctx, out, visit)
+}
+
+func (c *Catalog) search(ctx context.Context, out io.Writer, visit writeVisitor) error {
+	var chains []*chain
+	for _, b := range slices.Backward(c.view.all) {
+		if b.undone() {
+			fmt.Fprintf(out, "Not searched: the undone writes or other branch of the master %s.\n", b.id)
+		} else {
+			chains = append(chains, b.chains...)
+		}
+	}
+	var unread error
+	for i, chain := range chains {
+		if i > 0 {
+			fmt.Fprintf(out, "Gap: the backup lacks writes before %s.\n", formatSecond(chain.first().time))
+		}
+		at := chain.cursorAt(chain.from)
+		for got := range fetch(ctx, c.store, chain.pieces) {
+			err := at.read(got, visit)
+			if _, damaged := errors.AsType[*damage](err); damaged {
+				fmt.Fprintf(out, "Gap: %v.\n", err)
+				at, unread = chain.cursorAt(got.to), err
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return errors.Join(slices.Concat(c.view.missing(), c.view.damages(), []error{unread})...)
+}
+
+// changedArg returns the index of key if c changes it, 0 if c changes whole databases, and otherwise -1.
+func changedArg(c aof.Command, key string) int {
+	at := -1
+	switch spec := command.Find(c.Args); {
+	case spec == nil || !spec.ArityOK(len(c.Args)):
+	case spec.Name == "flushall" || spec.Name == "flushdb" || spec.Name == "swapdb":
+		at = 0
+	default:
+		spec.Keys(c.Args, func(i int, use command.KeyFlags) {
+			if use&(command.KeyUpdate|command.KeyInsert|command.KeyDelete) != 0 && string(c.Args[i]) == key {
+				at = i
+			}
+		})
+	}
+	return at
+}
+
+// changesDB reports whether a valid write may change the database db.
+func changesDB(c aof.Command, db string) bool {
+	selected := strconv.Itoa(c.DB) == db || c.DB == aof.Unselected
+	switch command.Find(c.Args).Name {
+	case "flushall":
+		return true
+	case "swapdb":
+		return string(c.Args[1]) == db || string(c.Args[2]) == db
+	case "move":
+		return selected || string(c.Args[2]) == db
+	case "copy":
+		for i := len(c.Args) - 2; i > 2; i-- {
+			if strings.EqualFold(string(c.Args[i]), "db") {
+				return string(c.Args[i+1]) == db
+			}
+		}
+	}
+	return selected
+}
+
+// describeChange returns the line for c. It has only the beginnings of the arguments around the one at an index.
+func describeChange(w write, c aof.Command, at int) string {
+	const before, after, longest = 2, 5, 64
+	when, position, db := "(time unknown)", "(cannot be restored)", "?"
+	if w.second != 0 {
+		when = formatSecond(w.second)
+	}
+	if w.restorable {
+		position = w.before.position()
+	}
+	if c.DB != aof.Unselected {
+		db = strconv.Itoa(c.DB)
+	}
+	text := fmt.Sprintf("%-20s  %s  db %s  %s", when, position, db, strings.ToUpper(string(c.Args[0])))
+	for i := max(1, at-before-1); i < min(len(c.Args), at+after+2); i++ {
+		switch arg := c.Args[i]; {
+		case i < at-before || i > at+after:
+			text += " …"
+		case len(arg) > longest:
+			text += fmt.Sprintf(" %q… (%d bytes)", arg[:longest], len(arg))
+		default:
+			text += fmt.Sprintf(" %q", arg)
+		}
+	}
+	return text
+}
