@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +35,8 @@ func backgroundSave(s *session, x *commands.Ctx) {
 	n := s.node
 	schedule := len(x.Args) == 2 && strings.EqualFold(string(x.Args[1]), "schedule")
 	switch {
+	case len(x.Args) == 3 && strings.EqualFold(string(x.Args[1]), "backup"):
+		saveToBackup(n, x)
 	case len(x.Args) > 1 && !schedule:
 		x.Err(errSyntax)
 	case n.saves.Busy() && schedule:
@@ -44,6 +47,19 @@ func backgroundSave(s *session, x *commands.Ctx) {
 	default:
 		n.saves.SaveInBackground()
 		x.Simple("Background saving started")
+	}
+}
+
+// saveToBackup implements BGSAVE BACKUP offset, which `holdfast backup now` repeats until the reply is a string.
+func saveToBackup(n *Node, x *commands.Ctx) {
+	if offset, err := strconv.ParseUint(string(x.Args[2]), 10, 64); err != nil {
+		x.Err(errSyntax)
+	} else if again, stored, err := n.backup.SnapshotAfter(offset); err != nil {
+		x.Err(err.Error())
+	} else if stored == "" {
+		x.Int(int64(again))
+	} else {
+		x.Simple(stored)
 	}
 }
 

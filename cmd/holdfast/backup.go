@@ -14,6 +14,8 @@ import (
 
 	"holdfast/backend/check"
 	"holdfast/cmd/internal/backups"
+	"holdfast/cmd/internal/reach"
+	"holdfast/cmd/internal/restore"
 	"holdfast/conf"
 )
 
@@ -24,10 +26,10 @@ func backupCommand() *cobra.Command {
 		Long: `Backup reads what the nodes have stored at their backup-url. Its SOURCE is that URL. It
 may also be the directory of a node or of holdfast serve, whose append-only file reaches
 back to its last rewrite. The node may keep running.`,
-		Args: followedBy("list, find, verify or restore"),
+		Args: followedBy("now, list, find, verify or restore"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(backupListCommand(), backupFindCommand(), backupVerifyCommand(), backupRestoreCommand())
+	cmd.AddCommand(backupNowCommand(), backupListCommand(), backupFindCommand(), backupVerifyCommand(), backupRestoreCommand())
 	return cmd
 }
 
@@ -68,6 +70,23 @@ func orInterrupted(err error) error {
 	return err
 }
 
+func backupNowCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "now", Short: "Make the master take a snapshot, and wait until it is stored", Args: cobra.NoArgs}
+	flags := reach.Flags{Risk: reach.Fills}
+	flags.RegisterRedisCLI(cmd.Flags())
+	timeout := cmd.Flags().Duration("timeout", time.Hour, "how long to wait")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
+		defer cancel()
+		server, err := flags.Server(ctx)
+		if err != nil {
+			return err
+		}
+		return server.Explain(ctx, restore.BackUp(ctx, restore.Options{Server: clientOptions(server), Out: cmd.OutOrStdout()}))
+	}
+	return cmd
+}
+
 func backupListCommand() *cobra.Command {
 	var source backups.Source
 	var asJSON bool
@@ -103,7 +122,7 @@ func backupVerifyCommand() *cobra.Command {
 		Long: `Verify reads and checks every object, and then restores the latest state in memory, of
 which it needs as much as a node. It changes nothing.
 
-It exits 1 if an object is damaged or missing, or if the backup is older than --max-age.
+It exits 1 if an object is damaged or missing, or if any group is older than --max-age.
 A gap after an outage of the store is listed, but is no error.`,
 		Example: "  holdfast backup verify s3://backups/holdfast --max-age 26h",
 		RunE: withSource(&source, func(cmd *cobra.Command) error {
@@ -118,6 +137,7 @@ A gap after an outage of the store is listed, but is no error.`,
 		}),
 	}
 	registerSource(cmd, &source)
+	cmd.Flags().BoolVar(&source.Quick, "quick", false, "download no data from a store: check only the age, and that no object is missing or in cold storage")
 	cmd.Flags().Func("max-age", "fail if the last snapshot or write is older than this `duration`; an idle group stores only snapshots",
 		func(text string) (err error) {
 			maxAge, err = backups.ParseSpan(text)

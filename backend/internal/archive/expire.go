@@ -12,6 +12,7 @@ import (
 type Retention struct {
 	Period  time.Duration // backup-retention; 0 keeps everything
 	Now     time.Time     // by the node's clock
+	Idle    time.Duration // for how long the master has stored nothing, by its steady clock
 	History *repl.History // of the master
 
 	// Snapshots is the least number of snapshots to keep. It needs no clock, so it protects a directory, whose
@@ -22,8 +23,8 @@ type Retention struct {
 	SnapshotInterval time.Duration
 }
 
-// Expired returns the names of the objects to delete. The master calls it just after it has stored a
-// snapshot, whose modification time is then the present by the store's clock. The rules:
+// Expired returns the names of the objects to delete. The present by the store's clock is Retention.Idle
+// after the modification time of the master's last object. The rules:
 //
 //  1. An object is old if both clocks put it before the retention period. Only old objects are deleted.
 //  2. A branch keeps its anchor and everything after it. The anchor is the last snapshot that only old
@@ -46,7 +47,7 @@ func (c *Catalog) Expired(p Retention) []string {
 	if newest == nil {
 		return nil
 	}
-	e := expiry{p, lastOf(newest.snapshots).stored}
+	e := expiry{p, max(lastOf(newest.snapshots).stored, branches[0].last().stored) + int64(p.Idle.Seconds())}
 	return e.unneeded(v, e.needed(v, branches))
 }
 

@@ -34,6 +34,15 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	return faults
 }
 
+// VerifyListing is like Verify, but downloads no data. It only asks whether the newest snapshot can be read.
+func (c *Catalog) VerifyListing(ctx context.Context) error {
+	err := errors.New("no time can be restored")
+	if newest := c.view.all[0].newest(); newest != nil {
+		_, err = c.store.Stat(ctx, lastOf(newest.snapshots).name)
+	}
+	return errors.Join(slices.Concat(c.view.missing(), c.view.damages(), []error{err})...)
+}
+
 // Requests estimates how many requests to S3 it took to load c.
 func (c *Catalog) Requests() int {
 	const pageSize = 1000

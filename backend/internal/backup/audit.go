@@ -10,8 +10,14 @@ import (
 )
 
 // audit counts a gap if the store has lost a part of the chain. It returns an error if the store does not tell.
+// It also prunes if pruneBy is set. It lists the group so rarely that this adds one request to a check on average.
 // refused says that the store returned no object at the last audit.
-func (t *term) audit(refused bool) error {
+func (t *term) audit(pruneBy time.Duration, refused bool) error {
+	mayList := time.Since(t.listed) >= time.Duration(t.listCost)*busyIntervals*t.Config().BackupInterval
+	if pruneBy > 0 && (mayList || pruneBy != t.prunedBy) {
+		t.listed, t.prunedBy = time.Now(), pruneBy
+		t.prune()
+	}
 	var c chain
 	t.locked(func() {
 		if t.chain != nil {
@@ -21,7 +27,7 @@ func (t *term) audit(refused bool) error {
 	if !c.hasSnapshot() {
 		return nil
 	}
-	lost, err := t.findLoss(c)
+	lost, err := t.findLoss(c, mayList)
 	t.locked(func() {
 		switch {
 		case t.chain == nil || t.chain.snapshot != c.snapshot: // the objects may have been pruned
@@ -34,14 +40,13 @@ func (t *term) audit(refused bool) error {
 	return err
 }
 
-// findLoss names what the store lacks of a chain. It lists the group so rarely that this adds one request to a
-// check on average.
-func (t *term) findLoss(c chain) (lost string, err error) {
+// findLoss names what the store lacks of a chain.
+func (t *term) findLoss(c chain, mayList bool) (lost string, err error) {
 	err = t.stat(c.snapshot)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objectstore.ErrUnreadable) && c.hasSegment() && t.stat(c.segment) == nil {
 		return "the snapshot " + c.snapshot, nil
 	}
-	if err != nil || time.Since(t.listed) < time.Duration(t.listCost)*busyIntervals*t.Config().BackupInterval {
+	if err != nil || !mayList {
 		return "", err
 	}
 	catalog, err := t.list()

@@ -16,7 +16,7 @@ import (
 
 // The time between two checks, as multiples of backup-interval.
 const (
-	busyIntervals = 6 // for a master that has uploaded meanwhile
+	busyIntervals = 6 // for a master that uploads, or tries to
 	idleIntervals = 30
 )
 
@@ -33,10 +33,11 @@ type storeCheck struct {
 
 // expectation is what a node should find in the store. When it changes, a check is due.
 type expectation struct {
-	dir     archive.Term // of the master
-	term    *term        // nil unless this node is that master, and has listed the store
-	someDir bool         // the stream tells a replica that the group has a backup
-	thisDir bool         // and that this master has added to it
+	dir     archive.Term  // of the master
+	term    *term         // nil unless this node is that master, and has listed the store
+	pruneBy time.Duration // backup-retention while its uploads or deletions fail, as in a full store; otherwise 0
+	someDir bool          // the stream tells a replica that the group has a backup
+	thisDir bool          // and that this master has added to it
 }
 
 func expectationOf(u *Uploader) expectation {
@@ -45,6 +46,9 @@ func expectationOf(u *Uploader) expectation {
 		e.someDir, e.thisDir = uploaded > 0, uploaded > max(h.Second, h.Epochs[len(h.Epochs)-1].Start)
 	} else if u.hasTerm() && u.term.attached {
 		e.term = u.term
+		if u.term.err() != nil || u.term.snapshots.pruneErr != nil {
+			e.pruneBy = u.Config().BackupRetention
+		}
 	}
 	return e
 }
@@ -70,7 +74,7 @@ func (k *storeCheck) begin(u *Uploader) bool {
 	case k.failures > 0:
 		return since >= min(time.Duration(k.failures)*time.Second, longestRecheck, interval)
 	default:
-		return since >= idleIntervals*interval || since >= busyIntervals*interval && u.stats.LastUpload.After(k.at)
+		return since >= idleIntervals*interval || since >= busyIntervals*interval && (u.stats.LastUpload.After(k.at) || e.pruneBy > 0)
 	}
 }
 
@@ -85,7 +89,7 @@ func (k *storeCheck) look(ctx context.Context, store objectstore.Store) error {
 	case err != nil:
 		return err
 	case e.term != nil:
-		return e.term.audit(errors.Is(k.err, objectstore.ErrUnreadable))
+		return e.term.audit(e.pruneBy, errors.Is(k.err, objectstore.ErrUnreadable))
 	case e.someDir && len(entries) == 0, e.thisDir && !slices.Contains(entries, path.Base(e.dir.Dir())+"/"):
 		return fmt.Errorf("it does not see the master's objects in %s; all machines must reach the same store, so share a directory and mount it on each", e.dir.Dir())
 	}

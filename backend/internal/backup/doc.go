@@ -16,7 +16,7 @@
 //     its chain lost. A master that stops or steps down first uploads what is confirmed.
 //  5. A snapshot goes to a temporary file, so that a slow store delays no other snapshot. It is uploaded once its
 //     offset is confirmed, and after the segments that lead to it.
-//  6. After each snapshot the master deletes its own group's expired objects.
+//  6. After each snapshot, and while uploads or deletions fail, the master deletes its own group's expired objects.
 //  7. Every node checks now and then that it reaches the store and sees the master's objects (storeCheck).
 //
 // Clients never wait for the store. In return, the backup has a gap if the store stays away for longer than the

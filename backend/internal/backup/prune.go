@@ -8,7 +8,7 @@ import (
 	"holdfast/conf"
 )
 
-// prune deletes the expired objects (rule 6). After a failure they stay until the next snapshot.
+// prune deletes the expired objects (rule 6). It follows each snapshot, and audit repeats it if necessary.
 func (t *term) prune() {
 	var leaving bool
 	if t.locked(func() { leaving = t.isLeaving() }); leaving {
@@ -28,8 +28,9 @@ func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
 		return err
 	}
 	keep := archive.Retention{Period: cfg.BackupRetention, SnapshotInterval: cfg.BackupSnapshotInterval, Now: time.Now(), History: t.history}
+	t.locked(func() { keep.Idle = min(time.Since(t.stats.LastUpload), time.Since(t.began)) })
 	if _, isDir := t.store.(objectstore.Dir); isDir { // its clock may be the node's own, so a count protects against a wrong one
-		keep.Snapshots = int(cfg.BackupRetention/cfg.BackupSnapshotInterval) + 1
+		keep.Snapshots = int((cfg.BackupRetention-keep.Idle.Truncate(cfg.BackupSnapshotInterval))/cfg.BackupSnapshotInterval) + 1
 	}
 	names := catalog.Expired(keep)
 	if len(names) == 0 {

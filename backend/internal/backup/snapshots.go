@@ -2,8 +2,10 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"path"
 	"time"
 
 	"holdfast/backend/internal/rdb"
@@ -16,6 +18,8 @@ const yieldAfter = time.Second
 type snapshotState struct {
 	label     time.Time          // the time in the name of the newest stored snapshot
 	taken     time.Time          // when it was taken, with a reading of the steady clock
+	offset    uint64             // of the newest snapshot that this term has stored
+	wanted    uint64             // a snapshot is due while offset is lower
 	notBefore time.Time          // no snapshot begins earlier, even after a gap
 	pause     time.Duration      // after the last failure to write one
 	cancel    context.CancelFunc // of the snapshot that is being written; may be nil
@@ -45,6 +49,25 @@ func (s *snapshotState) yield() {
 		s.yielded = true
 		s.cancel()
 	}
+}
+
+// SnapshotAfter asks for a snapshot after an offset, or after the present if that is earlier. It returns the offset with
+// which to ask again, also at the next master, and the snapshot's time and position once it is stored. Its errors are
+// replies. The engine lock is held.
+func (u *Uploader) SnapshotAfter(offset uint64) (again uint64, stored string, err error) {
+	switch offset = min(offset, u.Stream.Offset()); {
+	case u.store == nil:
+		return 0, "", errors.New("ERR the master makes no backup: set backup-url on every node, and restart them one at a time")
+	case !u.hasTerm():
+		return 0, "", errors.New("TRYAGAIN this node does not serve as the master: connect to the endpoint")
+	case u.term.snapshots.offset > offset:
+		s, dir := &u.term.snapshots, path.Base(u.term.dir.Dir())
+		return offset, fmt.Sprintf("%s, at position %s@%d", s.label.UTC().Format(time.RFC3339), dir, s.offset), nil
+	case u.term.err() != nil:
+		return 0, "", fmt.Errorf("TRYAGAIN the backup fails: %w", u.term.err())
+	}
+	u.term.snapshots.wanted = max(u.term.snapshots.wanted, offset+1)
+	return offset, "", nil
 }
 
 // snapshotFile is a snapshot on its way to the store.
@@ -79,7 +102,7 @@ func (t *term) snapshotDueIn() time.Duration {
 		return idlePoll
 	case t.chain == nil && t.finishing:
 		return min(time.Until(s.notBefore), s.pause)
-	case t.chain == nil, s.newKeys:
+	case t.chain == nil, s.offset < s.wanted, s.newKeys:
 		return time.Until(s.notBefore)
 	default:
 		return max(time.Until(s.notBefore), t.Config().BackupSnapshotInterval-time.Since(s.taken))
@@ -194,7 +217,7 @@ func (t *term) noteResult(f *snapshotFile, stored bool) {
 	}
 	t.snapshots.label, t.snapshots.taken, t.snapshots.newKeys = time.Unix(f.unix, 0), f.taken, false
 	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", f.offset, "bytes", f.body.size)
-	f.chain.snapshot = t.dir.Snapshot(f.offset, f.unix)
+	f.chain.snapshot, t.snapshots.offset = t.dir.Snapshot(f.offset, f.unix), f.offset
 	switch {
 	case current:
 		t.unprotected = time.Time{}

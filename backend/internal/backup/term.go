@@ -24,6 +24,7 @@ const (
 type term struct {
 	*Uploader
 	dir     archive.Term
+	began   time.Time
 	history *repl.History
 	resets  uint64 // repl.Stamps.Resets at the beginning
 
@@ -32,8 +33,9 @@ type term struct {
 	wakeSegments  signal
 	wakeSnapshots signal
 
-	listed   time.Time // when attach, and later audit, last listed the group
-	listCost int       // how many requests that took
+	listed   time.Time     // when attach, and later audit, last listed the group
+	listCost int           // how many requests that took
+	prunedBy time.Duration // the retention with which audit last pruned
 
 	// The engine lock guards the fields below.
 	ended       bool
@@ -51,7 +53,7 @@ type term struct {
 // newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
-	t := &term{Uploader: u, dir: u.directory(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
+	t := &term{Uploader: u, dir: u.directory(), began: time.Now(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
 	t.unprotected = u.unprotectedSince()
 	t.segments.writer.Recipients = u.keys
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up

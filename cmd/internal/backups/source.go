@@ -23,6 +23,7 @@ type Source struct {
 	Credentials string // as backup-credentials
 	Identities  check.Identities
 	Group       string    // if not empty, only the group whose id begins so is used
+	Quick       bool      // Verify downloads no data from a store
 	Progress    io.Writer // receives a line every few seconds
 
 	groups []check.Timeline

@@ -12,22 +12,23 @@ import (
 )
 
 // Verify checks every object of every group, and rehearses a restore of the latest state. If maxAge is not 0,
-// the most recently written group must have a snapshot or write that is at most so old.
+// each group must have a snapshot or write that is at most so old.
 func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, now time.Time) error {
 	var faults []error
 	for _, t := range s.groups {
-		faults = append(faults, s.verifyGroup(ctx, w, t))
+		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-	}
-	if maxAge > 0 {
-		faults = append(faults, checkAge(s.groups[len(s.groups)-1].Ranges(), maxAge, now))
 	}
 	return errors.Join(faults...)
 }
 
 func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.Timeline) error {
+	if stored, ok := t.(interface{ VerifyListing(context.Context) error }); ok && s.Quick {
+		s.printGroup(w, t)
+		return stored.VerifyListing(ctx)
+	}
 	var size int64
 	for _, r := range t.Ranges() {
 		size += r.Bytes
@@ -48,12 +49,13 @@ func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.Timeline)
 	return errors.Join(append(faults, err)...)
 }
 
-func checkAge(ranges []check.Range, maxAge time.Duration, now time.Time) error {
-	if ranges = surviving(ranges); len(ranges) == 0 {
-		return nil // the rehearsal has failed
+func (s *Source) checkAge(t check.Timeline, maxAge time.Duration, now time.Time) error {
+	ranges, advice := surviving(t.Ranges()), "ask holdfast status why the master uploads nothing"
+	if maxAge == 0 || len(ranges) == 0 || now.Sub(ranges[len(ranges)-1].To) <= maxAge { // without a range, verifyGroup fails
+		return nil
 	}
-	if last := ranges[len(ranges)-1].To; now.Sub(last) > maxAge {
-		return fmt.Errorf("the backup ends at %s, more than %v ago: ask holdfast status why the master uploads nothing", stamp(last), maxAge)
+	if len(s.groups) > 1 {
+		advice += ". If that group is abandoned, delete its directory, or name the current one with --group"
 	}
-	return nil
+	return fmt.Errorf("group %s: the backup ends at %s, more than %v ago: %s", t.Group(), stamp(ranges[len(ranges)-1].To), maxAge, advice)
 }

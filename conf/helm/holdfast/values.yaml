@@ -223,6 +223,8 @@ backup:
     schedule: "17 4 * * *"
     # The job fails if the backup is older. Keep it above snapshotInterval, because an idle group uploads nothing else.
     maxAge: 26h
+    # The id of the only group to check. Set it after a rebuild, while the store still has the old group. Empty: all.
+    group: ""
   # Resources of the jobs that verify and restore. They load the whole data set. Empty: those of a node.
   resources: {}
   # Arguments of "holdfast backup restore", for a Job that "helm template" renders. Never set it in a release.

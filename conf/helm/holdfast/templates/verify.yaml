@@ -1,6 +1,9 @@
 {{- $verify := set (pick $ "Values" "Release" "Chart") "component" "verify" }}
 {{- $schedule := dig "verify" "schedule" "17 4 * * *" .Values.backup }}
 {{- $_ := set $verify "args" (list (print "--max-age=" (dig "verify" "maxAge" "26h" .Values.backup))) }}
+{{- with dig "verify" "group" "" .Values.backup }}
+{{- $_ := set $verify "args" (append $verify.args (print "--group=" .)) }}
+{{- end }}
 {{- if and .Values.backup.url $schedule -}}
 apiVersion: batch/v1
 kind: CronJob
