@@ -22,6 +22,8 @@ type BackupLocation struct {
 	Region    string
 	PathStyle *bool // whether requests name the bucket in the path or in the host; nil if the URL does not say
 	CAFile    string
+	SSE       string // the service's own encryption: AES256, aws:kms, or empty for the bucket's default
+	KMSKeyID  string
 }
 
 const backupURLForms = "write s3://bucket/prefix?endpoint=https://host or file:///directory"
@@ -34,7 +36,7 @@ var (
 	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]+[A-Za-z0-9]$`)
 	plainWord    = regexp.MustCompile(`^[A-Za-z0-9_-]{1,32}$`)
 	namesKey     = regexp.MustCompile(`(?i)key|secret|token|pass|credential|signature`)
-	s3Parameters = []string{"endpoint", "region", "path-style", "ca-file"}
+	s3Parameters = []string{"endpoint", "region", "path-style", "ca-file", "sse", "sse-kms-key-id"}
 )
 
 // ParseBackupURL parses s3://bucket/prefix?parameters, file:///directory or the path of a directory. It refuses a URL
@@ -143,6 +145,9 @@ func (l *BackupLocation) setParameters(query string) error {
 		}
 		seen = append(seen, name)
 	}
+	if l.KMSKeyID != "" && l.SSE != "aws:kms" {
+		return errors.New("sse-kms-key-id needs sse=aws:kms")
+	}
 	return nil
 }
 
@@ -161,6 +166,12 @@ func (l *BackupLocation) setParameter(name, value string) error {
 		}
 	case "ca-file":
 		l.CAFile = value
+	case "sse":
+		if l.SSE = value; value != "AES256" && value != "aws:kms" {
+			return errors.New("sse must be AES256 or aws:kms")
+		}
+	case "sse-kms-key-id":
+		l.KMSKeyID = value
 	}
 	return nil
 }
@@ -168,7 +179,7 @@ func (l *BackupLocation) setParameter(name, value string) error {
 func unknownParameter(name string) error {
 	known := "the parameters are " + strings.Join(s3Parameters, ", ")
 	switch {
-	case namesKey.MatchString(name):
+	case namesKey.MatchString(name) && !strings.Contains(name, "kms"):
 		return errKeysInURL
 	case !plainWord.MatchString(name):
 		return errors.New("unknown parameter: " + known)

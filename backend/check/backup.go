@@ -62,6 +62,7 @@ func OpenBackup(ctx context.Context, source, credentials string) (groups []Timel
 type BackupOptions struct {
 	Credentials string // a value of backup-credentials
 	Identities  Identities
+	Progress    io.Writer // is told while a busy store is waited for; may be nil
 }
 
 // ReadIdentities returns the private keys in files from age-keygen.
@@ -85,7 +86,7 @@ func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeli
 }
 
 func (o BackupOptions) openStore(ctx context.Context, source string) ([]Timeline, error) {
-	store, err := objectstore.OpenExisting(source, o.Credentials)
+	store, err := objectstore.OpenExisting(source, o.Credentials, o.Progress)
 	if err != nil {
 		return nil, err
 	}

@@ -446,14 +446,9 @@ func TestAFailingStoreIsNoDamage(t *testing.T) {
 		m := newSimulation(t).newMaster(1)
 		m.write(3)
 		store := &flakyStore{Store: m.store}
-		store.failures.Store(retries)
 		c, err := Load(t.Context(), store, "g")
 		if err != nil {
 			t.Fatal(err)
-		}
-		store.failures.Store(retries)
-		if faults := c.Verify(t.Context(), nil); len(faults) > 0 {
-			t.Fatal(faults)
 		}
 		store.failures.Store(1000)
 		m.expectError(c, Target{}, "cannot read")

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"io/fs"
 	"iter"
 	"sync"
-	"time"
 
 	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
@@ -17,12 +17,9 @@ import (
 const (
 	maxRequests = 32       // segments that are read at a time
 	maxAhead    = 64 << 20 // bytes of stream in them; a larger segment is read alone
-
-	retries    = 3
-	firstPause = 100 * time.Millisecond // before a retry; it doubles
 )
 
-// damage is the error for an object that is missing, or is not what its name says.
+// damage is the error for an object that is missing, cannot be read, or is not what its name says.
 type damage struct {
 	object *object
 	cause  error
@@ -31,73 +28,43 @@ type damage struct {
 // deleted reports whether the object has gone since it was listed.
 func (d *damage) deleted() bool { return errors.Is(d.cause, fs.ErrNotExist) }
 
+// unreadable reports whether the store withholds the object, which may well be intact.
+func (d *damage) unreadable() bool { return errors.Is(d.cause, objectstore.ErrUnreadable) }
+
 func (d *damage) Error() string {
-	if d.deleted() {
+	if d.unreadable() {
+		return d.cause.Error()
+	} else if d.deleted() {
 		return fmt.Sprintf("the object %s is missing", d.object.name)
 	}
 	return fmt.Sprintf("the object %s is damaged (%v)", d.object.name, d.cause)
 }
 
-// download reads an object. After an error of the store it opens the object again, and continues at the same byte.
+// download reads an object, and keeps the store's errors apart from those of a decoder.
 type download struct {
-	ctx      context.Context
-	store    objectstore.Store
-	object   *object
-	body     io.ReadCloser // nil until the first Read, and after an error
-	offset   int64
-	failures int
-	err      error // why it gave up
+	ctx    context.Context
+	store  objectstore.Store
+	object *object
+	body   io.ReadCloser // nil until the first Read
+	err    error         // of the store, which has repeated what is worth repeating
 }
 
 func (d *download) Read(p []byte) (n int, err error) {
-	for d.err == nil && n == 0 && len(p) > 0 {
-		n, err = d.attempt(p)
-		if d.offset += int64(n); err == nil || err == io.EOF {
-			return n, err
-		}
-		d.close()
-		d.err = d.pause(err)
+	if err = cmp.Or(d.err, d.ctx.Err()); err == nil && d.body == nil {
+		d.body, err = d.store.Get(d.ctx, d.object.name)
 	}
-	return n, d.err
-}
-
-func (d *download) attempt(p []byte) (int, error) {
-	if err := d.ctx.Err(); err != nil {
-		return 0, err
+	if err == nil {
+		n, err = d.body.Read(p)
 	}
-	if d.body == nil {
-		body, err := d.store.Get(d.ctx, d.object.name)
-		if err != nil {
-			return 0, err
-		}
-		d.body = body
-		if _, err := io.CopyN(io.Discard, body, d.offset); err != nil {
-			return 0, err
-		}
+	if err != io.EOF {
+		d.err = err
 	}
-	return d.body.Read(p)
-}
-
-// pause waits for the next attempt, or returns the error with which the download ends.
-func (d *download) pause(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return &damage{d.object, err}
-	}
-	if d.failures++; d.failures > retries {
-		return fmt.Errorf("cannot read %s: %w", d.object.name, err)
-	}
-	select {
-	case <-time.After(firstPause << (d.failures - 1)):
-		return nil
-	case <-d.ctx.Done():
-		return context.Cause(d.ctx)
-	}
+	return n, err
 }
 
 func (d *download) close() {
 	if d.body != nil {
 		_ = d.body.Close() // nothing was written
-		d.body = nil
 	}
 }
 
@@ -112,14 +79,15 @@ func (d *download) decrypt() (io.Reader, encryption.Label, error) {
 	return keyed.Keys.Decrypt(d)
 }
 
-// classify turns an error from decoding the download into damage, unless the store or a missing key caused it.
+// classify turns an error from decoding the download into damage, unless a failing store or a missing key caused it.
 func (d *download) classify(err error) error {
-	if err == nil || d.err != nil {
-		return d.err
-	} else if errors.Is(err, encryption.ErrKey) {
-		return fmt.Errorf("cannot read %s: %w", d.object.name, err)
+	switch found := (&damage{d.object, cmp.Or(d.err, err)}); {
+	case found.cause == nil:
+		return nil
+	case found.deleted(), found.unreadable(), d.err == nil && !errors.Is(err, encryption.ErrKey):
+		return found
 	}
-	return &damage{d.object, err}
+	return fmt.Errorf("cannot read %s: %w", d.object.name, cmp.Or(d.err, err))
 }
 
 // fetched is a piece with its bytes, or with the reason why they are not available.

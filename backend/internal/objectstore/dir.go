@@ -187,11 +187,11 @@ func (d Dir) describe(name string) (Object, error) {
 	if err != nil || !info.Mode().IsRegular() {
 		return Object{}, cmp.Or(d.explain(err), fs.ErrNotExist)
 	}
-	return Object{name, info.Size(), info.ModTime()}, nil
+	return Object{name, info.Size(), info.ModTime(), false}, nil
 }
 
 // Delete implements Store. It also removes the directories below the root that become empty.
-func (d Dir) Delete(ctx context.Context, names ...string) error {
+func (d Dir) Delete(ctx context.Context, names ...string) (refused error) {
 	if err := checkNames(names...); err != nil {
 		return err
 	}
@@ -199,14 +199,12 @@ func (d Dir) Delete(ctx context.Context, names ...string) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := unlessMissing(os.Remove(d.path(name))); err != nil {
-			return d.explain(err)
-		}
+		refused = cmp.Or(refused, unlessMissing(os.Remove(d.path(name))))
 		for dir := path.Dir(name); dir != "." && syscall.Rmdir(d.path(dir)) == nil; {
 			dir = path.Dir(dir)
 		}
 	}
-	return nil
+	return d.explain(refused)
 }
 
 func unlessMissing(err error) error {

@@ -24,11 +24,11 @@ func wantEntries(t *testing.T, dir string, want ...string) {
 
 func TestMissingRootIsAMistakeOnlyForReaders(t *testing.T) {
 	url := "file://" + t.TempDir() + "/a%20b/c"
-	_, err := OpenExisting(url, "")
+	_, err := OpenExisting(url, "", nil)
 	wantError(t, err, "/a b/c does not exist")
 	wantNames(t, open(t, url, ""), "")
 	put(t, open(t, url, ""), "g/a", nil)
-	s, err := OpenExisting(url, "")
+	s, err := OpenExisting(url, "", nil)
 	must(t, err)
 	wantNames(t, s, "", "g/a")
 }

@@ -3,6 +3,7 @@ package objectstore
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -37,9 +38,13 @@ func Open(url, credentials string) (Store, error) {
 	return newS3(location, credentials, network)
 }
 
-// OpenExisting is Open for readers, to whom a directory that does not exist is a mistake.
-func OpenExisting(url, credentials string) (Store, error) {
+// OpenExisting is Open for commands. To them a directory that does not exist is a mistake, and they wait for a busy
+// service. progress, which may be nil, is told so.
+func OpenExisting(url, credentials string, progress io.Writer) (Store, error) {
 	store, err := Open(url, credentials)
+	if s, ok := store.(*s3); ok {
+		s.wait, s.progress = commandWait, progress
+	}
 	if root, ok := store.(Dir); ok {
 		if _, err := os.Stat(string(root)); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("the directory %s does not exist: check the path, and that its file system is mounted", root)

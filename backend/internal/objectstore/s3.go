@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -16,7 +18,6 @@ import (
 
 const (
 	amazonEndpoint = "https://s3.amazonaws.com"
-	attempts       = 3    // of one request, within about a second
 	deleteBatch    = 1000 // the most that S3 deletes in one request
 )
 
@@ -24,20 +25,26 @@ const (
 type s3 struct {
 	client *minio.Core
 	conf.BackupLocation
-	partSize int64 // larger objects are uploaded in parts
+	retrier
+	wait     time.Duration // for how long a request is repeated
+	partSize int64         // larger objects are uploaded in parts
 }
 
-func newS3(location conf.BackupLocation, credentials string, network http.RoundTripper) (Store, error) {
+func newS3(location conf.BackupLocation, credentials string, network *http.Transport) (Store, error) {
+	s := &s3{BackupLocation: location, wait: briefWait, partSize: leastPartSize}
+	watched := &transport{caFile: location.CAFile, answered: &s.answered}
+	watched.network.Store(network)
 	scheme, host, _ := strings.Cut(location.Endpoint, "://")
 	client, err := minio.NewCore(host, &minio.Options{
-		Creds: keysFrom(credentials), Secure: scheme == "https", Transport: transport{network},
-		Region: location.Region, BucketLookup: bucketLookup(location.PathStyle), MaxRetries: attempts,
+		Creds: keysFrom(credentials), Secure: scheme == "https", Transport: watched,
+		Region: location.Region, BucketLookup: bucketLookup(location.PathStyle), MaxRetries: 1, // one attempt
 	})
 	if err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", location.Endpoint, err)
 	}
 	client.SetS3EnableDualstack(strings.Contains(host, ".dualstack.")) // use the same hosts as Amazon's own tools
-	return &s3{client, location, leastPartSize}, nil
+	s.client = client
+	return s, nil
 }
 
 // completeFromEnvironment takes what the URL leaves open from the variables that Amazon's tools read.
@@ -68,11 +75,9 @@ func bucketLookup(pathStyle *bool) minio.BucketLookupType {
 	return minio.BucketLookupDNS
 }
 
-// do runs one operation, and explains its error. The operation ends when one of its requests stalls.
-func (s *s3) do(ctx context.Context, verb, name string, operation func(context.Context) error) error {
-	ctx, cancel := endOnStall(ctx)
-	defer cancel(nil)
-	return s.explain(ctx, verb, name, operation(ctx))
+// do repeats a request as needed, and explains its error.
+func (s *s3) do(ctx context.Context, verb, name string, request func() error) error {
+	return s.explain(ctx, verb, name, s.retry(ctx, s.wait, request))
 }
 
 // List implements Store.
@@ -87,75 +92,84 @@ func (s *s3) Entries(ctx context.Context, dir string) (names []string, _ error) 
 	return slices.Compact(names), err
 }
 
-func (s *s3) list(ctx context.Context, dir string, recursive bool) ([]Object, error) {
+func (s *s3) list(ctx context.Context, dir string, recursive bool) (objects []Object, _ error) {
 	prefix, err := listPrefix(dir)
+	options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
+	for more := true; more && err == nil; {
+		start := options.StartAfter
+		err = s.do(ctx, "listing", prefix, func() error {
+			for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
+				if o.Err != nil {
+					return unlessProgress(options.StartAfter > start, o.Err)
+				}
+				options.StartAfter = o.Key
+				rest, ok := strings.CutPrefix(o.Key, options.Prefix)
+				if ok && (validName(rest) || !recursive && validName(strings.TrimSuffix(rest, "/"))) { // consoles create "folder/"
+					cold := o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
+					objects = append(objects, Object{prefix + rest, o.Size, o.LastModified, cold})
+				}
+			}
+			more = false
+			return ctx.Err() // the iterator ends early without an error when its context does
+		})
+	}
 	if err != nil {
 		return nil, err
 	}
-	var objects []Object
-	err = s.do(ctx, "listing", prefix, func(ctx context.Context) error {
-		options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
-		for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
-			if o.Err != nil {
-				return o.Err
-			}
-			rest, ok := strings.CutPrefix(o.Key, options.Prefix)
-			if ok && (validName(rest) || !recursive && validName(strings.TrimSuffix(rest, "/"))) { // consoles create "folder/"
-				objects = append(objects, Object{prefix + rest, o.Size, o.LastModified})
-			}
-		}
-		return ctx.Err() // the iterator ends early without an error when its context does
-	})
-	if err != nil {
-		return nil, err
+	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+	return slices.Compact(objects), nil
+}
+
+// unlessProgress drops the error of a request that got further. The request for the rest then has its own time.
+func unlessProgress(progress bool, err error) error {
+	if progress {
+		return nil
 	}
-	sortByName(objects)
-	return objects, nil
+	return err
 }
 
 // Delete implements Store.
-func (s *s3) Delete(ctx context.Context, names ...string) error {
+func (s *s3) Delete(ctx context.Context, names ...string) (refused error) {
 	if err := checkNames(names...); err != nil {
 		return err
 	}
-	ctx, cancel := endOnStall(ctx)
-	defer cancel(nil)
 	for batch := range slices.Chunk(names, deleteBatch) {
-		if len(batch) > 1 && s.deleteTogether(ctx, batch) {
-			continue
-		}
-		// Either the service has no batches, or the single requests show which object fails and why.
-		for _, name := range batch {
-			if err := s.deleteOne(ctx, name); err != nil {
-				return err
+		batch = s.deleteTogether(ctx, batch)
+		// Locked objects come in long runs. The steps over them are random, so that no other object stays for good.
+		for i, run := 0, 0; i < len(batch); i += 1 + rand.N(1+run*run/8) {
+			err := s.retry(ctx, s.wait, func() error {
+				return s.client.RemoveObject(ctx, s.Bucket, s.Prefix+batch[i], minio.RemoveObjectOptions{})
+			})
+			switch explained := unlessMissing(s.explain(ctx, "deleting", batch[i], err)); {
+			case explained == nil:
+				run = 0
+			case minio.ToErrorResponse(err).StatusCode/100 == 4:
+				refused, run = cmp.Or(refused, explained), run+1
+			default:
+				return explained
 			}
 		}
 	}
-	return nil
+	return refused
 }
 
-// deleteTogether reports whether one request has deleted all the objects.
-func (s *s3) deleteTogether(ctx context.Context, names []string) bool {
+// deleteTogether makes one request, and returns the names that are left for single ones. Some services have no
+// batches, and some refuse a whole batch for one locked object.
+func (s *s3) deleteTogether(ctx context.Context, names []string) (left []string) {
 	objects := make([]minio.ObjectInfo, len(names))
 	for i, name := range names {
 		objects[i].Key = s.Prefix + name
 	}
 	results, err := s.client.RemoveObjectsWithIter(ctx, s.Bucket, slices.Values(objects), minio.RemoveObjectsOptions{})
-	if err != nil {
-		return false
+	if err != nil || len(names) == 1 {
+		return names
 	}
-	deleted := 0
+	deleted := map[string]bool{}
 	for result := range results {
-		if result.Err != nil {
-			return false
+		if refusal := minio.ToErrorResponse(result.Err); result.Err != nil && (refusal.Code == "" || refusal.StatusCode != 0) {
+			break // not an entry of a reply: for Google, the client sends a request for each name
 		}
-		deleted++
+		deleted[result.ObjectName] = result.Err == nil
 	}
-	return deleted == len(names)
-}
-
-func (s *s3) deleteOne(ctx context.Context, name string) error {
-	return unlessMissing(s.do(ctx, "deleting", name, func(ctx context.Context) error {
-		return s.client.RemoveObject(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{})
-	}))
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return deleted[s.Prefix+name] })
 }

@@ -36,7 +36,8 @@ var withholds = regexp.MustCompile(`^(InvalidObjectState|AccessDenied|Forbidden|
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
 	"NoSuchBucket":                       "create the bucket, or correct its name or the endpoint in the URL",
-	"AccessDenied":                       "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload",
+	"AccessDenied":                       "the keys need s3:ListBucket and s3:GetObject, and to write a backup also s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload; a policy may also demand sse= in the URL, or lock objects",
+	"InvalidObjectState":                 "it is in cold storage: restore it with the service's tools, and exempt the backup from that lifecycle rule",
 	"InvalidAccessKeyId":                 checkAccessKey,
 	"XAdminUserNotFound":                 checkAccessKey,
 	"SignatureDoesNotMatch":              "the secret key is wrong, or a proxy changes the requests: check the credentials",
@@ -58,16 +59,11 @@ func (s *s3) explain(ctx context.Context, verb, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		if err = explainRefusal(refusal); verb == reading && withholds(refusal.Code) {
-			err = fmt.Errorf("%w: %w", ErrUnreadable, err)
-		}
-	} else if ctx.Err() != nil {
-		err = context.Cause(ctx)
-	} else {
-		err = explainFailure(err)
+	cause := cmp.Or(context.Cause(ctx), explainFailure(err))
+	if verb == reading && withholds(minio.ToErrorResponse(err).Code) && ctx.Err() == nil {
+		cause = fmt.Errorf("%w: %w", ErrUnreadable, cause)
 	}
-	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", verb, s.Bucket, s.Prefix, name, s.Endpoint, err)
+	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", verb, s.Bucket, s.Prefix, name, s.Endpoint, cause)
 }
 
 // explainRefusal explains a reply of the service.
@@ -87,14 +83,19 @@ func explainRefusal(r minio.ErrorResponse) error {
 		return fmt.Errorf("%s; %s", text, remedy)
 	case r.StatusCode == http.StatusInsufficientStorage:
 		return fmt.Errorf("%s; %s", text, makeRoom)
+	case strings.HasPrefix(r.Code, "KMS."):
+		return fmt.Errorf("%s; enable the KMS key, and allow these credentials to use it", text)
 	case r.StatusCode/100 == 3:
 		return fmt.Errorf("%s; redirects are not followed: check the endpoint and the region in the URL", text)
 	}
 	return errors.New(text)
 }
 
-// explainFailure explains an error that is not a reply of the service.
+// explainFailure explains any error. It does not wrap io.ErrUnexpectedEOF, which to a decoder means a short object.
 func explainFailure(err error) error {
+	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		return explainRefusal(refusal)
+	}
 	if request, ok := err.(*url.Error); ok {
 		err = request.Err
 		switch {
@@ -106,7 +107,7 @@ func explainFailure(err error) error {
 			return fmt.Errorf("%v; for a private authority, add ca-file=/path/to/ca.pem to the URL, or set SSL_CERT_FILE", err)
 		case errors.Is(err, http.ErrSchemeMismatch):
 			return errors.New("the service does not use TLS; write endpoint=http://… in the URL")
-		case strings.HasPrefix(err.Error(), "Connection closed by foreign host"): // the library's text for io.EOF
+		case hungUp(err):
 			return errors.New("the service closed the connection; check that it is up, and whether the endpoint needs https://")
 		case is[*net.DNSError](err):
 			return fmt.Errorf("%v; check the endpoint and path-style in the URL", err)
@@ -119,6 +120,11 @@ func explainFailure(err error) error {
 		return errNotS3
 	}
 	return errors.New(oneLine(err.Error()))
+}
+
+// hungUp recognizes the library's text for io.EOF.
+func hungUp(err error) bool {
+	return strings.Contains(err.Error(), "Connection closed by foreign host")
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

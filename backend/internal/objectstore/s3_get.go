@@ -16,7 +16,7 @@ func (s *s3) Stat(ctx context.Context, name string) (o Object, _ error) {
 	}
 	var options minio.GetObjectOptions
 	options.Set("Range", "bytes=0-0")
-	err := s.do(ctx, reading, name, func(ctx context.Context) error {
+	err := s.do(ctx, reading, name, func() error {
 		body, info, header, err := s.client.GetObject(ctx, s.Bucket, s.Prefix+name, options)
 		if err == nil {
 			defer body.Close()
@@ -24,7 +24,7 @@ func (s *s3) Stat(ctx context.Context, name string) (o Object, _ error) {
 		} else if minio.ToErrorResponse(err).Code == minio.InvalidRange { // the object is empty
 			info, err = s.client.StatObject(ctx, s.Bucket, s.Prefix+name, minio.StatObjectOptions{})
 		}
-		o = Object{name, info.Size, info.LastModified}
+		o = Object{name, info.Size, info.LastModified, false}
 		return err
 	})
 	return o, err
@@ -35,65 +35,58 @@ func (s *s3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	if err := checkNames(name); err != nil {
 		return nil, err
 	}
-	ctx, cancel := endOnStall(ctx)
-	body, info, _, err := s.client.GetObject(ctx, s.Bucket, s.Prefix+name, minio.GetObjectOptions{})
-	if err != nil {
-		defer cancel(nil)
-		return nil, s.explain(ctx, "reading", name, err)
+	d := &download{store: s, name: name, ctx: ctx}
+	if err := s.do(ctx, reading, name, d.open); err != nil {
+		return nil, err
 	}
-	return &download{store: s, name: name, object: info, ctx: ctx, cancel: cancel, body: body}, nil
+	return d, nil
 }
 
 // download reads an object. If the connection breaks, which services cause when a reader pauses, it asks for the rest.
 type download struct {
-	store  *s3
-	name   string
-	object minio.ObjectInfo
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	store *s3
+	name  string
+	ctx   context.Context
 
-	body   io.ReadCloser
-	start  int64 // where body began
-	offset int64 // of the next byte
-	err    error // ends the download
+	io.ReadCloser        // the latest reply
+	failure       error  // of its last read
+	etag          string // of the object
+	offset        int64  // of the next byte
 }
 
 func (d *download) Read(p []byte) (n int, err error) {
-	for n == 0 && len(p) > 0 && d.err == nil {
-		if err = d.ctx.Err(); err == nil {
-			n, err = d.body.Read(p)
+	err = d.store.do(d.ctx, reading, d.name, func() (err error) {
+		if err = d.ctx.Err(); err == nil && d.failure != nil && d.failure != io.EOF {
+			d.Close()
+			err = d.open()
 		}
-		d.offset += int64(n)
-		if err == io.EOF {
-			d.err = err
-		} else if err != nil {
-			d.err = d.store.explain(d.ctx, "reading", d.name, d.resume(err))
+		if err != nil {
+			return err
 		}
+		n, d.failure = d.ReadCloser.Read(p)
+		return unlessProgress(n > 0 || d.failure == io.EOF, d.failure)
+	})
+	if d.offset += int64(n); d.failure == io.EOF {
+		return n, io.EOF
 	}
-	return n, d.err
+	return n, err
 }
 
-// resume replaces a body that has failed, unless it delivered nothing.
-func (d *download) resume(cause error) error {
-	if d.offset == d.start || d.ctx.Err() != nil {
-		// Do not wrap it: decoders take io.ErrUnexpectedEOF to mean that the object itself is cut short.
-		return fmt.Errorf("the connection broke after %d of %d bytes: %v", d.offset, d.object.Size, cause)
-	}
+// open asks for the object from the offset on.
+func (d *download) open() error {
 	var options minio.GetObjectOptions
-	options.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
-	body, rest, _, err := d.store.client.GetObject(d.ctx, d.store.Bucket, d.store.Prefix+d.name, options)
+	if d.offset > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+	}
+	body, info, header, err := d.store.client.GetObject(d.ctx, d.store.Bucket, d.store.Prefix+d.name, options)
 	if err != nil {
 		return err
 	}
-	d.body.Close()
-	d.body, d.start = body, d.offset
-	if rest.ETag != d.object.ETag || rest.Size != d.object.Size-d.offset {
+	if d.ReadCloser = body; d.offset > 0 && info.ETag != d.etag {
 		return errors.New("the connection broke, and the service did not send the rest of the same object")
 	}
-	return nil
-}
-
-func (d *download) Close() error {
-	defer d.cancel(nil)
-	return d.body.Close()
+	if d.etag = info.ETag; header.Get("Content-Range") == "" { // the reply begins with the first byte
+		_, err = io.CopyN(io.Discard, body, d.offset)
+	}
+	return err
 }

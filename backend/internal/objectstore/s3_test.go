@@ -105,7 +105,7 @@ func deletesWithoutBatches(t *testing.T, server *testkit.S3) {
 		put(t, s, name, nil)
 	}
 	wantError(t, s.Delete(t.Context(), "1", "missing", "2", "locked", "z"), "deleting s3://backups/single/locked", "AccessDenied")
-	wantNames(t, s, "", "locked", "z")
+	wantNames(t, s, "", "locked")
 }
 
 func refuse(w http.ResponseWriter, status int, code string) {
@@ -153,6 +153,7 @@ func explainsErrors(t *testing.T, server *testkit.S3) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			s := open(t, c.url, c.credentials)
+			s.(*s3).wait = 0
 			_, get := s.Get(t.Context(), "a")
 			_, list := s.List(t.Context(), "")
 			for _, err := range []error{get, list, s.Put(t.Context(), "a", strings.NewReader("x"), 1), s.Delete(t.Context(), "a", "b")} {

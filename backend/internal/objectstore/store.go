@@ -1,8 +1,8 @@
 // Package objectstore stores immutable objects under names: in a bucket of an S3-compatible service, or in a
 // directory. It knows nothing of what they contain.
 //
-// A request to S3 fails when it makes no progress for stallTimeout, and is repeated only a few times: callers report
-// the failure and try again. A call on a directory cannot end while the kernel blocks it, as a hard NFS mount does
+// A request to S3 fails when it makes no progress for stallTimeout. A node repeats it briefly, and a command for
+// minutes (see retrier). A call on a directory cannot end while the kernel blocks it, as a hard NFS mount does
 // when its server is gone.
 package objectstore
 
@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 )
@@ -25,7 +24,7 @@ var ErrUnreadable = errors.New("the object cannot be read")
 // empty or begins with a dot. All methods are safe for concurrent use, and end when their context does.
 type Store interface {
 	// Put stores size bytes of body. The object appears completely or not at all, and is durable when Put
-	// returns nil.
+	// returns nil. Repeating a Put is no error, even if the store refuses to overwrite.
 	Put(ctx context.Context, name string, body io.ReaderAt, size int64) error
 	// Get opens an object. The error wraps fs.ErrNotExist if there is none.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
@@ -35,8 +34,8 @@ type Store interface {
 	Entries(ctx context.Context, dir string) ([]string, error)
 	// List returns the objects below a directory, or all of them if dir is empty, sorted by name.
 	List(ctx context.Context, dir string) ([]Object, error)
-	// Delete removes objects, in the given order, and stops at the first that it cannot remove. One that does not
-	// exist is no error. S3 takes up to deleteBatch names in one request, and attempts all of them.
+	// Delete removes objects, in the given order. One that does not exist is no error. It continues after one that
+	// is locked, though it may then leave others for the next call, and returns the first error.
 	Delete(ctx context.Context, names ...string) error
 }
 
@@ -45,6 +44,7 @@ type Object struct {
 	Name     string
 	Size     int64
 	Modified time.Time // by the store's clock
+	Doubtful bool      // the listing suggests that it cannot be read; Stat tells
 }
 
 // validName reports whether an object may have the name. Such a name cannot lead out of the store.
@@ -68,10 +68,6 @@ func listPrefix(dir string) (string, error) {
 	}
 	dir = strings.TrimSuffix(dir, "/")
 	return dir + "/", checkNames(dir)
-}
-
-func sortByName(objects []Object) {
-	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // copyBuffer is how much copyBody copies between two looks at its context.

@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,6 +23,8 @@ import (
 const (
 	// stallTimeout is how long a request may go without progress. Its total time has no limit.
 	stallTimeout = 10 * time.Second
+	// listTimeout replaces it for a page of a listing, for which some services read a whole directory.
+	listTimeout = 3 * time.Minute
 	// After the last byte of a request has left, buffers and proxies may still hold much of it. The reply may take
 	// one more stallTimeout for this many bytes.
 	bytesPerStall = 2 << 20
@@ -29,37 +33,32 @@ const (
 	unsentLimit = 128 << 10
 )
 
-type (
-	stallKey        struct{}
-	extraTimeoutKey struct{}
-)
+var errStalled = errors.New("no progress")
 
-// endOnStall returns a context that the transport cancels when one of its requests stalls. Ending only that request
-// would make the client repeat it, and multiply the time until the failure is reported.
-func endOnStall(ctx context.Context) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, stallKey{}, cancel), cancel
-}
+type extraTimeoutKey struct{}
 
 // withExtraTimeout gives the service more time for the requests of a context.
 func withExtraTimeout(ctx context.Context, extra time.Duration) context.Context {
 	return context.WithValue(ctx, extraTimeoutKey{}, extra)
 }
 
-// transport sends requests whose contexts come from endOnStall, and watches their progress.
-type transport struct{ network http.RoundTripper }
+// transport sends requests, and ends those that stall.
+type transport struct {
+	network  atomic.Pointer[http.Transport]
+	caFile   string
+	answered *atomic.Bool // is set by a reply
+}
 
 func newNetwork(caFile string) (*http.Transport, error) {
 	roots, err := authorities(caFile)
 	if err != nil {
 		return nil, err
 	}
-	// A connection attempt outlives a canceled request, so it has limits of its own. They are longer than
-	// stallTimeout, so that the request ends first.
+	// A connection attempt outlives a canceled request, so it has limits of its own.
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: 2 * stallTimeout, Control: limitUnsent}).DialContext,
-		TLSHandshakeTimeout: 2 * stallTimeout,
+		DialContext:         (&net.Dialer{Timeout: stallTimeout, Control: limitUnsent}).DialContext,
+		TLSHandshakeTimeout: stallTimeout,
 		TLSClientConfig:     &tls.Config{RootCAs: roots},
 		MaxIdleConnsPerHost: 32,               // as many as a restore uses at a time
 		IdleConnTimeout:     15 * time.Second, // Amazon closes a connection after about 20 idle seconds
@@ -95,22 +94,29 @@ func limitUnsent(_, _ string, conn syscall.RawConn) error {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	w := newWatchdog(request.Context())
-	if request.Body != nil {
-		request = request.Clone(request.Context())
+func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancelCause(request.Context())
+	w := newWatchdog(request, cancel)
+	if request = request.Clone(ctx); request.Body != nil {
 		request.Body = &requestBody{ReadCloser: request.Body, watchdog: w, size: request.ContentLength}
 	}
-	response, err := t.network.RoundTrip(request)
+	response, err := t.network.Load().RoundTrip(request)
 	w.replied()
-	if err != nil {
-		return nil, err
+	if is[*tls.CertificateVerificationError](err) { // the file may have been renewed, which the next attempt shows
+		if renewed, err := newNetwork(t.caFile); err == nil {
+			t.network.Swap(renewed).CloseIdleConnections()
+		}
 	}
-	response.Body = &responseBody{response.Body, w}
+	if err != nil {
+		defer cancel(nil)
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	t.answered.Store(true)
+	response.Body = &responseBody{response.Body, w, cancel}
 	return response, nil
 }
 
-// watchdog ends an operation when one request has waited too long for the service.
+// watchdog ends a request that has waited too long for the service.
 type watchdog struct {
 	timer   *time.Timer
 	timeout time.Duration
@@ -119,11 +125,13 @@ type watchdog struct {
 	hasReply bool
 }
 
-func newWatchdog(ctx context.Context) *watchdog {
-	extra, _ := ctx.Value(extraTimeoutKey{}).(time.Duration)
-	cancel := ctx.Value(stallKey{}).(context.CancelCauseFunc)
+func newWatchdog(request *http.Request, cancel context.CancelCauseFunc) *watchdog {
+	extra, _ := request.Context().Value(extraTimeoutKey{}).(time.Duration)
 	timeout := stallTimeout + extra
-	stalled := func() { cancel(fmt.Errorf("no progress for %v; %s", timeout, checkEndpoint)) }
+	if request.URL.Query().Has("list-type") {
+		timeout = listTimeout
+	}
+	stalled := func() { cancel(fmt.Errorf("%w for %v", errStalled, timeout)) }
 	return &watchdog{timer: time.AfterFunc(timeout, stalled), timeout: timeout}
 }
 
@@ -166,6 +174,12 @@ func (b *requestBody) Read(p []byte) (int, error) {
 type responseBody struct {
 	io.ReadCloser
 	*watchdog
+	cancel context.CancelCauseFunc
+}
+
+func (b *responseBody) Close() error {
+	defer b.cancel(nil)
+	return b.ReadCloser.Close()
 }
 
 func (b *responseBody) Read(p []byte) (int, error) {

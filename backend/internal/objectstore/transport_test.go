@@ -93,8 +93,15 @@ func TestEveryStallEndsTheOperation(t *testing.T) {
 			t.Run(verb+" "+where, func(t *testing.T) {
 				simulate(t, "", handler, func(t *testing.T, s *s3) {
 					start := time.Now()
-					wantError(t, operation(t.Context(), s), "no progress for 10s", "http://s3.invalid")
-					if took := time.Since(start); took != stallTimeout {
+					timeout, requests := stallTimeout, time.Duration(1)
+					switch verb {
+					case "list":
+						timeout = listTimeout
+					case "delete": // together, and then the first alone
+						requests = 2
+					}
+					wantError(t, operation(t.Context(), s), fmt.Sprint("no progress for ", timeout), "http://s3.invalid")
+					if took := time.Since(start); took.Truncate(time.Second) != requests*timeout {
 						t.Errorf("took %v", took)
 					}
 				})
@@ -134,7 +141,8 @@ func TestSlowTransfersSucceed(t *testing.T) {
 // The service refuses before it has read the body, which the next attempt must send from its start.
 func TestRequestsAreRepeatedAFewTimes(t *testing.T) {
 	data := noise(1 << 20)
-	for _, refusals := range []int{attempts - 1, attempts} {
+	const attempts = 5
+	for _, refusals := range []int{2, attempts} {
 		requests := make(chan bool, attempts)
 		simulate(t, "", func(w http.ResponseWriter, r *http.Request) {
 			if requests <- true; len(requests) <= refusals {
@@ -157,11 +165,13 @@ func TestBrokenDownloadContinues(t *testing.T) {
 	for name, c := range map[string]struct {
 		later       int // bytes in each reply after the first
 		ignoreRange bool
+		replaced    bool
 		want        string
 	}{
 		"in pieces":      {later: 300},
-		"no progress":    {want: "the connection broke after 300 of 1000 bytes"},
-		"from its start": {later: 300, ignoreRange: true, want: "did not send the rest"},
+		"no progress":    {want: "unexpected EOF"},
+		"from its start": {later: 1000, ignoreRange: true},
+		"replaced":       {later: 300, replaced: true, want: "did not send the rest"},
 	} {
 		simulate(t, "", func(w http.ResponseWriter, r *http.Request) {
 			from, size := 0, 300
@@ -172,6 +182,12 @@ func TestBrokenDownloadContinues(t *testing.T) {
 				from = 0
 			}
 			objectHeader(w, len(data)-from)
+			if from > 0 {
+				w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-999/1000", from))
+			}
+			if c.replaced {
+				w.Header().Set("ETag", fmt.Sprint(from))
+			}
 			send(w, data[from:min(from+size, len(data))])
 		}, func(t *testing.T, s *s3) {
 			if c.want == "" {
