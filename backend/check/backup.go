@@ -65,9 +65,6 @@ type BackupOptions struct {
 	Progress    io.Writer // is told while a busy store is waited for; may be nil
 }
 
-// ReadIdentities returns the private keys in files from age-keygen.
-func ReadIdentities(files []string) (Identities, error) { return encryption.ReadIdentities(files) }
-
 // Open is OpenBackup with these options.
 func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeline, live bool, err error) {
 	path := source

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/backend/check"
 	"holdfast/cmd/internal/backups"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
@@ -44,7 +43,7 @@ func registerSource(cmd *cobra.Command, s *backups.Source) {
 
 // withSource returns a RunE that completes s with the command's argument, calls run, and closes s.
 func withSource(s *backups.Source, run func(*cobra.Command) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) (err error) {
+	return func(cmd *cobra.Command, args []string) error {
 		s.Name, s.Progress = args[0], cmd.ErrOrStderr()
 		if s.Credentials != "" && !strings.HasPrefix(s.Name, "s3://") {
 			fmt.Fprintln(s.Progress, "Warning: --credentials has no effect without an s3:// source")
@@ -54,7 +53,7 @@ func withSource(s *backups.Source, run func(*cobra.Command) error) func(*cobra.C
 		if file := os.Getenv("HOLDFAST_BACKUP_IDENTITY"); len(files) == 0 && file != "" {
 			files = []string{file}
 		}
-		if s.Identities, err = check.ReadIdentities(files); err != nil {
+		if err := s.Identities.ReadFiles(files); err != nil {
 			return err
 		}
 		defer s.Close()

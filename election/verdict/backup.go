@@ -38,8 +38,6 @@ const (
 	recentGap   = 24 * time.Hour // how long a gap is reported
 )
 
-const recipientsField = "holdfast_backup_recipients"
-
 // backup returns the state of the backup, and the notices about it.
 func (g *group) backup() (Backup, []Finding) {
 	b := g.backupState()
@@ -81,7 +79,7 @@ func (n *node) backupProgress() Backup {
 	if b.LastSnapshot != 0 {
 		snapshot = fmt.Sprintf("last snapshot %v ago", n.since(b.LastSnapshot))
 	}
-	if b.Recipients = n.Info[recipientsField]; b.Recipients != "" {
+	if b.Recipients = n.Info["holdfast_backup_recipients"]; b.Recipients != "" {
 		snapshot += ", encrypted"
 	}
 	b.Reason = fmt.Sprintf("age %v, %s, at %s", seconds(b.AgeSeconds), snapshot, b.URL)
@@ -128,8 +126,8 @@ func (g *group) backupSettings() (cs protocol.Conditions) {
 			cs.Noticef("backup-not-on-replica", "the replica %s has no backup-url or runs an earlier release, so the backup would stop if it became the master: upgrade it, set backup-url, and restart it", n.Addr)
 		case url != want:
 			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
-		case n.Info[recipientsField] != g.master.Info[recipientsField]:
-			cs.Noticef("backup-recipients-differ", "the replica %s has the backup-recipients %q, and the master %q, so a failover would change who can read the backup: give all nodes the same, and restart those that change", n.Addr, n.Info[recipientsField], g.master.Info[recipientsField])
+		case n.Info["holdfast_backup_recipients"] != g.master.Info["holdfast_backup_recipients"]:
+			cs.Noticef("backup-recipients-differ", "the replica %s has the backup-recipients %q, and the master %q, so a failover would change who can read the backup: give all nodes the same, and restart those that change", n.Addr, n.Info["holdfast_backup_recipients"], g.master.Info["holdfast_backup_recipients"])
 		}
 	}
 	return cs

@@ -16,35 +16,35 @@ import (
 // ErrKey is wrapped by the error for an object with an intact Label that names none of the Identities.
 var ErrKey = errors.New("give --identity a file with the private key")
 
-var privateKey = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1\w{20,}`)
+var privateKey = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1\w{20,58}`)
 
 // Identities are private keys, by their public keys.
 type Identities map[string]age.Identity
 
-// ReadIdentities returns the private keys in the files, and ignores the text around them. Its errors quote no key.
-func ReadIdentities(files []string) (Identities, error) {
-	all := Identities{}
+// ReadFiles sets ids to the private keys in the files, and ignores the text around them. Its errors quote no key.
+func (ids *Identities) ReadFiles(files []string) error {
+	*ids = Identities{}
 	for _, file := range files {
 		if privateKey.MatchString(file) {
-			return nil, errors.New("the identity must be the name of a file, not the private key itself")
+			return errors.New("the identity must be the name of a file, not the private key itself")
 		}
 		text, err := conf.ReadText(file)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the identity: %w", err)
+			return fmt.Errorf("cannot read the identity: %w", err)
 		}
 		words := privateKey.FindAllString(text, -1)
 		if words == nil {
-			return nil, fmt.Errorf("%s has no private key, AGE-SECRET-KEY-1…: give the file from age-keygen, without a passphrase", file)
+			return fmt.Errorf("%s has no private key, AGE-SECRET-KEY-1…: give the file from age-keygen, without a passphrase", file)
 		}
 		for i, word := range words {
 			key, err := age.ParseX25519Identity(strings.ToUpper(word))
 			if err != nil {
-				return nil, fmt.Errorf("private key %d in %s is mistyped, or is not an X25519 key", i+1, file)
+				return fmt.Errorf("private key %d in %s is mistyped, or is not an X25519 key", i+1, file)
 			}
-			all[key.Recipient().String()] = key
+			(*ids)[key.Recipient().String()] = key
 		}
 	}
-	return all, nil
+	return nil
 }
 
 // Decrypt returns the content of an object, which need not be encrypted. The Label is valid with ErrKey too.

@@ -122,7 +122,6 @@ var owners = map[string]string{
 	"github.com/hashicorp/raft": "election/internal/consensus",
 	"github.com/mdlayher":       "cmd/internal/addressagent",
 	"github.com/vishvananda":    "cmd/internal/addressagent",
-	"filippo.io/age":            "backend/internal/encryption",
 	"github.com/minio":          "backend/internal/objectstore",
 }
 

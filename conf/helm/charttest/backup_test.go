@@ -19,6 +19,7 @@ const (
 	// withoutNewValues leaves the values that --reuse-values takes from the previous chart.
 	withoutNewValues = "backup.url=null,backup.existingSecret=null,backup.useRole=null,backup.serviceAccountName=null,backup.caSecret=null," +
 		"backup.interval=null,backup.snapshotInterval=null,backup.retention=null,backup.verify=null,backup.resources=null,backup.restore=null," +
+		"backup.recipients=null,backup.identitySecret=null," +
 		"global=null,extraObjects=null,serviceAccount=null,upgrade=null,auth.users=null,tls.groupCASecret=null,tls.optional=null,tls.extraNames=null," +
 		"service.tlsPort=null,service.labels=null,node.updateStrategy=null,node.readinessProbe=null,node.extraContainers=null"
 )
@@ -60,6 +61,26 @@ func TestOnlyThreeComponentsReachTheStore(t *testing.T) {
 	if types := all[*networkingv1.NetworkPolicy](m)[0].Spec.PolicyTypes; slices.Contains(types, networkingv1.PolicyTypeEgress) {
 		t.Error("the network policy cuts the pods off from the store")
 	}
+}
+
+func TestOnlyJobsGetThePrivateKey(t *testing.T) {
+	public := "age1" + strings.Repeat("q", 58)
+	for _, secret := range []string{"", "private"} {
+		m := render(t, "a", "--set=auth.password=x,"+s3, "--set=backup.restore={--to=latest}", "--set=backup.recipients={"+public+"}", "--set=backup.identitySecret="+secret)
+		if text := m.file("node.toml"); !strings.Contains(text, `backup-recipients = "`+public) {
+			t.Errorf("node.toml is:\n%s", text)
+		}
+		for name, template := range m.templates() {
+			c := template.Spec.Containers[0]
+			want := secret != "" && (c.Name == "verify" || c.Name == "restore")
+			mounted := slices.ContainsFunc(template.Spec.Volumes[0].Projected.Sources, func(s corev1.VolumeProjection) bool { return s.Secret != nil && s.Secret.Name == secret })
+			if mounted != want || (variable(c, "HOLDFAST_BACKUP_IDENTITY") != "") != want || slices.Contains(c.Args, "--quick") != (c.Name == "verify" && !want) {
+				t.Errorf("%s with the Secret %q: %+v", name, secret, template.Spec)
+			}
+		}
+	}
+	_, err := helm("template", "a", chart, "--set="+s3+",backup.recipients={AGE-SECRET-KEY-1}")
+	wantError(t, err, "takes public keys")
 }
 
 func variable(c corev1.Container, name string) string {

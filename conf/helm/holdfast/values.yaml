@@ -214,6 +214,11 @@ backup:
   serviceAccountName: ""
   # A Secret with ca.crt, if a private CA has signed the store's certificate.
   caSecret: ""
+  # Public keys from age-keygen, for which the backup is encrypted. Images before 0.3.0 refuse them.
+  recipients: []
+  # A Secret whose key "identity" has the private keys. Only the jobs that verify and restore get it. Without it, an
+  # encrypted backup is verified with --quick, which reads no data.
+  identitySecret: ""
   # backup-interval, backup-snapshot-interval and backup-retention. Empty: 10s, 24h and 168h.
   interval: ""
   snapshotInterval: ""

@@ -16,6 +16,9 @@ backup-url: {{ quote $backup.url }}
 {{- if $backup.useRole }}
 backup-credentials: instance
 {{- end }}
+{{- with $backup.recipients }}
+backup-recipients: {{ join " " . | quote }}
+{{- end }}
 {{- range $value, $directive := dict "interval" "backup-interval" "snapshotInterval" "backup-snapshot-interval" "retention" "backup-retention" }}
 {{- with get $backup $value | toString }}
 {{ $directive }}: {{ quote . }}
@@ -29,6 +32,11 @@ backup-credentials: instance
 {{- $backup := .Values.backup }}
 {{- if and $backup.useRole $backup.existingSecret }}
 {{- fail "backup.useRole cannot be combined with backup.existingSecret: remove one of them" }}
+{{- end }}
+{{- range $backup.recipients }}
+{{- if not (regexMatch "^age1[a-z0-9]{58}$" .) }}{{/* The schema's error would quote a private key. */}}
+{{- fail "backup.recipients takes public keys from age-keygen, age1...; a private key belongs in backup.identitySecret" }}
+{{- end }}
 {{- end }}
 {{- if hasPrefix "file://" $backup.url }}
 {{- $mounted := false }}
@@ -79,6 +87,9 @@ spec:
 {{- end }}
 {{- if ne .component "node" }}
 - {name: TMPDIR, value: /scratch}
+{{- if $backup.identitySecret }}
+- {name: HOLDFAST_BACKUP_IDENTITY, value: /etc/holdfast/backup-identity}
+{{- end }}
 {{- with .Values.node.extraEnv }}
 {{ toYaml . }}
 {{- end }}

@@ -68,6 +68,12 @@ volumes:
               - {key: ca.pem, path: tls/ca.pem}
         {{- end }}
         {{- end }}
+        {{- if and $store (ne .component "node") .Values.backup.identitySecret }}
+        - secret:
+            name: {{ quote .Values.backup.identitySecret }}
+            items:
+              - {key: identity, path: backup-identity}
+        {{- end }}
         {{- if and $store .Values.backup.caSecret }}
         - secret:
             name: {{ quote .Values.backup.caSecret }}

@@ -4,6 +4,9 @@
 {{- with dig "verify" "group" "" .Values.backup }}
 {{- $_ := set $verify "args" (append $verify.args (print "--group=" .)) }}
 {{- end }}
+{{- if and .Values.backup.recipients (not .Values.backup.identitySecret) }}
+{{- $_ := set $verify "args" (append $verify.args "--quick") }}
+{{- end }}
 {{- if and .Values.backup.url $schedule -}}
 apiVersion: batch/v1
 kind: CronJob

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"holdfast/backend"
+	"holdfast/backend/client"
+	"holdfast/backend/netio/freeport"
+	"holdfast/conf"
+)
+
+// newIdentity returns the flag that names a new private key, and the public key.
+func newIdentity(t *testing.T) (flag, public string) {
+	key, err := age.GenerateX25519Identity()
+	noError(t, err)
+	file := filepath.Join(t.TempDir(), "key")
+	noError(t, os.WriteFile(file, []byte(key.String()), 0o600))
+	return " --identity " + file, key.Recipient().String()
+}
+
+// startEncrypting starts a node that saves its data in dir when it stops.
+func startEncrypting(t *testing.T, dir, store, recipients string) (n *backedUpNode, stop func()) {
+	port := strconv.Itoa(freeport.Port(t))
+	settings, err := conf.New[conf.NodeConfig]("--port", port, "--bind", "127.0.0.1", "--control-port", strconv.Itoa(freeport.Port(t)), "--dir", dir,
+		"--appendonly", "yes", "--backup-url", "file://"+store, "--backup-interval", "10ms", "--backup-recipients", recipients)
+	noError(t, err)
+	node, err := backend.New(settings, slog.New(slog.DiscardHandler))
+	noError(t, err)
+	noError(t, node.Start())
+	stop = sync.OnceFunc(func() { noError(t, node.Close()) })
+	t.Cleanup(stop)
+	conn, err := client.Dial(t.Context(), "127.0.0.1:"+port, client.Options{Timeout: time.Minute})
+	noError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	n = &backedUpNode{t: t, dir: dir, port: port, conn: conn}
+	n.write()
+	return n, stop
+}
+
+func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
+	keyA, a := newIdentity(t)
+	keyB, b := newIdentity(t)
+	dir, store := t.TempDir(), t.TempDir()
+	restore := "restore " + store + " --dry-run -o " + dir + "/out"
+	var earlier []string
+	for i, step := range []struct {
+		recipients, key, wrong string
+		snapshots              int
+	}{{"", "", "", 1}, {a, keyA, keyB, 2}, {b, keyB, keyA, 3}, {a + "," + b, keyA, "", 4}, {b + " " + a, keyB, "", 4}, {"", "", "", 5}} {
+		n, stop := startEncrypting(t, dir, store, step.recipients)
+		n.write(fmt.Sprint("SET k", i, " v"))
+		stop()
+		if names, _ := filepath.Glob(store + "/*/*/*.rdb"); len(names) != step.snapshots {
+			t.Fatalf("step %d: the snapshots are %v", i, names)
+		}
+		wantBackup(t, restore+step.key, fmt.Sprint("with ", i+1, " key.*done"))
+		earlier = append(earlier, wantBackup(t, "list --json "+store, `.*"end": "(\S+)".*done`)[1])
+		if step.wrong != "" {
+			wantBackup(t, restore, `error: cannot read \S+ it is encrypted, and no key .* of `+step.recipients+"$")
+			wantBackup(t, restore+step.wrong, `error: cannot read \S+ it is encrypted, and the wrong key .* of `+step.recipients+"$")
+			wantBackup(t, restore+step.wrong+" --to last-flush", `error: .*the wrong key`)
+		}
+	}
+	for i, position := range earlier {
+		wantBackup(t, restore+keyA+keyB+" --to "+position, fmt.Sprint("with ", i+1, " key.*done"))
+	}
+	wantBackup(t, "verify "+store+keyA, `error: .*the wrong key .* of `+b)
+	wantBackup(t, "verify "+store+keyA+keyB, `Valid\.\ndone`)
+	other := startBackedUpNode(t, t.TempDir())
+	wantBackup(t, "restore "+store+keyA+keyB+" -p "+other.port, `backup restore [^\n]*`+keyA+keyB+` .*done`)
+}
