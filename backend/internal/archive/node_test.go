@@ -234,6 +234,9 @@ func TestOpenNodeFindsTheFiles(t *testing.T) {
 	if _, got := restoreNode(t, openNodeDir(t, root+"/saved"), archive.Target{Time: time.Unix(150, 0)}); !strings.Contains(got, "Only --to latest") {
 		t.Errorf("a time in a snapshot: %q", got)
 	}
+	if err := archive.FindKey(t.Context(), openNodeDir(t, root+"/saved"), "a", 0, io.Discard); !strings.Contains(fmt.Sprint(err), "no commands") {
+		t.Errorf("a key in a snapshot: %v", err)
+	}
 	for _, path := range []string{root, root + "/missing"} {
 		if _, err := archive.OpenNode(t.Context(), path); !errors.Is(err, archive.ErrNoNode) {
 			t.Errorf("%s: %v", path, err)

@@ -25,6 +25,9 @@ func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer)
 	}
 	if node, ok := t.(*nodeTimeline); ok {
 		s := newNodeScanner(node.longest().files)
+		if s.files.onlySnapshot {
+			return fmt.Errorf("%s is a snapshot, which has no commands: give the backup-url or an appendonlydir", s.files.name)
+		}
 		s.wrote = visit
 		err := s.scan(ctx)
 		return errors.Join(err, s.damage, errors.Join(node.skipped...))

@@ -39,7 +39,7 @@ func (s *Source) FindKey(ctx context.Context, w io.Writer, key string, db int) e
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Changes of %q (searching %s), each with the position just before it:\n", key, extent(t.Ranges()))
+	fmt.Fprintf(w, "Changes of %q, each with the position just before it (restorable times: %s):\n", key, extent(t.Ranges()))
 	if err := check.FindKey(ctx, t, key, db, w); err != nil {
 		return fmt.Errorf("the list may be incomplete: %w", err)
 	}
