@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/encryption"
 )
 
 // FindKey prints, oldest first, the gaps in t's surviving history and the commands that changed a key in database db,
@@ -52,7 +53,7 @@ func (c *Catalog) search(ctx context.Context, out io.Writer, visit writeVisitor)
 		at := chain.cursorAt(chain.from)
 		for got := range fetch(ctx, c.store, chain.pieces) {
 			err := at.read(got, visit)
-			if _, damaged := errors.AsType[*damage](err); damaged {
+			if _, damaged := errors.AsType[*damage](err); damaged || errors.Is(err, encryption.ErrKey) {
 				fmt.Fprintf(out, "Gap: %v.\n", err)
 				at, unread = chain.cursorAt(got.to), err
 			} else if err != nil {
