@@ -26,7 +26,7 @@ func (p *process) backUpNow() string {
 	reply := resp.Value{Int: math.MaxInt64}
 	testkit.Eventually(p.t, "the snapshot is stored", func() bool {
 		reply = p.must(fmt.Sprint("BGSAVE BACKUP ", reply.Int))
-		return reply.Text != ""
+		return reply.Kind == '+'
 	})
 	_, position, _ := strings.Cut(reply.Text, "position ")
 	return position

@@ -54,7 +54,9 @@ type term struct {
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
 	t := &term{Uploader: u, dir: u.directory(), began: time.Now(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
-	t.unprotected = u.unprotectedSince()
+	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() || u.term != nil && u.term.dir.Group != t.dir.Group {
+		t.unprotected = time.Now()
+	}
 	t.segments.writer.Recipients = u.keys
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up
 	return t

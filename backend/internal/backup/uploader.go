@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -39,7 +38,6 @@ type Uploader struct {
 	term    *term  // the current term, or the last one; nil before the first
 	stats   info.Backup
 	check   storeCheck
-	exposed time.Time // the last result of unprotectedSince
 }
 
 // Open prepares the store without contacting it, and makes the stream record the times of writes. steady is
@@ -69,7 +67,6 @@ func (u *Uploader) Run() {
 	}
 	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, idlePoll) {
 		u.locked(func() {
-			u.exposed = u.unprotectedSince()
 			if u.beginIfDue(); u.hasTerm() && u.Snapshots.ForReplicas() {
 				u.term.snapshots.yield()
 			}
@@ -84,18 +81,6 @@ func (u *Uploader) beginIfDue() {
 		u.term.ctx, u.term.cancel = context.WithCancel(u.Tasks.Context())
 		u.Tasks.Go(u.term.run)
 	}
-}
-
-// unprotectedSince returns since when the data has had no backup, under whichever master, or zero if it has one.
-func (u *Uploader) unprotectedSince() time.Time {
-	regrouped := u.term != nil && u.Role.Kind == role.Master && u.term.dir.Group != u.directory().Group
-	switch stamps := u.Stream.Stamps(); {
-	case u.hasTerm():
-		return u.term.unprotected
-	case stamps.Uploaded() == 0, stamps.Uploaded() < stamps.Earliest(), regrouped:
-		return cmp.Or(u.exposed, time.Now())
-	}
-	return time.Time{}
 }
 
 // hasTerm reports whether a term is current.

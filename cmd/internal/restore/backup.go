@@ -25,7 +25,7 @@ func BackUp(ctx context.Context, o Options) error {
 			return errors.New("stopped waiting before the snapshot was stored: see holdfast status, or raise --timeout")
 		case err != nil:
 			return err
-		case reply.Text != "":
+		case reply.Kind == '+':
 			_, err = fmt.Fprintln(o.Out, "Stored a snapshot of", reply.Text)
 			return err
 		}
