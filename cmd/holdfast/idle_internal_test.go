@@ -51,6 +51,7 @@ var walk = map[string]string{
 	"token revoke t --sentinel ADDR":                    "",
 	"drill kill-master --dir missing":                   serverFlags + " writers pipeline reads runs duration deadline json",
 	"backup list missing":                               "group json",
+	"backup find missing k":                             "group db",
 	"backup verify missing":                             "group max-age",
 	"backup restore empty.rdb -p PORT":                  "replace keep-existing functions",
 	"backup restore missing --output out.rdb":           "group to dry-run",
