@@ -144,7 +144,7 @@ func (p *Stamps) NoteWrite(end uint64) {
 }
 
 // NoteFlush takes note that the unit or batch that is being executed empties a database.
-func (p *Stamps) NoteFlush() { p.flushing = true }
+func (p *Stamps) NoteFlush() { p.flushing, p.flushEnd = true, p.writeEnd }
 
 func (p *Stamps) endFlush(end uint64) {
 	if p.flushing {
