@@ -38,7 +38,7 @@ func (v *inventory) branches(first string) (all []*branch) {
 	add(branch{}, first)
 	for _, t := range v.terms {
 		fork := covered[t.ID]
-		if !fork.undone() || slices.ContainsFunc(v.objects[t.ID], func(o *object) bool { return o.to > fork.base }) {
+		if (!fork.undone() || v.last[t.ID].to > fork.base) && !slices.Contains(v.foreign, t.ID) {
 			add(fork, t.ID)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/backend/internal/objectstore"
@@ -19,7 +20,7 @@ type Catalog struct {
 	view  *view
 }
 
-// Open returns a Timeline for each group in a store, the most recently written last.
+// Open returns a Timeline for each Branch of each group in a store, the most recently written group last.
 func Open(ctx context.Context, store objectstore.Store) ([]Timeline, error) {
 	groups, err := listGroups(ctx, store, "")
 	if err != nil {
@@ -40,9 +41,11 @@ func Open(ctx context.Context, store objectstore.Store) ([]Timeline, error) {
 	slices.SortStableFunc(catalogs, func(a, b *Catalog) int {
 		return compareWritten(a.view.lastWritten(a.view.terms[0]), b.view.lastWritten(b.view.terms[0]), a.view.now)
 	})
-	timelines := make([]Timeline, len(catalogs))
-	for i, c := range catalogs {
-		timelines[i] = c
+	var timelines []Timeline
+	for _, c := range catalogs {
+		for _, id := range slices.Concat(c.view.dismissed, c.view.writers) {
+			timelines = append(timelines, &Catalog{store, c.group, newView(c.view.seenBy(id))})
+		}
 	}
 	return timelines, nil
 }
@@ -56,18 +59,17 @@ func Load(ctx context.Context, store objectstore.Store, group string) (*Catalog,
 	return newCatalog(ctx, store, group, groups[group])
 }
 
-func listGroups(ctx context.Context, store objectstore.Store, dir string) (map[string][]*object, error) {
+func listGroups(ctx context.Context, store objectstore.Store, dir string) (map[string][]objectstore.Object, error) {
 	listed, err := store.List(ctx, dir)
-	groups := map[string][]*object{}
+	groups := map[string][]objectstore.Object{}
 	for _, l := range listed {
-		if o, ok := parseObject(l); ok {
-			groups[o.term.Group] = append(groups[o.term.Group], o)
-		}
+		group, _, _ := strings.Cut(l.Name, "/")
+		groups[group] = append(groups[group], l)
 	}
 	return groups, err
 }
 
-func newCatalog(ctx context.Context, store objectstore.Store, group string, objects []*object) (*Catalog, error) {
+func newCatalog(ctx context.Context, store objectstore.Store, group string, objects []objectstore.Object) (*Catalog, error) {
 	v, err := newInventory(ctx, store, objects)
 	if err != nil {
 		return nil, err
@@ -102,8 +104,8 @@ func (c *Catalog) exclude(ctx context.Context, found ...*damage) {
 		if err == nil {
 			fresh, err = fresh.confirm(ctx)
 		}
-		if err == nil { // otherwise the objects count as lost
-			v = fresh.view.inventory
+		if id := v.terms[0].ID; err == nil && (v.foreign == nil || fresh.view.last[id] != nil) { // otherwise the objects count as lost
+			v = fresh.view.seenBy(id)
 		}
 	}
 	c.view = newView(v.withDamage(damaged))

@@ -3,6 +3,7 @@ package archive
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +32,9 @@ type storedObject struct {
 	modified int64
 }
 
-func (m memoryStore) Put(context.Context, string, io.ReaderAt, int64) error {
-	return errors.ErrUnsupported
+func (m memoryStore) Put(_ context.Context, name string, _ io.ReaderAt, _ int64) error {
+	m[name] = storedObject{} // only markers are stored this way
+	return nil
 }
 
 func (m memoryStore) Get(_ context.Context, name string) (io.ReadCloser, error) {
@@ -109,6 +111,9 @@ type model struct {
 	clockError int64
 	recorded   int64 // the time in the last record
 	uploaded   uint64
+	began      int64
+	seen       []string
+	known      []Term // at the last listing
 }
 
 type modelWrite struct {
@@ -144,6 +149,7 @@ func (m *model) succeed(offset, epoch uint64) *model {
 
 // attach continues the backup as a new master does.
 func (m *model) attach() *model {
+	m.known = m.load().Terms()
 	if c, ok := m.load().Continuation(m.history, m.end()); ok {
 		m.uploaded = c.End
 		m.tick()
@@ -236,6 +242,8 @@ func (m *model) putSegment() {
 
 func (m *model) segment(from, to uint64) storedObject {
 	var b bytes.Buffer
+	m.began = cmp.Or(m.began, m.now+m.clockError)
+	testSegments.Began, testSegments.Seen = m.began, m.seen
 	if err := testSegments.Write(&b, m.history, from, bytes.NewReader(m.stream[from:to])); err != nil {
 		m.Fatal(err)
 	}

@@ -231,7 +231,7 @@ func TestClonesAreNeverJoined(t *testing.T) {
 	}
 	m.attach().write(2)
 	clone.write(2)
-	m.mentions(m.expect(m.load(), Target{}, m.data()), "Another master", clone.position())
+	m.branch(Contested) // by the clocks alone
 	m.expect(m.load(), Target{Position: clone.position()}, clone.data())
 
 	for range 5 { // the clone takes no snapshot, so it needs the first one
@@ -241,12 +241,13 @@ func TestClonesAreNeverJoined(t *testing.T) {
 		m.prune(Retention{Period: time.Hour, SnapshotInterval: 24 * time.Hour})
 		m.expect(m.load(), Target{Position: clone.position()}, clone.data())
 	}
+	m.must(clone.branch(Contested).Dismiss(t.Context()))
 	for range 4 {
 		m.now += day
 		m.snapshot()
 		m.prune(Retention{Period: time.Hour, SnapshotInterval: 24 * time.Hour})
 	}
-	if len(m.store) != 3 {
+	if len(m.store) != 4 { // with the marker
 		t.Errorf("after the clone has gone: %s", m.describe(m.load()))
 	}
 }

@@ -31,14 +31,15 @@ type Retention struct {
 //     objects precede, and that leaves Retention.Snapshots. Without an anchor the branch keeps everything.
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
 //  4. Another branch expires when the master's anchor is newer than its end, and it has stored nothing for
-//     the retention period and two snapshot intervals. Until then it may belong to a clone of the group.
+//     the retention period and two snapshot intervals. Until then it may belong to a replaced master, or one of 0.2.0.
 //  5. If an undone branch needs a snapshot before its parent's anchor, the parent keeps everything after that
 //     snapshot. A hole would look like a lost object.
+//  6. Nothing expires while the master's Branch has a state: another history may be the real one.
 //
 // Snapshots and empty segments come first, oldest first. So an interrupted deletion only shortens the ranges
 // from their beginning, and does not look like a loss to Verify.
 func (c *Catalog) Expired(p Retention) []string {
-	if p.Period <= 0 {
+	if p.Period <= 0 || c.BranchOf(p.History).State != "" {
 		return nil
 	}
 	v := c.view.withHistory(p.History)

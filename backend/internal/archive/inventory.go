@@ -1,10 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"holdfast/backend/internal/encryption"
@@ -21,21 +24,36 @@ type inventory struct {
 	lineage lineage
 	damaged map[string]*damage // by the object's name
 	now     int64              // the time of the listing, by this machine's clock
+
+	last    map[string]*object // by replication id, the object that reaches furthest
+	began   map[string]int64   // by replication id; see SegmentWriter
+	kin     disjointSets       // of the masters that one process has seen alive
+	markers []Marker           // the oldest first
+
+	writers, dismissed []string // see findWriters
+	foreign            []string // see seenBy
 }
 
-func newInventory(ctx context.Context, store objectstore.Store, objects []*object) (*inventory, error) {
+func newInventory(ctx context.Context, store objectstore.Store, listed []objectstore.Object) (*inventory, error) {
 	v := &inventory{objects: map[string][]*object{}, keys: map[string]string{}, damaged: map[string]*damage{}, now: time.Now().Unix()}
-	for _, o := range objects {
-		if v.objects[o.term.ID] == nil {
-			v.terms = append(v.terms, o.term)
+	v.last, v.began, v.kin = map[string]*object{}, map[string]int64{}, disjointSets{}
+	for _, l := range listed {
+		if o, ok := parseObject(l); ok {
+			v.objects[o.term.ID] = append(v.objects[o.term.ID], o)
+		} else if m, ok := parseMarker(l.Name); ok {
+			v.markers = append(v.markers, m)
 		}
-		v.objects[o.term.ID] = append(v.objects[o.term.ID], o)
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.objects)) {
+		v.terms = append(v.terms, v.objects[id][0].term)
+		v.last[id] = slices.MaxFunc(v.objects[id], func(a, b *object) int { return cmp.Compare(a.to, b.to) })
 	}
 	if err := v.readHeaders(ctx, store); err != nil {
 		return nil, err
 	}
 	v.lineage = newLineage(v.links)
 	v.sortTerms()
+	v.findWriters()
 	return v, nil
 }
 
@@ -58,6 +76,11 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 			switch {
 			case got.err == nil, errors.Is(got.err, encryption.ErrKey):
 				v.keys[got.object.term.ID] = got.recipients
+				began, seen, _ := strings.Cut(got.origin, " ")
+				v.began[got.object.term.ID], _ = strconv.ParseInt(began, 10, 64) // 0.2.0 states none
+				for id := range strings.FieldsSeq(seen) {
+					v.kin.join(id, got.object.term.ID)
+				}
 				v.links = append(v.links, linksOf(got.object.term.ID, repl.ParseAncestors(got.former))...)
 				continue
 			case !damaged:

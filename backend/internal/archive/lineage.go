@@ -61,6 +61,16 @@ func (l lineage) relatives(id string, base uint64) []relative {
 	return found
 }
 
+// shared returns the offset up to which two streams are identical.
+func (l lineage) shared(id, other string) uint64 {
+	for _, r := range l.relatives(id, 0) {
+		if r.id == other {
+			return r.until
+		}
+	}
+	return 0
+}
+
 // disjointSets maps an id to another one of its set. One id of each set has no entry.
 type disjointSets map[string]string
 

@@ -7,17 +7,22 @@ import (
 
 // sortTerms puts the term of the surviving history first. The rules:
 //
-//  1. A term that another one names as its predecessor comes after those that have no successor.
+//  1. A term that another one names as its predecessor comes after those that have no successor. A clone is
+//     no successor, and a dismissed term comes last.
 //  2. The higher epoch is newer, unless the lower one began after its end by both clocks. The group was then
 //     started from older disks, and counts its epochs again.
 //  3. Within an epoch, the term that was written last is newer.
 func (v *inventory) sortTerms() {
-	succeeded := map[string]bool{}
+	succeeded, dismissed := map[string]bool{}, map[string]bool{}
+	for _, t := range v.terms {
+		dismissed[t.ID] = v.marked(t.ID, Dismissed)
+	}
 	for _, k := range v.links {
-		succeeded[k.other] = true
+		forks := v.last[k.other] != nil && v.last[k.other].to > k.until
+		succeeded[k.other] = succeeded[k.other] || !dismissed[k.id] && !(forks && v.rivals(k.id, k.other))
 	}
 	slices.SortStableFunc(v.terms, func(a, b Term) int {
-		return cmp.Or(compareBools(succeeded[a.ID], succeeded[b.ID]), v.compareTerms(b, a))
+		return cmp.Or(compareBools(dismissed[a.ID], dismissed[b.ID]), compareBools(succeeded[a.ID], succeeded[b.ID]), v.compareTerms(b, a))
 	})
 }
 

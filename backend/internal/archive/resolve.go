@@ -35,7 +35,6 @@ func (r resolver) atLatest() (Point, error) {
 	p, err := r.atEnd("the latest state")
 	if err == nil {
 		p.Warnings = append(p.Warnings, r.undoneWarnings(p, r.all[0].end, latest)...)
-		p.Warnings = append(p.Warnings, r.otherHistoryWarnings()...)
 	}
 	return p, err
 }
@@ -139,17 +138,4 @@ func (r resolver) endsUnit(c *chain, offset uint64) (found bool, err error) {
 	got := fetchOne(r.ctx, r.store, c.pieces[c.reaching(offset)])
 	err = got.walk(func(_ *aof.Unit, at uint64) { found = found || at == offset })
 	return found, err
-}
-
-// otherHistoryWarnings names the other histories that were written after the surviving one ended. A clone of the
-// group that uses the same URL has one.
-func (v *view) otherHistoryWarnings() (warnings []string) {
-	own := v.all[0].last()
-	for _, b := range v.all[1:] {
-		if c := b.newest(); c != nil && b.last().time > own.time && (!b.undone() || b.last().stored > own.stored) {
-			warnings = append(warnings, fmt.Sprintf("Another master with this group's id has stored a different history, up to %s. "+
-				"The position %s restores it.", formatSecond(b.last().time), c.position(c.to)))
-		}
-	}
-	return warnings
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -14,20 +15,22 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// A segment is one zstd frame with a checksum. It has three annotations, and then the replication stream byte
+// A segment is one zstd frame with a checksum. It has four annotations, and then the replication stream byte
 // for byte, from the end of one unit to the end of another:
 //
 //	#HF:<replication id>:<offset of the first byte>:<the master's epoch>
 //	#HISTORY:<the master's repl.History>
 //	#FORMER:<former replication id>@<offset up to which its stream is the same>,…
+//	#ORIGIN:<SegmentWriter.Began> <SegmentWriter.Seen> …
 const (
 	historyPrefix = "#HISTORY:"
 	formerPrefix  = "#FORMER:"
+	originPrefix  = "#ORIGIN:"
 )
 
 const (
 	maxAncestors = 16      // in one header; the headers of earlier terms name the older ones
-	maxHeader    = 8 << 10 // bytes; twice the longest
+	maxHeader    = 8 << 10 // bytes; well above the longest
 	maxWindow    = 8 << 20 // bytes of memory that a frame may demand of its decoder
 	maxReserved  = 1 << 30 // bytes that are allocated before they arrive, since a name can state any length
 )
@@ -35,6 +38,8 @@ const (
 // SegmentWriter compresses and encrypts segments, one after the other. The zero value is ready to use.
 type SegmentWriter struct {
 	Recipients encryption.Recipients
+	Began      int64    // when the term began, in Unix seconds
+	Seen       []string // the replication ids of the last masters that this process has been, or replicated from
 	enc        *zstd.Encoder
 }
 
@@ -47,6 +52,7 @@ func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream 
 		}
 	}
 	header := encodeHeader(h, from) // the label repeats it, because masters have no private key
+	header = fmt.Appendf(header, "%s%d %s\r\n", originPrefix, s.Began, strings.Join(s.Seen, " "))
 	return s.Recipients.Encrypt(w, header, func(w io.Writer) error {
 		s.enc.Reset(w)
 		if _, err := s.enc.Write(header); err != nil {
@@ -72,6 +78,7 @@ func recentAncestors(h *repl.History) []repl.Ancestor {
 // segment is the content of a segment.
 type segment struct {
 	former     string // the annotation, without its prefix
+	origin     string // likewise
 	recipients string // as in an encryption.Label
 	stream     []byte
 }
@@ -98,6 +105,8 @@ func decodeSegment(o *object, d *download) (segment, error) {
 		line, stream, _ = bytes.Cut(stream, []byte("\r\n"))
 		if former, ok := bytes.CutPrefix(line, []byte(formerPrefix)); ok {
 			s.former = string(former)
+		} else if origin, ok := bytes.CutPrefix(line, []byte(originPrefix)); ok {
+			s.origin = string(origin)
 		}
 	}
 	if s.stream = stream; err == nil && uint64(len(stream)) != o.length() {

@@ -1,0 +1,101 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The states of a Branch. The first two are also kinds of markers.
+const (
+	Copied    = "copied"    // it began on copied disks, and may be a clone's
+	Dismissed = "dismissed" // the operator has declared it a clone's
+	Contested = "contested" // the group has two writers
+)
+
+// The other kinds of markers.
+const (
+	kept = "kept" // cancels the earlier markers for the same fork
+	met  = "met"  // the master id was alive when the term other appeared
+)
+
+// Marker is an object beside the directories of the terms, so that one cheap request shows it. Its name is all that
+// counts. It is never changed or deleted.
+type Marker struct {
+	serial    int
+	kind      string
+	id, other string
+	fork      uint64 // the marker covers every term that shares the stream of id beyond this offset
+}
+
+func parseMarker(name string) (m Marker, ok bool) {
+	_, file, _ := strings.Cut(name, "/")
+	_, _ = fmt.Sscan(strings.NewReplacer("-", " ", ".marker", "").Replace(file), &m.serial, &m.kind, &m.id, &m.fork, &m.other) // checked below
+	return m, m.file() == file
+}
+
+func (m Marker) file() string {
+	return strings.TrimSuffix(fmt.Sprintf("%06d-%s-%s-%d-%s", m.serial, m.kind, m.id, m.fork, m.other), "-") + ".marker"
+}
+
+// CopyMarker says that a master, whose own stream begins at the offset fork, has started from a copied disk.
+func CopyMarker(id string, fork uint64) Marker { return Marker{kind: Copied, id: id, fork: fork} }
+
+// Mark stores markers. They take effect with the next listing.
+func (c *Catalog) Mark(ctx context.Context, markers ...Marker) error {
+	for _, m := range markers {
+		if len(c.view.markers) > 0 {
+			m.serial = lastOf(c.view.markers).serial + 1
+		}
+		if err := c.store.Put(ctx, c.group+"/"+m.file(), strings.NewReader(m.kind), int64(len(m.kind))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// covering returns the markers of a kind that are in force for a term.
+func (v *inventory) covering(id, kind string) (found []Marker) {
+	for _, m := range v.markers {
+		if m.kind == kept {
+			found = slices.DeleteFunc(found, func(f Marker) bool { return f.id == m.id && f.fork == m.fork })
+		} else if m.kind == kind && v.lineage.shared(m.id, id) > m.fork {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+func (v *inventory) marked(id, kind string) bool { return len(v.covering(id, kind)) > 0 }
+
+// Dismiss declares c's branch a clone's, from where it leaves the other writers.
+func (c *Catalog) Dismiss(ctx context.Context) error {
+	b := c.Branch()
+	if b.State == "" {
+		return fmt.Errorf("the branch %s is the group's only writer, and did not begin on copied disks; to end its backup, remove backup-url", b.ID)
+	} else if b.State == Dismissed {
+		return nil
+	}
+	m := Marker{kind: Dismissed, id: b.ID}
+	for _, copied := range c.view.covering(b.ID, Copied) {
+		m.fork = max(m.fork, copied.fork)
+	}
+	for _, other := range b.Others {
+		m.fork = max(m.fork, c.view.lineage.shared(b.ID, other))
+	}
+	return c.Mark(ctx, m)
+}
+
+// Keep declares that c's branch is not a clone's.
+func (c *Catalog) Keep(ctx context.Context) error {
+	id := c.Branch().ID
+	markers := append(c.view.covering(id, Copied), c.view.covering(id, Dismissed)...)
+	if len(markers) == 0 {
+		return fmt.Errorf("the branch %s is kept already; if a clone writes another branch, dismiss that one", id)
+	}
+	for i := range markers {
+		markers[i].kind = kept
+	}
+	return c.Mark(ctx, markers...)
+}
