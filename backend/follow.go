@@ -87,6 +87,7 @@ func (f *follower) Continue(m repl.Master, id string) error {
 	n.Stream.LearnFormerID(m.History)
 	n.upstream.Asked.Store(false)
 	n.newUpstreamID()
+	n.backup.NoteMaster(false)
 	if !m.Native {
 		n.Stream.RestoreCommitInfo("", true) // a plain Redis master does not announce up to which offset its replicas have acknowledged writes
 	}

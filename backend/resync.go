@@ -266,6 +266,7 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.Stream.Follow()
 	n.setup.Adopt(about.Setup)
 	n.newUpstreamID()
+	n.backup.NoteMaster(false)
 	n.gate.ResetKeyOffsets()
 	n.gate.hideLoadedData()
 	n.Fitness.Restore()

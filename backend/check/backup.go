@@ -18,6 +18,8 @@ import (
 type (
 	// Timeline is the restorable history of one group.
 	Timeline = archive.Timeline
+	// Branch describes the Timeline of one of a group's writers.
+	Branch = archive.Branch
 	// Range is a period of a Timeline without a gap.
 	Range = archive.Range
 	// Target says which state of a Timeline to restore.
@@ -49,7 +51,7 @@ func BackupSettings(c *conf.NodeConfig) error {
 	return nil
 }
 
-// OpenBackup returns the history of each group in a continuous backup, the most recently written last. source
+// OpenBackup returns the history of each writer of each group in a continuous backup, the most recently written last. source
 // is a value of backup-url, or a path, and credentials a value of backup-credentials.
 //
 // If source has no backup but the files of a node, these are the history, and live is true: the node may replace

@@ -25,10 +25,12 @@ func backupCommand() *cobra.Command {
 		Long: `Backup reads what the nodes have stored at their backup-url. Its SOURCE is that URL. It
 may also be the directory of a node or of holdfast serve, whose append-only file reaches
 back to its last rewrite. The node may keep running.`,
-		Args: followedBy("now, list, find, verify or restore"),
+		Args: followedBy("now, list, find, verify, restore, dismiss or keep"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(backupNowCommand(), backupListCommand(), backupFindCommand(), backupVerifyCommand(), backupRestoreCommand())
+	cmd.AddCommand(backupNowCommand(), backupListCommand(), backupFindCommand(), backupVerifyCommand(), backupRestoreCommand(),
+		backupDeclareCommand("dismiss", "Declare a branch a clone's, so that it stops and expires"),
+		backupDeclareCommand("keep", "Declare a copied or dismissed branch the real one"))
 	return cmd
 }
 
@@ -36,6 +38,7 @@ back to its last rewrite. The node may keep running.`,
 func registerSource(cmd *cobra.Command, s *backups.Source) {
 	cmd.Args = oneArgument("URL or directory")
 	cmd.Flags().StringVar(&s.Group, "group", "", "only the group whose `id` begins like this")
+	cmd.Flags().StringVar(&s.Branch, "branch", "", "of a group with two writers, only the branch whose `id` begins like this")
 	cmd.Flags().StringVar(&s.Credentials, "credentials", "",
 		"`file` with the keys for S3, or \"instance\" for the machine's role; default: HOLDFAST_BACKUP_CREDENTIALS, or the AWS_* variables")
 	cmd.Flags().StringArray("identity", nil, "`file` with private keys for the data of an encrypted backup; repeatable; default: HOLDFAST_BACKUP_IDENTITY")
@@ -86,8 +89,25 @@ func backupNowCommand() *cobra.Command {
 	return cmd
 }
 
-func backupListCommand() *cobra.Command {
+func backupDeclareCommand(verb, short string) *cobra.Command {
 	var source backups.Source
+	cmd := &cobra.Command{
+		Use:     verb + " SOURCE BRANCH",
+		Short:   short,
+		Long:    short + ".\nList shows the branches. The command adds a small object to the store, and deletes nothing.",
+		Example: "  holdfast backup " + verb + " s3://backups/holdfast 733c3b92",
+		RunE: withSource(&source, func(cmd *cobra.Command) error {
+			source.Branch = cmd.Flags().Arg(1)
+			return orInterrupted(source.Declare(cmd.Context(), cmd.OutOrStdout(), verb == "keep"))
+		}),
+	}
+	registerSource(cmd, &source)
+	cmd.Args, cmd.Flag("branch").Hidden = cobra.ExactArgs(2), true
+	return cmd
+}
+
+func backupListCommand() *cobra.Command {
+	source := backups.Source{AllBranches: true}
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list SOURCE",
@@ -122,7 +142,7 @@ func backupVerifyCommand() *cobra.Command {
 which it needs as much as a node. It changes nothing.
 
 It exits 1 if an object is damaged or missing, or if any group is older than --max-age.
-A gap after an outage of the store is listed, but is no error.`,
+So it does for two writers. A gap after an outage of the store is listed, but is no error.`,
 		Example: "  holdfast backup verify s3://backups/holdfast --max-age 26h",
 		RunE: withSource(&source, func(cmd *cobra.Command) error {
 			err := source.Open(cmd.Context())

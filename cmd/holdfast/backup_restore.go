@@ -62,6 +62,7 @@ deletes a key, it prints the command that finishes the job after an interruption
 func (r *backupRestore) run(cmd *cobra.Command) error {
 	now := time.Now()
 	target, err := backups.ParseTarget(r.to, now)
+	r.source.AllBranches = target.Position != ""
 	switch {
 	case err != nil:
 		return err
@@ -86,7 +87,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, server reach.Server, target
 	o.RefuseEmpty = target.Time.IsZero() && target.Position == "" // the accident may be the latest write, or have been repeated
 	o.ResumeFrom = func(file string) string {
 		words := []string{os.Args[0], "cli", "--restore", file, fmt.Sprint("--functions=", o.Functions)}
-		return resumeCommand(flags, words, "group", "credentials", "identity", "to", "functions")
+		return resumeCommand(flags, words, "group", "branch", "credentials", "identity", "to", "functions")
 	}
 	m, err := r.findFor(ctx, o, target, now)
 	switch {
@@ -105,7 +106,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, server reach.Server, target
 		return unchanged(err)
 	}
 	defer file.Close()
-	o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", r.source.Name, "--group", m.Group(), "--to", m.Position}, "group", "to")
+	o.Resume = resumeCommand(flags, []string{os.Args[0], "backup", "restore", r.source.Name, "--group", m.Group(), "--to", m.Position}, "group", "branch", "to")
 	return r.through(ctx, m, file, o)
 }
 

@@ -88,6 +88,9 @@ func (n *node) backupProgress() Backup {
 
 // backupTrouble says what is wrong with the master's backup, and what to do.
 func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
+	if state := g.master.Info["holdfast_backup_branch_state"]; state == "contested" || state == "copied" { // a dismissed master is failing
+		cs.Noticef("backup-"+state, "%s", g.master.Info["holdfast_backup_branch_notice"])
+	}
 	switch m, age := &g.master, seconds(b.AgeSeconds); {
 	case b.State == "none" && !m.isPlain() && !g.isTrial():
 		cs.Noticef("no-backup", "the group has no continuous backup, and replicas do not protect against a wrong FLUSHALL or DEL: set backup-url on every node, and restart them one at a time")

@@ -28,6 +28,9 @@ func (c *chain) hasSnapshot() bool { return c.snapshot != "" }
 // attach asks the store where the backup of this stream ends.
 func (t *term) attach() error {
 	catalog, err := t.list()
+	if err == nil {
+		err = t.branch.begin(t, catalog)
+	}
 	if err != nil {
 		return err
 	}
@@ -48,7 +51,7 @@ func (t *term) attach() error {
 func (t *term) continueAt(c archive.Continuation, found, empty bool) {
 	t.attached = true
 	switch stamps := t.Stream.Stamps(); {
-	case t.streamReplaced():
+	case t.streamReplaced(), t.branch.state == archive.Dismissed:
 	case !found && empty && !t.unprotected.IsZero(): // the stream knows of no backup either
 		t.dropChain()
 	case !found:

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ type storeCheck struct {
 type expectation struct {
 	dir     archive.Term  // of the master
 	term    *term         // nil unless this node is that master, and has listed the store
-	pruneBy time.Duration // backup-retention while its uploads or deletions fail, as in a full store; otherwise 0
+	pruneBy time.Duration // backup-retention while its uploads or deletions fail, as in a full store, or a pruning is owed; otherwise 0
 	someDir bool          // the stream tells a replica that the group has a backup
 	thisDir bool          // and that this master has added to it
 }
@@ -46,7 +47,7 @@ func expectationOf(u *Uploader) expectation {
 		e.someDir, e.thisDir = uploaded > 0, uploaded > max(h.Second, h.Epochs[len(h.Epochs)-1].Start)
 	} else if u.hasTerm() && u.term.attached {
 		e.term = u.term
-		if u.term.err() != nil || u.term.snapshots.pruneErr != nil {
+		if u.term.err() != nil || u.term.snapshots.pruneErr != nil || u.term.branch.owed && u.term.branch.mayPrune(u.term) {
 			e.pruneBy = u.Config().BackupRetention
 		}
 	}
@@ -59,7 +60,7 @@ func (k *storeCheck) run(ctx context.Context, u *Uploader) {
 		var due bool
 		u.locked(func() { due = !u.Loading.Load() && k.begin(u) })
 		if due {
-			err := k.look(ctx, u.store)
+			err := k.look(ctx, u)
 			u.locked(func() { k.note(u, err) })
 		}
 	}
@@ -79,18 +80,23 @@ func (k *storeCheck) begin(u *Uploader) bool {
 }
 
 // look makes the requests. It needs no lock to read k, which only its own goroutine changes.
-func (k *storeCheck) look(ctx context.Context, store objectstore.Store) error {
+func (k *storeCheck) look(ctx context.Context, u *Uploader) error {
 	e := k.last
 	var entries []string
-	switch err := request(ctx, func() (err error) {
-		entries, err = store.Entries(ctx, e.dir.Group)
+	err := request(ctx, func() (err error) {
+		entries, err = u.store.Entries(ctx, e.dir.Group)
 		return err
-	}); {
+	})
+	found := err == nil && slices.Contains(entries, path.Base(e.dir.Dir())+"/")
+	if found {
+		u.forgetCopy(e.dir)
+	}
+	switch {
 	case err != nil:
 		return err
 	case e.term != nil:
-		return e.term.audit(e.pruneBy, errors.Is(k.err, objectstore.ErrUnreadable))
-	case e.someDir && len(entries) == 0, e.thisDir && !slices.Contains(entries, path.Base(e.dir.Dir())+"/"):
+		return cmp.Or(e.term.branch.review(e.term, entries), e.term.audit(e.pruneBy, errors.Is(k.err, objectstore.ErrUnreadable)))
+	case e.someDir && len(entries) == 0, e.thisDir && !found:
 		return fmt.Errorf("it does not see the master's objects in %s; all machines must reach the same store, so share a directory and mount it on each", e.dir.Dir())
 	}
 	return nil

@@ -18,6 +18,7 @@
 //     offset is confirmed, and after the segments that lead to it.
 //  6. After each snapshot, and while uploads or deletions fail, the master deletes its own group's expired objects.
 //  7. Every node checks now and then that it reaches the store and sees the master's objects (storeCheck).
+//  8. A master prunes nothing beside a second writer, or on copied disks, until the operator decides (branchWatch).
 //
 // Clients never wait for the store. In return, the backup has a gap if the store stays away for longer than the
 // backlog can retain the stream. While writes need no acknowledgement, it may hold writes that a failover undid.

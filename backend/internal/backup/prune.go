@@ -33,6 +33,11 @@ func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
 		keep.Snapshots = int((cfg.BackupRetention-keep.Idle.Truncate(cfg.BackupSnapshotInterval))/cfg.BackupSnapshotInterval) + 1
 	}
 	names := catalog.Expired(keep)
+	t.locked(func() {
+		if t.branch.owed = !t.branch.mayPrune(t) || len(catalog.Meetings(t.dir.ID, t.branch.known)) > 0; t.branch.owed {
+			names = nil
+		}
+	})
 	if len(names) == 0 {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"time"
 
+	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/rdb"
 )
 
@@ -111,7 +112,7 @@ func (t *term) snapshotDueIn() time.Duration {
 
 // maySnapshot reports whether a snapshot may begin now. A stopping node takes one only if the backup has none.
 func (t *term) maySnapshot() bool {
-	return !t.ended && (t.mayAppend() || t.finishing && t.chain == nil && t.canBeginChain())
+	return !t.ended && t.branch.state != archive.Dismissed && (t.mayAppend() || t.finishing && t.chain == nil && t.canBeginChain())
 }
 
 // storeSnapshot takes a snapshot and uploads it (rule 5).

@@ -48,6 +48,7 @@ type term struct {
 
 	segments  segmentState
 	snapshots snapshotState
+	branch    branchWatch
 }
 
 // newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
@@ -57,7 +58,7 @@ func newTerm(u *Uploader) *term {
 	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() || u.term != nil && u.term.dir.Group != t.dir.Group {
 		t.unprotected = time.Now()
 	}
-	t.segments.writer.Recipients = u.keys
+	t.segments.writer = archive.SegmentWriter{Recipients: u.keys, Began: t.began.Unix(), Seen: u.origin.seen}
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up
 	return t
 }
@@ -162,7 +163,10 @@ func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err)
 func (t *term) describe(b *info.Backup) {
 	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, cmp.Or(t.err(), b.CheckErr), t.snapshots.pruneErr
 	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
+	b.BranchState, b.BranchNotice = t.branch.state, t.branch.notice
 	switch {
+	case b.BranchState == archive.Dismissed:
+		b.State, b.Err = info.BackupFailing, b.BranchNotice
 	case b.Err != nil:
 		b.State = info.BackupFailing
 	case t.chain == nil || !t.chain.hasSnapshot() || t.snapshots.newKeys:

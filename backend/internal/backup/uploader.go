@@ -38,6 +38,7 @@ type Uploader struct {
 	term    *term  // the current term, or the last one; nil before the first
 	stats   info.Backup
 	check   storeCheck
+	origin  origin
 }
 
 // Open prepares the store without contacting it, and makes the stream record the times of writes. steady is
@@ -49,6 +50,9 @@ func (u *Uploader) Open(steady *int64) (err error) {
 	}
 	if u.store, err = objectstore.Open(cfg.BackupURL, cfg.BackupCredentials); err != nil {
 		return fmt.Errorf("backup-url: %w", err)
+	}
+	if err := u.origin.load(cfg.Dir); err != nil { // a full disk must not keep the node from its group
+		u.Log.Warn("Cannot record that dir is a copy; after a restart, the backup will not know it", "err", err)
 	}
 	u.changed, u.stats.URL, u.stats.Recipients = newSignal(), cfg.BackupURL, u.keys.Text
 	u.Stream.Stamps().Enable(steady, func() {
@@ -77,6 +81,7 @@ func (u *Uploader) Run() {
 func (u *Uploader) beginIfDue() {
 	adopted := u.Role.Managed && u.Role.ActedEpoch == 0 // sentinels have just taken the node over, and will end its role
 	if u.Role.Kind == role.Master && u.Role.Serving && !adopted && !u.Loading.Load() && !u.hasTerm() && !u.Tasks.Canceled() {
+		u.NoteMaster(true)
 		u.term = newTerm(u)
 		u.term.ctx, u.term.cancel = context.WithCancel(u.Tasks.Context())
 		u.Tasks.Go(u.term.run)

@@ -23,6 +23,8 @@ type Backup struct {
 	Oldest                     time.Time // of the oldest write that the store has not accepted; zero if there is none
 	FlushPending               bool      // a FLUSHALL or FLUSHDB may be among those writes
 	Interval, SnapshotInterval time.Duration
+	BranchState                string // as in archive.Branch
+	BranchNotice               error
 
 	LastUpload, LastSnapshot, LastGap time.Time
 	Gaps, Failures, Bytes             int64
@@ -54,6 +56,8 @@ func (p *Backup) print(b *text) {
 	b.field("holdfast_backup_failures", p.Failures)
 	b.field("holdfast_backup_bytes", p.Bytes)
 	b.field("holdfast_backup_check_error", errorLine(p.CheckErr))
+	b.field("holdfast_backup_branch_state", p.BranchState)
+	b.field("holdfast_backup_branch_notice", errorLine(p.BranchNotice))
 	b.field("holdfast_backup_prune_error", errorLine(p.PruneErr))
 	b.field("holdfast_backup_error", errorLine(p.Err))
 }
@@ -62,6 +66,7 @@ var (
 	backupEnabled          = node("backup_enabled", "1 if backup-url is set.")
 	backupAge              = node("backup_age_seconds", "Age of the oldest write that the backup's store has not accepted; 0 on a replica.")
 	backupFailing          = node("backup_failing", "1 while this master cannot upload to the backup's store, or this node's check of the store fails.")
+	backupDisputed         = node("backup_disputed", "1 while this master's branch of the backup is contested, copied or dismissed.")
 	backupInterval         = node("backup_interval_seconds", "Value of backup-interval.")
 	backupSnapshotInterval = node("backup_snapshot_interval_seconds", "Value of backup-snapshot-interval.")
 	backupSnapshot         = node("backup_last_snapshot_timestamp_seconds", "Time of the backup's newest snapshot; 0 on a replica, or if there is none.")
@@ -77,6 +82,7 @@ func (p *Backup) write(m admin.Metrics) {
 	}
 	m.Gauge(backupAge, p.age().Seconds())
 	m.Flag(backupFailing, p.State == BackupFailing || p.CheckErr != nil)
+	m.Flag(backupDisputed, p.BranchState != "")
 	m.Gauge(backupInterval, p.Interval.Seconds())
 	m.Gauge(backupSnapshotInterval, p.SnapshotInterval.Seconds())
 	m.Gauge(backupSnapshot, float64(unixOrZero(p.LastSnapshot)))

@@ -25,6 +25,9 @@ func (s *Source) List(w io.Writer) {
 func (s *Source) printGroup(w io.Writer, t check.Timeline) {
 	ranges := t.Ranges()
 	fmt.Fprintf(w, "group %s: %s\n", t.Group(), s.summary(t))
+	if b := branchOf(t); b.State != "" {
+		fmt.Fprintf(w, "branch %s: the master_replid in INFO of its last master\n", b.ID)
+	}
 	if len(ranges) == 0 {
 		return
 	}
@@ -47,7 +50,11 @@ func (s *Source) printGroup(w io.Writer, t check.Timeline) {
 // summary describes a group in a few words, which tell it from the others.
 func (s *Source) summary(t check.Timeline) string {
 	text := extent(t.Ranges())
-	if len(s.groups) > 1 && t == s.groups[len(s.groups)-1] {
+	if b := branchOf(t); b.Copy && b.State != "copied" {
+		text += ", copied, " + b.State
+	} else if b.State != "" {
+		text += ", " + b.State
+	} else if t.Group() != s.groups[0].Group() && t == s.groups[len(s.groups)-1] {
 		text += ", most recently written"
 	}
 	return text
@@ -96,11 +103,13 @@ func (s *Source) ListJSON(w io.Writer) error {
 	}
 	type group struct {
 		Group  string   `json:"group"`
+		Branch string   `json:"branch"`
+		State  string   `json:"state"`
 		Ranges []period `json:"ranges"`
 	}
 	var groups []group
 	for _, t := range s.groups {
-		g := group{t.Group(), []period{}}
+		g := group{t.Group(), branchOf(t).ID, branchOf(t).State, []period{}}
 		for _, r := range t.Ranges() {
 			g.Ranges = append(g.Ranges, period{r.From.UTC(), r.To.UTC(), r.Snapshots, r.Segments, r.Bytes, r.End, r.Undone})
 		}

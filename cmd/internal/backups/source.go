@@ -5,6 +5,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -23,6 +24,8 @@ type Source struct {
 	Credentials string // as backup-credentials
 	Identities  check.Identities
 	Group       string    // if not empty, only the group whose id begins so is used
+	Branch      string    // likewise for a branch; a dismissed one is used only by its id
+	AllBranches bool      // also the dismissed ones, and any will do for a restore: a position is the same in each
 	Quick       bool      // Verify downloads no data from a store
 	Progress    io.Writer // receives a line every few seconds
 
@@ -40,7 +43,13 @@ func (s *Source) Open(ctx context.Context) (err error) {
 	}); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.Timeline) bool { return !strings.HasPrefix(t.Group(), s.Group) })
+	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.Timeline) bool {
+		b := branchOf(t)
+		return !strings.HasPrefix(t.Group(), s.Group) || !strings.HasPrefix(b.ID, s.Branch) || b.State == "dismissed" && s.Branch == "" && !s.AllBranches
+	})
+	if len(chosen) == 0 && (s.Branch != "" || s.Group == "") {
+		return fmt.Errorf("%s has no branch %s. It has:%s", s.Name, cmp.Or(s.Branch, "that is not dismissed"), s.choices(nil))
+	}
 	if len(chosen) == 0 {
 		return fmt.Errorf("%s has no group %s. It has:%s", s.Name, s.Group, s.choices(nil))
 	}
@@ -63,16 +72,23 @@ func (s *Source) Close() {
 // only returns the one group of the source. It does not guess: after a rebuild, the newest group is the empty one.
 // server is the INFO of the server to restore into, or nil.
 func (s *Source) only(server resp.Info) (check.Timeline, error) {
-	if len(s.groups) > 1 {
-		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.Name, len(s.groups), s.choices(server))
+	groups := slices.CompactFunc(slices.Clone(s.groups), func(a, b check.Timeline) bool { return a.Group() == b.Group() })
+	if len(groups) > 1 {
+		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.Name, len(groups), s.choices(server))
+	} else if len(s.groups) > 1 && !s.AllBranches {
+		return nil, fmt.Errorf("the group has two writers, as when a clone uses its backup-url. Which branch should be restored? Add one of:%s", s.choices(server))
 	}
-	return s.groups[0], nil
+	return s.groups[len(s.groups)-1], nil
 }
 
 // choices returns a line for each group.
 func (s *Source) choices(server resp.Info) string {
 	var b strings.Builder
 	for _, t := range s.groups {
+		if branch := branchOf(t); branch.State != "" {
+			fmt.Fprintf(&b, "\n  --branch %s  (group %s: %s)", branch.ID, t.Group(), s.summary(t))
+			continue
+		}
 		fmt.Fprintf(&b, "\n  --group %s  (%s)", t.Group(), s.summary(t))
 		if isOwn(t, server) {
 			b.WriteString(": the group that you restore into")

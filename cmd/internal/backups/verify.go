@@ -17,6 +17,9 @@ func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, 
 	var faults []error
 	for _, t := range s.groups {
 		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
+		if b := branchOf(t); b.State == "contested" {
+			faults = append(faults, fmt.Errorf("group %s has two writers. If the branch %s is a clone's, run: holdfast backup dismiss '%s' %[2]s", t.Group(), b.ID, s.Name))
+		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
