@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"holdfast/backend/internal/archive"
@@ -64,7 +65,7 @@ func OpenBackup(ctx context.Context, source, credentials string) (groups []Timel
 type BackupOptions struct {
 	Credentials string // a value of backup-credentials
 	Identities  Identities
-	Progress    io.Writer // is told while a busy store is waited for; may be nil
+	Progress    io.Writer // is told of a busy store, and of unreadable objects; may be nil
 }
 
 // Open is OpenBackup with these options.
@@ -92,6 +93,14 @@ func (o BackupOptions) openStore(ctx context.Context, source string) ([]Timeline
 	groups, err := archive.Open(ctx, archive.KeyedStore{Store: store, Keys: o.Identities})
 	if err == nil && len(groups) == 0 {
 		err = fmt.Errorf("%s holds neither a backup nor the files of a node: %s", source, whatIsASource)
+	}
+	restorable := slices.ContainsFunc(groups, func(t Timeline) bool { return len(t.Ranges()) > 0 })
+	for _, t := range groups {
+		if excluded := t.(*archive.Catalog).Excluded(); !restorable && errors.Is(excluded, objectstore.ErrUnreadable) {
+			return nil, excluded
+		} else if excluded != nil && o.Progress != nil {
+			fmt.Fprintln(o.Progress, "Warning: some times may not be restorable:", excluded)
+		}
 	}
 	return groups, err
 }

@@ -136,7 +136,9 @@ type Continuation struct {
 // offset. Segments that this master uploads from End on connect to it. ok is false if nothing of the stream
 // can be restored.
 func (c *Catalog) Continuation(h *repl.History, offset uint64) (_ Continuation, ok bool) {
-	chain := c.view.withHistory(h).stream(h.ID, offset).newest()
+	// If no header can be read, the store may refuse all reads, which is no gap. The master's first segment will tell.
+	v := c.view.trusting(func(o *object) bool { return len(c.view.keys) == 0 && !o.doubtful })
+	chain := v.withHistory(h).stream(h.ID, offset).newest()
 	if chain == nil {
 		return Continuation{}, false
 	}

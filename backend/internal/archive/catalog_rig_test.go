@@ -44,9 +44,9 @@ func (m memoryStore) Get(_ context.Context, name string) (io.ReadCloser, error) 
 	return nil, fs.ErrNotExist
 }
 
-func (m memoryStore) Stat(ctx context.Context, name string) (objectstore.Object, error) {
+func (m memoryStore) Stat(ctx context.Context, name string) error {
 	_, err := m.Get(ctx, name)
-	return objectstore.Object{Name: name, Size: int64(len(m[name].data)), Modified: utc(m[name].modified)}, err
+	return err
 }
 
 func (m memoryStore) Entries(_ context.Context, dir string) (entries []string, _ error) {

@@ -49,7 +49,8 @@ func (c *Catalog) Expired(p Retention) []string {
 		return nil
 	}
 	e := expiry{p, max(lastOf(newest.snapshots).stored, branches[0].last().stored) + int64(p.Idle.Seconds())}
-	return e.unneeded(v, e.needed(v, branches))
+	v = v.trusting(func(o *object) bool { return o.to < lastOf(newest.snapshots).to }) // a cold snapshot is an anchor too
+	return e.unneeded(v, e.needed(v, v.branches(p.History.ID)))
 }
 
 // expiry is a Retention with the present by the store's clock.

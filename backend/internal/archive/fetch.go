@@ -31,6 +31,9 @@ func (d *damage) deleted() bool { return errors.Is(d.cause, fs.ErrNotExist) }
 // unreadable reports whether the store withholds the object, which may well be intact.
 func (d *damage) unreadable() bool { return errors.Is(d.cause, objectstore.ErrUnreadable) }
 
+// Is matches only ErrUnreadable, because a decoder would take other causes for its own errors.
+func (d *damage) Is(target error) bool { return target == objectstore.ErrUnreadable && d.unreadable() }
+
 func (d *damage) Error() string {
 	if d.unreadable() {
 		return d.cause.Error()

@@ -1,11 +1,13 @@
 package archive
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/objectstore"
 )
 
 // shortly is the number of seconds before the last flush in which another one is worth a warning.
@@ -72,7 +74,9 @@ func (r resolver) searchFlushes() (flushSearch, error) {
 		}
 		for _, c := range slices.Backward(b.chains) {
 			found, err := r.lastFlushes(c)
-			if err != nil {
+			if errors.Is(err, objectstore.ErrUnreadable) { // which come in thousands, too many to exclude one by one
+				return flushSearch{}, r.refuse("the last flush cannot be found: %v", err)
+			} else if err != nil {
 				return flushSearch{}, err
 			}
 			if len(found) > 0 {

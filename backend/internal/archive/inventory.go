@@ -47,6 +47,9 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 	for _, id := range slices.Sorted(maps.Keys(v.objects)) {
 		v.terms = append(v.terms, v.objects[id][0].term)
 		v.last[id] = slices.MaxFunc(v.objects[id], func(a, b *object) int { return cmp.Compare(a.to, b.to) })
+		if err := v.probe(ctx, store, v.objects[id]); err != nil {
+			return nil, err
+		}
 	}
 	if err := v.readHeaders(ctx, store); err != nil {
 		return nil, err
@@ -66,7 +69,8 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 	for terms, attempt := v.terms, 0; len(terms) > 0 && attempt < headerAttempts; attempt++ {
 		var pieces []piece
 		for _, t := range terms {
-			if o := cheapestSegment(v.objects[t.ID], tried); o != nil {
+			all := v.objects[t.ID] // unreadable objects come in runs, so each attempt looks further back
+			if o := cmp.Or(cheapestSegment(all[:len(all)>>(attempt/2)], tried), cheapestSegment(all, tried)); o != nil {
 				pieces, tried[o] = append(pieces, whole(o)), true
 			}
 		}
@@ -99,7 +103,7 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 func cheapestSegment(objects []*object, tried map[*object]bool) (best *object) {
 	const small = 64 << 10
 	for _, o := range objects {
-		if !o.snapshot && !tried[o] && (best == nil || o.length() <= max(best.length(), small)) {
+		if !o.snapshot && !tried[o] && (best == nil || best.doubtful || o.length() <= max(best.length(), small)) {
 			best = o
 		}
 	}
@@ -108,10 +112,13 @@ func cheapestSegment(objects []*object, tried map[*object]bool) (best *object) {
 
 func (v *inventory) isDamaged(o *object) bool { return v.damaged[o.name] != nil }
 
-// damages returns the known damage, in the order of the names.
+// damages returns the known damage, in the order of the names. One unreadable object stands for all of its term.
 func (v *inventory) damages() (all []error) {
+	withheld := map[Term]bool{}
 	for _, name := range slices.Sorted(maps.Keys(v.damaged)) {
-		all = append(all, v.damaged[name])
+		if d := v.damaged[name]; !d.unreadable() || !withheld[d.object.term] {
+			all, withheld[d.object.term] = append(all, d), withheld[d.object.term] || d.unreadable()
+		}
 	}
 	return all
 }

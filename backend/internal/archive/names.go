@@ -44,6 +44,7 @@ type object struct {
 	stored   int64  // by the store's clock
 	fraction int    // of that second, in nanoseconds
 	size     int64
+	doubtful bool // see objectstore.Object
 }
 
 // length returns the number of bytes of the stream in o.
@@ -55,6 +56,10 @@ func parseObject(listed objectstore.Object) (*object, bool) {
 	dir, file, _ := strings.Cut(rest, "/")
 	term, ok := parseTerm(group, dir)
 	o := &object{name: listed.Name, term: term, stored: listed.Modified.Unix(), fraction: listed.Modified.Nanosecond(), size: listed.Size}
+	if o.doubtful = listed.Doubtful; o.doubtful && (dir == objectstore.Unlisted || ok && file == objectstore.Unlisted) {
+		o.to, o.time = 1, o.stored+rounding // a segment stands for the term, so that no older one passes for the latest
+		return o, true
+	}
 	return o, ok && group != "" && o.parseFile(file)
 }
 

@@ -38,7 +38,7 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 func (c *Catalog) VerifyListing(ctx context.Context) error {
 	err := errors.New("no time can be restored")
 	if newest := c.view.all[0].newest(); newest != nil {
-		_, err = c.store.Stat(ctx, lastOf(newest.snapshots).name)
+		err = c.store.Stat(ctx, lastOf(newest.snapshots).name)
 	}
 	return errors.Join(slices.Concat(c.view.missing(), c.view.damages(), []error{err})...)
 }
@@ -50,7 +50,7 @@ func (c *Catalog) Requests() int {
 	for _, ofTerm := range c.view.objects {
 		objects += len(ofTerm)
 	}
-	return 1 + objects/pageSize + len(c.view.terms)
+	return 1 + objects/pageSize + 2*len(c.view.terms)
 }
 
 // readAll reads every object, and passes the result to proceed until that returns false.

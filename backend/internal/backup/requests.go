@@ -85,10 +85,7 @@ func (t *term) list() (*archive.Catalog, error) {
 
 // stat returns why an object cannot be read, or nil.
 func (t *term) stat(name string) error {
-	return t.request(func() error {
-		_, err := t.store.Stat(t.ctx, name)
-		return err
-	})
+	return t.request(func() error { return t.store.Stat(t.ctx, name) })
 }
 
 // put stores an object. Repeating it does no harm, because a name always has the same content.

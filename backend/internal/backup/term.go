@@ -16,6 +16,7 @@ import (
 const (
 	confirmPoll   = 20 * time.Millisecond // how often a goroutine looks for acknowledgements that it waits for
 	idlePoll      = time.Second           // how often it looks for changed settings
+	slowListing   = 15 * time.Second      // how long a new term waits for the store before it says so
 	remainderTime = 30 * time.Second      // how long uploads may continue after their term has ended
 	levelTime     = 5 * time.Second       // how long the sentinels may take to allow encryption before the backup is failing
 )
@@ -162,6 +163,9 @@ func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err)
 
 func (t *term) describe(b *info.Backup) {
 	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, cmp.Or(t.err(), b.CheckErr), t.snapshots.pruneErr
+	if b.Err == nil && !t.attached && time.Since(t.began) > slowListing {
+		b.Err = errors.New("the store has not answered the listing yet; check its load and the network")
+	}
 	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
 	b.BranchState, b.BranchNotice = t.branch.state, t.branch.notice
 	switch {

@@ -122,13 +122,14 @@ func (d Dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 }
 
 // Stat implements Store.
-func (d Dir) Stat(ctx context.Context, name string) (Object, error) {
-	file, err := d.Get(ctx, name)
+func (d Dir) Stat(ctx context.Context, name string) error { return closed(d.Get(ctx, name)) }
+
+// closed closes an object that has just been opened.
+func closed(object io.Closer, err error) error {
 	if err != nil {
-		return Object{}, err
+		return err
 	}
-	defer file.Close()
-	return d.describe(name)
+	return object.Close()
 }
 
 // Entries implements Store.
@@ -168,26 +169,24 @@ func (r fileReader) Read(p []byte) (int, error) {
 func (d Dir) List(ctx context.Context, dir string) (objects []Object, _ error) {
 	entries, err := d.Entries(ctx, dir)
 	for _, entry := range entries {
-		found := make([]Object, 1)
-		if name := path.Join(dir, entry); strings.HasSuffix(entry, "/") {
-			found, err = d.List(ctx, name)
-		} else if found[0], err = d.describe(name); errors.Is(err, fs.ErrNotExist) {
-			found, err = nil, nil
+		name := path.Join(dir, entry)
+		info, err := os.Stat(d.path(name))
+		var found []Object
+		switch err = d.explain(err); {
+		case err != nil:
+		case info.Mode().IsRegular():
+			found = []Object{{name, info.Size(), info.ModTime(), false}}
+		case strings.HasSuffix(entry, "/"):
+			if found, err = d.List(ctx, name); errors.Is(err, fs.ErrPermission) {
+				found, err = []Object{{path.Join(name, Unlisted), 0, info.ModTime(), true}}, nil
+			}
 		}
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		if err := cmp.Or(unlessMissing(err), ctx.Err()); err != nil {
 			return nil, err
 		}
 		objects = append(objects, found...)
 	}
 	return objects, err
-}
-
-func (d Dir) describe(name string) (Object, error) {
-	info, err := os.Stat(d.path(name))
-	if err != nil || !info.Mode().IsRegular() {
-		return Object{}, cmp.Or(d.explain(err), fs.ErrNotExist)
-	}
-	return Object{name, info.Size(), info.ModTime(), false}, nil
 }
 
 // Delete implements Store. It also removes the directories below the root that become empty.

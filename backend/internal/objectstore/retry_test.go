@@ -115,7 +115,10 @@ func refusing(status int, code string) http.HandlerFunc {
 var outages = map[string]http.HandlerFunc{
 	"503": refusing(503, "SlowDown"), "429": refusing(429, "TooMany"), "500": refusing(500, "Oops"), "dropped": hangUp,
 	"stalled": func(_ http.ResponseWriter, r *http.Request) { stall(r) },
-	"cut":     func(w http.ResponseWriter, _ *http.Request) { objectHeader(w, 100); w.WriteHeader(http.StatusBadGateway) },
+	"cut": func(w http.ResponseWriter, _ *http.Request) {
+		objectHeader(w, 100)
+		w.WriteHeader(http.StatusBadGateway)
+	},
 }
 
 // rationed fails for a time after each request that it serves.

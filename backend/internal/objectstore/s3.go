@@ -99,8 +99,10 @@ func (s *s3) list(ctx context.Context, dir string, recursive bool) (objects []Ob
 		start := options.StartAfter
 		err = s.do(ctx, "listing", prefix, func() error {
 			for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
-				if o.Err != nil {
-					return unlessProgress(options.StartAfter > start, o.Err)
+				if o.Err != nil && options.StartAfter > start {
+					return nil // after progress, the request for the rest has its own time
+				} else if o.Err != nil {
+					return o.Err
 				}
 				options.StartAfter = o.Key
 				rest, ok := strings.CutPrefix(o.Key, options.Prefix)
@@ -118,14 +120,6 @@ func (s *s3) list(ctx context.Context, dir string, recursive bool) (objects []Ob
 	}
 	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 	return slices.Compact(objects), nil
-}
-
-// unlessProgress drops the error of a request that got further. The request for the rest then has its own time.
-func unlessProgress(progress bool, err error) error {
-	if progress {
-		return nil
-	}
-	return err
 }
 
 // Delete implements Store.

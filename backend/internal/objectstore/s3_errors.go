@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	reading        = "reading" // the verb of Get and Stat
 	checkEndpoint  = "check the endpoint in the URL, and that the service is up and reachable from here"
 	checkAccessKey = "this endpoint does not know the access key: check the credentials and the endpoint"
 	checkRegion    = "set region= in the URL to the region of the bucket"
@@ -27,8 +28,6 @@ const (
 )
 
 var errNotS3 = errors.New("the reply is not that of an S3 service; check that the endpoint is its API, not its console")
-
-const reading = "reading" // the verb of Get and Stat
 
 // withholds matches the codes with which a service may refuse to return one object, and yet return others.
 var withholds = regexp.MustCompile(`^(InvalidObjectState|AccessDenied|Forbidden|KMS\..*(Denied|Disabled|NotFound|InvalidState).*)$`).MatchString

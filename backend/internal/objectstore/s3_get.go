@@ -5,38 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
 	"github.com/minio/minio-go/v7"
 )
 
 // Stat implements Store. It asks for one byte: HEAD succeeds for an object that cannot be read, and names no cause.
-func (s *s3) Stat(ctx context.Context, name string) (o Object, _ error) {
-	if err := checkNames(name); err != nil {
-		return o, err
-	}
-	var options minio.GetObjectOptions
-	options.Set("Range", "bytes=0-0")
-	err := s.do(ctx, reading, name, func() error {
-		body, info, header, err := s.client.GetObject(ctx, s.Bucket, s.Prefix+name, options)
-		if err == nil {
-			defer body.Close()
-			_, _ = fmt.Sscanf(header.Get("Content-Range"), "bytes 0-0/%d", &info.Size) // absent if the service ignores Range
-		} else if minio.ToErrorResponse(err).Code == minio.InvalidRange { // the object is empty
-			info, err = s.client.StatObject(ctx, s.Bucket, s.Prefix+name, minio.StatObjectOptions{})
-		}
-		o = Object{name, info.Size, info.LastModified, false}
-		return err
-	})
-	return o, err
-}
+func (s *s3) Stat(ctx context.Context, name string) error { return closed(s.get(ctx, name, "0")) }
 
 // Get implements Store.
 func (s *s3) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	return s.get(ctx, name, "")
+}
+
+func (s *s3) get(ctx context.Context, name, last string) (io.ReadCloser, error) {
+	d := &download{store: s, name: name, ctx: ctx, last: last}
 	if err := checkNames(name); err != nil {
 		return nil, err
-	}
-	d := &download{store: s, name: name, ctx: ctx}
-	if err := s.do(ctx, reading, name, d.open); err != nil {
+	} else if err := s.do(ctx, reading, name, d.open); err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -47,6 +33,7 @@ type download struct {
 	store *s3
 	name  string
 	ctx   context.Context
+	last  string // the offset of the last byte to ask for; empty for all
 
 	io.ReadCloser        // the latest reply
 	failure       error  // of its last read
@@ -60,11 +47,12 @@ func (d *download) Read(p []byte) (n int, err error) {
 			d.Close()
 			err = d.open()
 		}
-		if err != nil {
-			return err
+		if err == nil {
+			if n, d.failure = d.ReadCloser.Read(p); n == 0 && d.failure != io.EOF {
+				err = d.failure
+			}
 		}
-		n, d.failure = d.ReadCloser.Read(p)
-		return unlessProgress(n > 0 || d.failure == io.EOF, d.failure)
+		return err
 	})
 	if d.offset += int64(n); d.failure == io.EOF {
 		return n, io.EOF
@@ -75,11 +63,13 @@ func (d *download) Read(p []byte) (n int, err error) {
 // open asks for the object from the offset on.
 func (d *download) open() error {
 	var options minio.GetObjectOptions
-	if d.offset > 0 {
-		options.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+	if d.offset > 0 || d.last != "" {
+		options.Set("Range", fmt.Sprintf("bytes=%d-%s", d.offset, d.last))
 	}
 	body, info, header, err := d.store.client.GetObject(d.ctx, d.store.Bucket, d.store.Prefix+d.name, options)
-	if err != nil {
+	if d.offset == 0 && minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object is empty
+		body = http.NoBody
+	} else if err != nil {
 		return err
 	}
 	if d.ReadCloser = body; d.offset > 0 && info.ETag != d.etag {

@@ -23,9 +23,6 @@ import (
 const (
 	leastPartSize = 32 << 20
 	maxParts      = 10_000
-	// joinRate is how many bytes a second a service is expected to join, at least, when it completes an upload.
-	// Some copy the parts, and send nothing meanwhile.
-	joinRate = 10 << 20
 	// abortTimeout bounds the removal of the parts of a failed upload, which also runs after its context has ended.
 	abortTimeout = 2 * time.Second
 )
@@ -86,9 +83,8 @@ func (s *s3) putInParts(ctx context.Context, key string, body *io.SectionReader)
 	}
 	parts, err := s.putParts(ctx, key, id, body, body.Size())
 	if err == nil {
-		joining := withExtraTimeout(ctx, time.Duration(body.Size()/joinRate)*time.Second)
 		err = s.retry(ctx, partWait, func() error {
-			_, err := s.client.CompleteMultipartUpload(joining, s.Bucket, key, id, parts, minio.PutObjectOptions{})
+			_, err := s.client.CompleteMultipartUpload(ctx, s.Bucket, key, id, parts, minio.PutObjectOptions{})
 			return err
 		})
 	}

@@ -2,6 +2,9 @@ package objectstore
 
 import (
 	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -187,6 +190,16 @@ func trustsPrivateAuthority(t *testing.T, server *testkit.S3) {
 	put(t, open(t, url+"&ca-file="+ca, server.Credentials), "a", noise(10))
 	_, err = open(t, strings.Replace(url, "127.0.0.1", "localhost", 1)+"&ca-file="+ca, server.Credentials).List(t.Context(), "")
 	wantError(t, err, "a name that its certificate has")
+	public, private, _ := ed25519.GenerateKey(nil)
+	other, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+	must(t, err)
+	renewed := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other})))
+	running := open(t, url+"&ca-file="+renewed, server.Credentials).(*s3)
+	wantError(t, running.Stat(t.Context(), "a"), "unknown authority")
+	must(t, errors.Join(os.Remove(renewed), os.Symlink(ca, renewed)))
+	running.answered.Store(true) // before the service's certificate changed
+	must(t, running.Stat(t.Context(), "a"))
+
 	t.Setenv("AWS_CA_BUNDLE", ca)
 	wantObject(t, open(t, url, server.Credentials), "a", noise(10))
 	_, err = Open(url+"&ca-file="+server.Credentials, "")

@@ -28,8 +28,8 @@ type Store interface {
 	Put(ctx context.Context, name string, body io.ReaderAt, size int64) error
 	// Get opens an object. The error wraps fs.ErrNotExist if there is none.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// Stat describes an object without downloading it. It fails whenever Get would.
-	Stat(ctx context.Context, name string) (Object, error)
+	// Stat returns the error that Get would, without a download.
+	Stat(ctx context.Context, name string) error
 	// Entries returns the sorted names directly below dir, relative to it. Those of directories end with a slash.
 	Entries(ctx context.Context, dir string) ([]string, error)
 	// List returns the objects below a directory, or all of them if dir is empty, sorted by name.
@@ -38,6 +38,9 @@ type Store interface {
 	// is locked, though it may then leave others for the next call, and returns the first error.
 	Delete(ctx context.Context, names ...string) error
 }
+
+// Unlisted is the name of the one object that List shows in a subdirectory that it may not read.
+const Unlisted = "*"
 
 // Object describes a stored object.
 type Object struct {

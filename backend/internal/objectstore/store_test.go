@@ -37,9 +37,7 @@ var conformance = map[string]func(*testing.T, Store){
 		for name, size := range map[string]int{"empty": 0, "g/1-a/0-1.aof.zst": 1, "a b/ü+%20&=?#": 1000, "large": 2*copyBuffer + 1} {
 			put(t, s, name, noise(size))
 			wantObject(t, s, name, noise(size))
-			if o, err := s.Stat(t.Context(), name); err != nil || o.Name != name || o.Size != int64(size) || time.Since(o.Modified).Abs() > time.Hour {
-				t.Errorf("Stat(%q) = %v, %v", name, o, err)
-			}
+			must(t, s.Stat(t.Context(), name))
 		}
 	},
 	"stores only size bytes": func(t *testing.T, s Store) {
@@ -56,7 +54,7 @@ var conformance = map[string]func(*testing.T, Store){
 		wantNames(t, s, "")
 	},
 	"reports a missing object": func(t *testing.T, s Store) {
-		if _, err := s.Stat(t.Context(), "g/a"); !errors.Is(err, fs.ErrNotExist) {
+		if err := s.Stat(t.Context(), "g/a"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("got %v", err)
 		}
 		if _, err := s.Get(t.Context(), "g/a"); !errors.Is(err, fs.ErrNotExist) {

@@ -25,6 +25,8 @@ const (
 	stallTimeout = 10 * time.Second
 	// listTimeout replaces it for a page of a listing, for which some services read a whole directory.
 	listTimeout = 3 * time.Minute
+	// joinTime is added for each part of an upload that is completed. Some services copy them, and are silent meanwhile.
+	joinTime = 4 * time.Second
 	// After the last byte of a request has left, buffers and proxies may still hold much of it. The reply may take
 	// one more stallTimeout for this many bytes.
 	bytesPerStall = 2 << 20
@@ -34,13 +36,6 @@ const (
 )
 
 var errStalled = errors.New("no progress")
-
-type extraTimeoutKey struct{}
-
-// withExtraTimeout gives the service more time for the requests of a context.
-func withExtraTimeout(ctx context.Context, extra time.Duration) context.Context {
-	return context.WithValue(ctx, extraTimeoutKey{}, extra)
-}
 
 // transport sends requests, and ends those that stall.
 type transport struct {
@@ -126,10 +121,11 @@ type watchdog struct {
 }
 
 func newWatchdog(request *http.Request, cancel context.CancelCauseFunc) *watchdog {
-	extra, _ := request.Context().Value(extraTimeoutKey{}).(time.Duration)
-	timeout := stallTimeout + extra
-	if request.URL.Query().Has("list-type") {
+	timeout := stallTimeout
+	if query := request.URL.Query(); query.Has("list-type") {
 		timeout = listTimeout
+	} else if query.Has("uploadId") && request.Method == http.MethodPost { // it names each part in about 100 bytes
+		timeout += joinTime * time.Duration(request.ContentLength/100)
 	}
 	stalled := func() { cancel(fmt.Errorf("%w for %v", errStalled, timeout)) }
 	return &watchdog{timer: time.AfterFunc(timeout, stalled), timeout: timeout}

@@ -38,7 +38,7 @@ func (s *Source) Open(ctx context.Context) (err error) {
 	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
 	defer progress.End()
 	if err := poll.Connect(ctx, func() error {
-		s.groups, s.live, err = check.BackupOptions{Credentials: s.Credentials, Identities: s.Identities}.Open(ctx, s.Name)
+		s.groups, s.live, err = check.BackupOptions{Credentials: s.Credentials, Progress: s.Progress, Identities: s.Identities}.Open(ctx, s.Name)
 		return err
 	}); err != nil {
 		return err
