@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
@@ -120,4 +121,9 @@ func openNode(ctx context.Context, path string, otherwise error) (groups []Timel
 // FindKey prints the commands that changed a key in database db, or in any if db is negative. t must be from OpenBackup.
 func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer) error {
 	return archive.FindKey(ctx, t, key, db, out)
+}
+
+// Compare returns what t, which must be from OpenBackup, has in common with the master that has the given INFO.
+func Compare(t Timeline, position string, master resp.Info) archive.Overlap {
+	return archive.Compare(t, position, master)
 }

@@ -15,15 +15,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"holdfast/backend"
-	"holdfast/backend/check"
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/backups"
 	"holdfast/cmd/internal/cli"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/restore"
@@ -174,59 +171,6 @@ func TestBackupRestoreAsksForTheGroup(t *testing.T) {
 	wantBackup(t, "restore "+store+" -p "+n.port+" --group "+old, `Restored 1 key.*done`)
 }
 
-func TestRestoreNoticesThatTheServersBackupIsBehind(t *testing.T) {
-	store := t.TempDir()
-	startBackedUpNode(t, store).write("SET old 1", "FLUSHALL")
-	group := wantBackup(t, "list "+store, `group (\w+)`)[1]
-	info := func(group, state string, age int) resp.Info {
-		return resp.Info{"holdfast_group": group, "holdfast_backup_state": state, "holdfast_backup_last_snapshot_time": "1000000000",
-			"holdfast_backup_age_seconds": strconv.Itoa(age), "holdfast_backup_interval_seconds": "60"}
-	}
-	failing, lastFlush := info(group, "failing", 100), check.Target{LastFlush: true}
-	slow := info(group, "ok", 30)
-	slow["holdfast_backup_flush_pending"] = "1"
-	promoted := info(group, "failing", 0) // it has not listed the store, and only repeats the previous master's offset
-	promoted["holdfast_backup_last_snapshot_time"] = "0"
-	for name, tc := range map[string]struct {
-		first, later resp.Info
-		target       check.Target
-		replace      bool
-		want         string
-	}{
-		"failing":          {failing, failing, lastFlush, true, "refused"},
-		"stalled":          {info(group, "ok", 100), info(group, "ok", 100), lastFlush, true, "refused"},
-		"no backup":        {info(group, "", 0), nil, lastFlush, true, "refused"},
-		"without deleting": {failing, failing, lastFlush, false, "warned"},
-		"latest":           {failing, failing, check.Target{}, true, "warned"},
-		"catches up":       {failing, info(group, "ok", 0), lastFlush, true, ""},
-		"long interval":    {info(group, "ok", 30), info(group, "ok", 42), lastFlush, true, ""},
-		"slow flush":       {slow, slow, lastFlush, true, "refused"},
-		"new master":       {promoted, promoted, lastFlush, true, "refused"},
-		"lists the store":  {promoted, info(group, "ok", 0), lastFlush, true, ""},
-		"snapshots fail":   {info(group, "failing", 0), nil, lastFlush, true, ""},
-		"slow listing":     {info(group, "ok", 4), failing, lastFlush, true, "refused"},
-		"another group":    {info("other", "failing", 100), nil, lastFlush, true, ""},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			source := backups.Source{Name: store, Progress: io.Discard}
-			began := time.Now()
-			noError(t, source.Open(t.Context()))
-			time.Sleep(5 * time.Second) // as for a long listing
-			ask := func(context.Context) (resp.Info, error) { return tc.later, nil }
-			m, err := source.FindFor(t.Context(), backups.Server{Info: tc.first, Ask: ask, Replace: tc.replace}, tc.target, began)
-			got := ""
-			if err != nil && strings.Contains(err.Error(), "confirm this state with --to") {
-				got = "refused"
-			} else if noError(t, err); strings.Contains(fmt.Sprint(m.Warnings), "may lack the server's last writes") {
-				got = "warned"
-			}
-			if got != tc.want {
-				t.Errorf("%s: %q, want %q", name, got, tc.want)
-			}
-		})
-	}
-}
-
 func TestRestoreNoticesThatANodesFilesAreBehind(t *testing.T) {
 	temp, stale := t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", temp)
@@ -240,7 +184,7 @@ func TestRestoreNoticesThatANodesFilesAreBehind(t *testing.T) {
 	args := "restore " + stale + " --to last-flush --replace --dry-run -p " + n.port
 	wantBackup(t, args, `dry run.*done`)
 	n.write("SET new 2", "FLUSHALL")
-	wantBackup(t, args, `error: .*files were last written.*confirm this state`)
+	wantBackup(t, args, `error: .*may lack the server's last writes.*confirm this state`)
 
 	kept, err := restore.NamedTempFile()
 	noError(t, errors.Join(err, kept.Close()))

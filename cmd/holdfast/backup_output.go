@@ -56,7 +56,7 @@ func (r *backupRestore) checkOutput(flags *pflag.FlagSet) error {
 	if r.output == "" {
 		return errors.New("--output needs the name of a file, or - for standard output")
 	}
-	for _, name := range serverFlagNames() {
+	for _, name := range append(serverFlagNames(), "force") {
 		if flags.Changed(name) && name != "dry-run" {
 			return fmt.Errorf("--%s does not apply to --output, which holds all keys, users, functions and settings. "+
 				"Leave out one of them; holdfast cli --restore can load a part of the file later", name)

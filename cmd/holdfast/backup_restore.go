@@ -24,6 +24,7 @@ type backupRestore struct {
 	server     reach.Flags
 	scope      restoreFlags
 	to, output string
+	force      bool
 }
 
 func backupRestoreCommand() *cobra.Command {
@@ -53,6 +54,7 @@ deletes a key, it prints the command that finishes the job after an interruption
 	flags := cmd.Flags()
 	flags.StringVar(&r.to, "to", "latest", "the `moment` to restore")
 	flags.StringVarP(&r.output, "output", "o", "", "write a snapshot to this `file` instead of restoring into a server; -: to standard output")
+	flags.BoolVar(&r.force, "force", false, "accept a source of the server's group that has another history, or lacks its last writes")
 	registerSource(cmd, &r.source)
 	r.server.RegisterRedisCLI(flags)
 	r.scope.register(flags, "")
@@ -87,7 +89,7 @@ func (r *backupRestore) toServer(cmd *cobra.Command, server reach.Server, target
 	o.RefuseEmpty = target.Time.IsZero() && target.Position == "" // the accident may be the latest write, or have been repeated
 	o.ResumeFrom = func(file string) string {
 		words := []string{os.Args[0], "cli", "--restore", file, fmt.Sprint("--functions=", o.Functions)}
-		return resumeCommand(flags, words, "group", "branch", "credentials", "identity", "to", "functions")
+		return resumeCommand(flags, words, "group", "branch", "credentials", "identity", "to", "force", "functions")
 	}
 	m, err := r.findFor(ctx, o, target, now)
 	switch {
@@ -118,7 +120,7 @@ func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target c
 	if err := r.source.Open(ctx); err != nil {
 		return nil, err
 	}
-	m, err := r.source.FindFor(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace}, target, now)
+	m, err := r.source.FindFor(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace, Force: r.force}, target, now)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ var walk = map[string]string{
 	"backup list missing":                               "group json",
 	"backup find missing k":                             "group db",
 	"backup verify missing":                             "group max-age",
-	"backup restore empty.rdb -p PORT":                  "replace keep-existing functions",
+	"backup restore empty.rdb -p PORT":                  "replace keep-existing functions force",
 	"backup restore missing --output out.rdb":           "group to dry-run",
 	"ca issue missing shop":                             "out days",
 	"ca retire missing":                                 "dir force",
@@ -67,7 +67,7 @@ const (
 	// What these ask for holds anyway, or needs a terminal. TestEveryToolTakesEveryName covers the address.
 	exempt = "help version exit-code quiet no-auth-warning askpass raw resp2 host port uri"
 	// These were not in b02a6a6, or are about the connection, so they may fail a command before its first request.
-	mayFail = "keep-existing users functions settings dry-run stdin-tag socket dir tls tls-group-ca auth-user sentinel-user user to output"
+	mayFail = "keep-existing users functions settings dry-run stdin-tag socket dir tls tls-group-ca auth-user sentinel-user user to output force"
 )
 
 var samples = map[string]string{

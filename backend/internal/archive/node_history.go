@@ -11,7 +11,7 @@ import (
 type nodeHistory struct {
 	files               *nodeFiles
 	dir, group, lineage string
-	ids                 map[string]bool // the replication IDs in the files
+	ids                 map[string]uint64 // the replication IDs in the files, each with its last offset
 
 	base, last, end place // the earliest state, the one after the last write, and the end of the stream
 	runs            []writeRun
@@ -58,7 +58,8 @@ func (h *nodeHistory) earliest() int64 {
 
 // continues reports whether h, a snapshot, was written after the given append-only files and has more.
 func (h *nodeHistory) continues(log *nodeHistory) bool {
-	related := log.ids[h.end.id] || h.lineage != "" && h.lineage == log.lineage
+	_, related := log.ids[h.end.id]
+	related = related || h.lineage != "" && h.lineage == log.lineage
 	return h.end.id != "" && related && h.end.compare(log.end) > 0 && h.files.last().modified.After(log.files.last().modified)
 }
 
@@ -155,7 +156,7 @@ func (h *nodeHistory) timeWarnings(second int64, m place) (all []string) {
 func (h nodeResolver) atPlace(want place) (found Point, _ error) {
 	s := newNodeScanner(h.files)
 	s.passed = func(from uint64, to place) {
-		if from <= want.offset && want.offset <= to.offset && to.epoch == want.epoch && (to.streamID() == want.id || want.epoch > 0 && h.ids[want.id]) {
+		if from <= want.offset && want.offset <= to.offset && to.epoch == want.epoch && (to.streamID() == want.id || want.epoch > 0 && h.ids[want.id] > 0) {
 			found = h.point(s.last)
 		}
 	}

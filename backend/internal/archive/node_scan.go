@@ -30,7 +30,7 @@ type nodeScanner struct {
 var errOnlyHeader = errors.New("the rest of the snapshot is not needed")
 
 func newNodeScanner(files *nodeFiles) *nodeScanner {
-	h := &nodeHistory{files: files, ids: make(map[string]bool)}
+	h := &nodeHistory{files: files, ids: make(map[string]uint64)}
 	return &nodeScanner{nodeHistory: h, wrote: h.flushes.add}
 }
 
@@ -96,7 +96,7 @@ func (s *nodeScanner) begin(info rdb.Info, size int64) {
 	info = info.AsLogBase()
 	s.end = place{epoch: info.DataEpoch, offset: info.StreamOffset, id: info.StreamID, time: info.Created,
 		sum: xxh3.HashString(fmt.Sprint(info.Created, info.UsedMemory, size))}
-	s.ids[info.StreamID] = true
+	s.ids[info.StreamID] = info.StreamOffset
 	if order, err := store.ParseScanOrder(info.ScanOrder); err == nil {
 		s.lineage = order.Lineage()
 	}
@@ -112,7 +112,7 @@ func (s *nodeScanner) Place(p aof.Place) error {
 	case p.ID != s.end.id:
 		s.second = 0 // the next master may write no records
 	}
-	s.end.id, s.end.epoch, s.end.offset, s.ids[p.ID] = p.ID, p.Epoch, p.Offset, true
+	s.end.id, s.end.epoch, s.end.offset, s.ids[p.ID] = p.ID, p.Epoch, p.Offset, p.Offset
 	s.pass(p.Offset)
 	return nil
 }
@@ -121,6 +121,7 @@ func (s *nodeScanner) Place(p aof.Place) error {
 func (s *nodeScanner) Unit(u *aof.Unit) error {
 	from := s.end.offset
 	s.end.offset += u.Size()
+	s.ids[s.end.id] = s.end.offset
 	s.readRecords(u)
 	if !u.Writes() {
 		s.pass(from + 1)

@@ -26,8 +26,12 @@ func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (
 	if err != nil {
 		return nil, err
 	}
+	return s.find(ctx, t, target, now)
+}
+
+func (s *Source) find(ctx context.Context, t check.Timeline, target check.Target, now time.Time) (*Moment, error) {
 	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
-		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
+		return &Moment{}, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
 	}
 	p, err := t.Resolve(ctx, target)
 	return &Moment{p, target, t, s.Progress}, err

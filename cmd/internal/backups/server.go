@@ -21,84 +21,70 @@ type Server struct {
 	Info    resp.Info                                // from before the source was opened; nil if it did not answer
 	Ask     func(context.Context) (resp.Info, error) // returns the current INFO
 	Replace bool                                     // the restore deletes keys
+	Force   bool                                     // a failed proof is only a warning
 }
 
-// FindFor is like Find for a restore into a server. The source may lack that server's last writes. A target would
-// then stand for an older state than the operator means: last-flush for the flush of last week. FindFor waits for
-// uploads. If writes are still missing, it refuses a restore that deletes keys, and warns of any other.
+// FindFor is like Find for a restore into a server. A source of the server's own group must pass a proof, for
+// which FindFor waits if uploads are missing.
 func (s *Source) FindFor(ctx context.Context, server Server, target check.Target, now time.Time) (*Moment, error) {
 	t, err := s.only(server.Info)
 	if err != nil {
 		return nil, err
+	} else if !isOwn(t, server.Info) || s.live && strings.HasSuffix(s.Name, ".rdb") { // a snapshot is meant to be old
+		return s.find(ctx, t, target, now)
 	}
-	needed := neededUpTo(target, t.Ranges(), now)
-	mayLag, lag := !needed.IsZero() && isOwn(t, server.Info), ""
-	if mayLag && !s.live {
-		if lag, err = s.awaitUploads(ctx, server, target, needed, now); err != nil {
+	p := proof{target, server.Info, neededOffset(server.Info, target, now)}
+	ranges := surviving(t.Ranges())
+	covered := target.Position != "" || !target.Time.IsZero() && len(ranges) > 0 && !target.Time.After(ranges[len(ranges)-1].To)
+	if o := check.Compare(t, "", p.master); !o.Own || !covered && o.Reach < p.needed {
+		if t, err = s.catchUp(ctx, server, &p, now); err != nil {
 			return nil, err
 		}
 	}
-	m, err := s.Find(ctx, target, now)
-	if mayLag && s.live && err == nil {
-		lag = filesLag(server.Info, m.Point, needed)
-	}
-	switch {
-	case lag == "":
+	m, err := s.find(ctx, t, target, now)
+	switch fault, older := p.fault(t, m); {
+	case fault == "":
 	case err != nil:
-		err = fmt.Errorf("%w. The source may lack the server's last writes: %s", err, lag)
-	case server.Replace && target != check.Target{}:
-		m.Describe(s.Progress)
-		err = fmt.Errorf("that state may be older than you mean, because the source may lack the server's last writes: %s. "+
-			"Give the directory of a running node as the source, or confirm this state with --to %s", lag, m.Position)
+		err = fmt.Errorf("%w. The source %s", err, fault)
+	case server.Force, older && !server.Replace && !target.LastFlush:
+		m.Warnings = append(m.Warnings, "The source "+fault+".")
 	default:
-		m.Warnings = append(m.Warnings, fmt.Sprintf("The source may lack the server's last writes: %s.", lag))
+		m.Describe(s.Progress)
+		err = fmt.Errorf("the source %s. Give the group's current backup-url or the directory of a running node, or confirm this state with --force", fault)
 	}
 	return m, err
 }
 
-// isOwn reports whether t is the history of the server with the given INFO. Without a group, only the
+// isOwn reports whether t belongs to the group of the server with the given INFO. Without a group, only the
 // replication IDs tell.
 func isOwn(t check.Timeline, server resp.Info) bool {
-	if group := server["holdfast_group"]; group != "" || server == nil {
+	if group := server["holdfast_group"]; group != "" {
 		return group == t.Group()
 	}
-	return slices.ContainsFunc(t.Ranges(), func(r check.Range) bool {
-		return strings.Contains(r.End, "-"+server["master_replid"]+"@") || strings.Contains(r.End, "-"+server["master_replid2"]+"@")
-	})
+	return server["holdfast_role"] != "" && check.Compare(t, "", server).Related
 }
 
-// neededUpTo returns the time before which a target depends on all writes, or the zero time if later uploads
-// cannot change what it stands for.
-func neededUpTo(target check.Target, ranges []check.Range, now time.Time) time.Time {
-	ranges = surviving(ranges)
-	switch {
-	case target.Position != "", !target.Time.IsZero() && len(ranges) > 0 && !target.Time.After(ranges[len(ranges)-1].To):
-		return time.Time{}
-	case !target.Time.IsZero() && target.Time.Before(now):
-		return target.Time
-	}
-	return now
-}
-
-// awaitUploads waits until the listing has the server's writes from before a time. Otherwise it returns why not.
-// server.Info is not older than asked.
-func (s *Source) awaitUploads(ctx context.Context, server Server, target check.Target, needed, asked time.Time) (lag string, err error) {
-	info := server.Info
-	if info["holdfast_backup_state"] == "" {
-		return "its master has no backup-url, or is an earlier release", nil
-	}
-	if hasUploaded(info, asked.Sub(needed)) {
-		return "", nil
-	}
-	fmt.Fprintln(s.Progress, "Waiting for the master to upload its last writes")
-	for end := time.Now().Add(uploadPatience); !hasUploaded(info, asked.Sub(needed)) && time.Now().Before(end); {
-		poll.Sleep(ctx, 100*time.Millisecond)
-		asked = time.Now()
-		if info, err = server.Ask(ctx); err != nil {
-			return "", err
+// catchUp waits until the master has uploaded what p needs, and opens the source again. It updates p.master, since a
+// failover may have begun another term.
+func (s *Source) catchUp(ctx context.Context, server Server, p *proof, began time.Time) (_ check.Timeline, err error) {
+	fmt.Fprintln(s.Progress, "Waiting for the master's last writes to reach the source")
+	for end, done := time.Now().Add(uploadPatience), false; !done; {
+		poll.Sleep(ctx, 250*time.Millisecond)
+		asked := time.Now()
+		if p.master, err = server.Ask(ctx); err != nil {
+			return nil, err
 		}
+		url, uploaded := p.master["holdfast_backup_url"], hasUploaded(p.master, asked.Sub(began))
+		if uploaded && p.master["holdfast_uploaded_offset"] == "" && slices.Contains([]string{s.Name, "file://" + s.Name}, url) {
+			p.needed = 0 // a master of 0.2.0 can only vouch for its own store
+		}
+		done = s.live || url == "" || uploaded || asked.After(end)
 	}
-	return uploadLag(info, target, asked.Sub(needed)), s.Open(ctx)
+	s.Close()
+	if err := s.Open(ctx); err != nil {
+		return nil, err
+	}
+	return s.only(p.master)
 }
 
 // hasUploaded reports whether the store has accepted all writes that were older than minAge when the server
@@ -106,29 +92,4 @@ func (s *Source) awaitUploads(ctx context.Context, server Server, target check.T
 func hasUploaded(server resp.Info, minAge time.Duration) bool {
 	age := time.Duration(server.Int("holdfast_backup_age_seconds")) * time.Second // rounded up
 	return server.Int("holdfast_backup_last_snapshot_time") > 0 && (age == 0 || age <= minAge)
-}
-
-// uploadLag says why the backup lacks writes that a target depends on, or returns "" if it lacks none.
-func uploadLag(server resp.Info, target check.Target, minAge time.Duration) string {
-	age := server.Int("holdfast_backup_age_seconds")
-	onTime := server["holdfast_backup_state"] == "ok" && age <= server.Int("holdfast_backup_interval_seconds")
-	if hasUploaded(server, minAge) || onTime && target.LastFlush && server.Int("holdfast_backup_flush_pending") == 0 {
-		return ""
-	}
-	lag := fmt.Sprintf("those of the last %v are not uploaded", time.Duration(age)*time.Second)
-	if server.Int("holdfast_backup_last_snapshot_time") == 0 {
-		lag = "its master has not yet found or stored a snapshot of its data"
-	}
-	if cause := server["holdfast_backup_error"]; cause != "" {
-		lag += " (" + cause + ")"
-	}
-	return lag
-}
-
-// filesLag is like uploadLag for a node's files. It accepts a copy that the operator has just made.
-func filesLag(server resp.Info, p check.Point, needed time.Time) string {
-	if needed.Sub(p.FilesTime) < time.Minute || uint64(server.Int("master_repl_offset")) <= p.FilesEnd {
-		return ""
-	}
-	return "its files were last written at " + stamp(p.FilesTime)
 }

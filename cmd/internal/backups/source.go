@@ -70,11 +70,14 @@ func (s *Source) Close() {
 }
 
 // only returns the one group of the source. It does not guess: after a rebuild, the newest group is the empty one.
-// server is the INFO of the server to restore into, or nil.
+// server is the INFO of the server to restore into, or nil. Of several branches, it gets its own.
 func (s *Source) only(server resp.Info) (check.Timeline, error) {
 	groups := slices.CompactFunc(slices.Clone(s.groups), func(a, b check.Timeline) bool { return a.Group() == b.Group() })
 	if len(groups) > 1 {
 		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.Name, len(groups), s.choices(server))
+	}
+	if i := slices.IndexFunc(s.groups, func(t check.Timeline) bool { return check.Compare(t, "", server).Own }); i >= 0 {
+		return s.groups[i], nil
 	} else if len(s.groups) > 1 && !s.AllBranches {
 		return nil, fmt.Errorf("the group has two writers, as when a clone uses its backup-url. Which branch should be restored? Add one of:%s", s.choices(server))
 	}
