@@ -1,10 +1,10 @@
 package backend_test
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"os"
+	"regexp"
 	"testing"
 
 	"filippo.io/age"
@@ -34,8 +34,9 @@ func TestEncryptedBackupShowsNoData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// They are short, and repeat nothing, so that a snapshot's compression leaves them whole.
-	data := []string{"KeyJq7Zw", "ValXp3Rt", "FunHb9Mc", fmt.Sprintf("%x", sha256.Sum256([]byte("secret")))[:16]}
+	// These patterns are short, because a snapshot's compression splits long strings.
+	hash := sha256.Sum256([]byte("secret"))
+	data := []string{"KeyJq7Zw", "ValXp3Rt", "FunHb9Mc", fmt.Sprintf("%x|%x|%x|%x", hash[:6], hash[8:14], hash[16:22], hash[24:30])}
 	for name, recipients := range map[string]string{"encrypted": key.Recipient().String(), "control": ""} {
 		t.Run(name, func(t *testing.T) {
 			v := newBackupDir(t)
@@ -57,7 +58,7 @@ func TestEncryptedBackupShowsNoData(t *testing.T) {
 			testkit.Eventually(t, "a snapshot has the data", func() bool { return len(v.objects(".rdb")) > 1 })
 			for suffix, planted := range map[string][]string{".rdb": data, ".zst": append([]string{"MsgVd5Ky"}, data...)} {
 				for _, word := range planted {
-					if found := bytes.Contains(v.contents(suffix), []byte(word)); found != (recipients == "") {
+					if found := regexp.MustCompile(word).Match(v.contents(suffix)); found != (recipients == "") {
 						t.Errorf("%s in the %s objects: %t", word, suffix, found)
 					}
 				}

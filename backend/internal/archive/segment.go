@@ -55,10 +55,7 @@ func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream 
 	header = fmt.Appendf(header, "%s%d %s\r\n", originPrefix, s.Began, strings.Join(s.Seen, " "))
 	return s.Recipients.Encrypt(w, header, func(w io.Writer) error {
 		s.enc.Reset(w)
-		if _, err := s.enc.Write(header); err != nil {
-			return err
-		}
-		if _, err := io.Copy(s.enc, stream); err != nil {
+		if _, err := io.Copy(s.enc, io.MultiReader(bytes.NewReader(header), stream)); err != nil {
 			return err
 		}
 		return s.enc.Close()
