@@ -199,7 +199,7 @@ groups:
           manual: docs/backup.md#states
 
       - alert: HoldfastBackupFails
-        expr: holdfast_node_backup_failing == 1
+        expr: holdfast_node_backup_failing == 1 or holdfast_node_backup_disputed == 1
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -9,6 +9,7 @@
 //     the surviving history. Writes beyond a fork form an undone branch (order.go, branch.go).
 //  3. A chain is a part of a branch without a hole. It can be restored from its first snapshot on (chain.go).
 //  4. The times in the names divide a chain into ranges. Times never decide an order (clock.go).
+//  5. Branches that grew side by side have different writers, and each is a Timeline (writers.go, marker.go).
 //
 // Resolve reads the few segments that it needs to turn a target into a position (resolve.go, moment.go,
 // flush.go), and Read returns the newest snapshot before that position and the stream after it (read.go).

@@ -114,13 +114,15 @@ func (v *inventory) seenBy(id string) *inventory {
 	return &next
 }
 
-// Terms returns the terms that have objects.
-func (c *Catalog) Terms() []Term { return c.view.terms }
+// Terms returns the terms that have objects, and are not dismissed.
+func (c *Catalog) Terms() []Term {
+	return slices.DeleteFunc(slices.Clone(c.view.terms), func(t Term) bool { return c.view.marked(t.ID, Dismissed) })
+}
 
 // Meetings returns the markers with which the master id says that it has seen strangers appear. known are the terms of
 // its last listing.
 func (c *Catalog) Meetings(id string, known []Term) (markers []Marker) {
-	for _, t := range c.view.terms {
+	for _, t := range c.Terms() {
 		if !slices.Contains(known, t) && c.view.kin.root(t.ID) != c.view.kin.root(id) {
 			markers = append(markers, Marker{kind: met, id: id, other: t.ID})
 		}

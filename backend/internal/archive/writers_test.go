@@ -124,7 +124,7 @@ func TestTwoWritersKeepEachOthersData(t *testing.T) {
 		}
 		s.branch("")
 		s.now += day
-		if !s.prunes() || len(s.load().Terms()) > 1 {
+		if !s.prunes() || len(s.load().view.terms) > 1 {
 			s.Fatal("the dismissed branch does not expire: ", s.describe(s.load()))
 		}
 		s.branch("")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/engine"
 )
 
 // branchWatch follows the state of a term's branch (rule 8). The engine lock guards all but entries.
@@ -22,7 +23,7 @@ type branchWatch struct {
 func (w *branchWatch) begin(t *term, c *archive.Catalog) error {
 	var copied bool
 	t.locked(func() {
-		w.known = slices.Clone(c.Terms())
+		w.known = c.Terms()
 		w.unsure = slices.ContainsFunc(w.known, func(k archive.Term) bool { return !t.origin.saw(k) })
 		copied = t.origin.copyFile != "" && t.Role.Managed && w.unsure && !slices.ContainsFunc(w.known, t.origin.saw)
 	})
@@ -52,17 +53,20 @@ func (w *branchWatch) review(t *term, entries []string) error {
 }
 
 // proveAlive stores a new record, which gives even an idle master a branch of its own. A replaced master gets no
-// acknowledgement for it, and waits until its term ends.
-func proveAlive(t *term) bool {
-	var goal snapshotFile
+// acknowledgement for it.
+func proveAlive(t *term) (stored bool) {
+	var goal uint64
 	t.locked(func() {
 		if t.chain != nil && !t.ended && t.mayAppend() {
 			t.Unit.Record(func() bool { t.Stream.Stamps().Stamp(); return true })
-			goal.chain, goal.offset, t.chain.goal = t.chain, t.Stream.Offset(), t.Stream.Offset()
+			goal, t.chain.goal = t.Stream.Offset(), t.Stream.Offset()
 			t.Publish()
 		}
 	})
-	return goal.chain != nil && t.awaitSegments(&goal)
+	for end := time.Now().Add(longestRecheck); goal > 0 && !stored && time.Now().Before(end) && engine.Sleep(t.ctx, confirmPoll) == nil; {
+		t.locked(func() { stored = t.chain != nil && t.chain.reaches(goal) })
+	}
+	return stored
 }
 
 // update stores markers, and adopts the resulting state.

@@ -87,6 +87,9 @@ func (m *Moment) Describe(w io.Writer) {
 		fmt.Fprintf(w, ", last written at %s", stamp(m.Time))
 	}
 	fmt.Fprintln(w, ".")
+	if b := branchOf(m.timeline); b.Copy && m.target.Position == "" {
+		fmt.Fprintf(w, "Warning: The branch %s began on copied disks, and may be a clone's.\n", b.ID)
+	}
 	for _, warning := range m.Warnings {
 		fmt.Fprintln(w, "Warning:", warning)
 	}
