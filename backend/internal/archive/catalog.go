@@ -80,7 +80,7 @@ func newCatalog(ctx context.Context, store objectstore.Store, group string, obje
 // confirm lists the group again if an object seems to be missing. A listing is not atomic, so it can show a
 // hole while the master uploads or prunes.
 func (c *Catalog) confirm(ctx context.Context) (*Catalog, error) {
-	if len(c.view.missing()) == 0 {
+	if len(c.view.missing()) == 0 || c.view.terms[0].ID == "" { // a group that cannot be listed has no ids
 		return c, nil
 	}
 	return Load(ctx, c.store, c.group)

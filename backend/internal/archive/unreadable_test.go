@@ -33,6 +33,9 @@ func (s guardedStore) Get(ctx context.Context, name string) (io.ReadCloser, erro
 }
 
 func (s guardedStore) List(ctx context.Context, dir string) ([]objectstore.Object, error) {
+	if slices.Contains(s.withheld, dir+"/"+objectstore.Unlisted) {
+		return nil, errors.New("permission denied")
+	}
 	objects, err := s.memoryStore.List(ctx, dir)
 	for i, o := range objects {
 		objects[i].Doubtful = s.cold && slices.Contains(s.withheld, o.Name)
@@ -88,6 +91,17 @@ func TestUnreadableObjectsLimitOnlyTheirTimes(t *testing.T) {
 			t.Errorf("expired: %q, want %q", got, want)
 		}
 	}
+}
+
+func TestAnUnreadableGroupHidesNoOther(t *testing.T) {
+	m, unlisted := newSimulation(t).newMaster(1), "other/"+objectstore.Unlisted
+	m.write(3)
+	m.store[unlisted] = storedObject{}
+	groups, err := Open(t.Context(), guardedStore{memoryStore: m.store, withheld: []string{unlisted}, cold: true})
+	if err != nil || len(groups) != 2 || groups[0].(*Catalog).Excluded() == nil {
+		t.Fatal(groups, err)
+	}
+	m.expect(groups[1].(*Catalog), Target{}, m.data())
 }
 
 func TestAnUnreadableTermIsStillTheLatest(t *testing.T) {
