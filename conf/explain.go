@@ -19,7 +19,7 @@ func (d *Directive) Shown(text string) string {
 	if text != "" && d.Confidential() {
 		return "(hidden)"
 	}
-	return urlQuery.ReplaceAllString(HideURLPasswords(text), "${1}…")
+	return secretTail.ReplaceAllString(HideURLPasswords(text), "${1}…")
 }
 
 // Explain lists the settings that differ from the default, that a command has set, or whose line is not in force.

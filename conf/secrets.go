@@ -46,7 +46,7 @@ func secretInEnvironment(directive string) string {
 
 // namesSecret matches text that may contain the name of a Secret directive, even a misspelled one. Errors do not quote
 // what follows such a name.
-var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir|join|recip`).MatchString
+var namesSecret = regexp.MustCompile(`(?i)pas|auth|user|requir|join|recip|age-secret`).MatchString
 
 // withoutSecret makes a word of the configuration safe to quote in an error. For example,
 // "requirepass=x" becomes "requirepass=…", and a URL loses its login and its parameters, which can be keys.
@@ -54,12 +54,12 @@ func withoutSecret(word string) string {
 	if i := strings.IndexAny(word, "=: \t\"'"); i >= 0 && namesSecret(word[:i]) {
 		return word[:i+1] + "…"
 	}
-	return urlQuery.ReplaceAllString(HideURLPasswords(word), "${1}…")
+	return secretTail.ReplaceAllString(HideURLPasswords(word), "${1}…")
 }
 
 var (
-	urlLogin = regexp.MustCompile(`://\S*@`)
-	urlQuery = regexp.MustCompile(`(://[^\s?]*\?)\S+`)
+	urlLogin   = regexp.MustCompile(`://\S*@`)
+	secretTail = regexp.MustCompile(`(?i)(://[^\s?]*\?|age-secret-key-)\S+`)
 )
 
 // HideURLPasswords removes the user and password from each URL in text. People give a URL where an address

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -46,6 +47,21 @@ func startEncrypting(t *testing.T, dir, store, recipients string) (n *backedUpNo
 	return n, stop
 }
 
+func TestMisplacedPrivateKeyIsRefusedAndNotShown(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	noError(t, err)
+	for _, name := range []string{"node.toml", "node.conf"} {
+		for _, line := range []string{`backup-recipients %s`, `backup-recipients = %s`, `backup-recipients = ["%s"]`, `backup-recipients = '"%s'`,
+			`backup-recipient %s`, `backup-identity %s`, `backup-identity = "%s"`, "backup-recipients age1\n%s"} {
+			file := filepath.Join(t.TempDir(), name)
+			noError(t, os.WriteFile(file, fmt.Appendf(nil, line, key), 0o600))
+			if err := checkSettings[conf.NodeConfig]([]string{file}); err == nil || strings.Contains(strings.ToUpper(err.Error()), key.String()[16:36]) {
+				t.Errorf("%s with %s: %v", name, line, err)
+			}
+		}
+	}
+}
+
 func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 	keyA, a := newIdentity(t)
 	keyB, b := newIdentity(t)
@@ -66,7 +82,7 @@ func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 		earlier = append(earlier, wantBackup(t, "list --json "+store, `.*"end": "(\S+)".*done`)[1])
 		if step.wrong != "" {
 			wantBackup(t, restore, `error: cannot read \S+ it is encrypted, and no key .* of `+step.recipients+"$")
-			wantBackup(t, restore+step.wrong, `error: cannot read \S+ it is encrypted, and the wrong key .* of `+step.recipients+"$")
+			wantBackup(t, restore+step.wrong, `error: cannot read \S+ it is encrypted, and no key or the wrong key .* of `+step.recipients+"$")
 			wantBackup(t, restore+step.wrong+" --to last-flush", `error: .*the wrong key`)
 		}
 	}

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"holdfast/backend/acl/userconf"
+	"holdfast/backend/check"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
@@ -59,6 +61,7 @@ func checkSettings[C conf.Config](args []string) error {
 	}
 	if node, ok := any(settings.Config()).(*conf.NodeConfig); ok {
 		_, err = userconf.Source{Lines: node.Users}.Users(nil)
+		err = errors.Join(err, check.BackupSettings(&conf.NodeConfig{BackupRecipients: node.BackupRecipients})) // the store's files need not exist yet
 	}
 	if proxy, ok := any(settings.Config()).(*conf.ProxyConfig); ok && proxy.Join != "" {
 		_, err = protocol.ParseJoinToken(proxy.Join)

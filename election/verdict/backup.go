@@ -28,7 +28,6 @@ type Backup struct {
 
 	// The master reports these. They are zero if it has no backup-url.
 	URL          string `json:"url,omitempty"`
-	Recipients   string `json:"recipients,omitempty"`   // the public keys, if the backup is encrypted
 	AgeSeconds   int64  `json:"ageSeconds"`             // of the oldest write that the store has not accepted
 	LastSnapshot int64  `json:"lastSnapshot,omitempty"` // in Unix seconds
 }
@@ -79,7 +78,7 @@ func (n *node) backupProgress() Backup {
 	if b.LastSnapshot != 0 {
 		snapshot = fmt.Sprintf("last snapshot %v ago", n.since(b.LastSnapshot))
 	}
-	if b.Recipients = n.Info["holdfast_backup_recipients"]; b.Recipients != "" {
+	if n.Info["holdfast_backup_recipients"] != "" {
 		snapshot += ", encrypted"
 	}
 	b.Reason = fmt.Sprintf("age %v, %s, at %s", seconds(b.AgeSeconds), snapshot, b.URL)

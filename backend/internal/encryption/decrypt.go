@@ -79,9 +79,5 @@ func (u *unwrapper) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 			return key.Unwrap(stanzas)
 		}
 	}
-	fault := "the wrong key"
-	if len(u.keys) == 0 {
-		fault = "no key"
-	}
-	return nil, fmt.Errorf("it is encrypted, and %s was given: %w of %s", fault, ErrKey, strings.ReplaceAll(u.Recipients, ",", " or "))
+	return nil, fmt.Errorf("it is encrypted, and no key or the wrong key was given: %w of %s", ErrKey, strings.ReplaceAll(u.Recipients, ",", " or "))
 }
