@@ -100,3 +100,17 @@ func TestFailoverToARestoredReplicaRaisesNothing(t *testing.T) {
 		t.Errorf("the branch is %+v, and the old master would store %v", b, met)
 	}
 }
+
+func TestRestartedMasterCatchesUpOnPruning(t *testing.T) {
+	v := newBackupDir(t)
+	m, dir := v.saved()
+	m.backUpNow()
+	m.must("SAVE")
+	m.stop()
+	m = life(t, dir, v.flags("--backup-retention", "1s", "--backup-interval", "70ms")...) // the wait outlasts the retention
+	m.leadAlone(2)
+	m.awaitBackup()
+	first := v.objects(".rdb")[0]
+	m.backUpNow()
+	testkit.Eventually(t, "the first snapshot is deleted", func() bool { return v.objects(".rdb")[0] != first })
+}

@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"holdfast/backend/internal/repl"
 )
@@ -128,4 +129,12 @@ func (c *Catalog) Meetings(id string, known []Term) (markers []Marker) {
 		}
 	}
 	return markers
+}
+
+// Lacks reports whether an entry of the group's directory is a term or marker that c does not have. A directory can
+// precede its first object.
+func (c *Catalog) Lacks(entry string) bool {
+	t, isTerm := parseTerm(c.group, strings.TrimSuffix(entry, "/"))
+	m, isMarker := parseMarker(c.group + "/" + entry)
+	return isTerm && c.view.last[t.ID] == nil || isMarker && !slices.Contains(c.view.markers, m)
 }

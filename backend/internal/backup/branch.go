@@ -47,7 +47,7 @@ func (w *branchWatch) review(t *term, entries []string) error {
 		return w.update(t, c)
 	}
 	if err = w.update(t, c, markers...); err == nil {
-		t.locked(func() { w.known, w.entries = c.Terms(), entries })
+		t.locked(func() { w.known, w.entries = c.Terms(), slices.DeleteFunc(entries, c.Lacks) })
 	}
 	return err
 }

@@ -67,7 +67,7 @@ var directions = []struct {
 	{"backend/internal/governor", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/types")},
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
-	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
+	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
 	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
 	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},

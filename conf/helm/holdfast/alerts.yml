@@ -203,7 +203,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.instance }} cannot write or see the backup; holdfast status has the error.
+          summary: Node {{ $labels.instance }} cannot write or see the backup, or may share it with a clone; holdfast status has the error.
           manual: docs/backup.md#states
 
       # A master without the setting, or of an earlier release, reports no age.
