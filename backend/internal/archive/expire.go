@@ -2,9 +2,11 @@ package archive
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/repl"
 )
 
@@ -51,6 +53,22 @@ func (c *Catalog) Expired(p Retention) []string {
 	e := expiry{p, max(lastOf(newest.snapshots).stored, branches[0].last().stored) + int64(p.Idle.Seconds())}
 	v = v.trusting(func(o *object) bool { return o.to < lastOf(newest.snapshots).to }) // a cold snapshot is an anchor too
 	return e.unneeded(v, e.needed(v, v.branches(p.History.ID)))
+}
+
+// Prune deletes the objects that Expired has named. If some stay, as locked ones do, a marker tells Verify that the
+// holes between them are no loss.
+func (c *Catalog) Prune(ctx context.Context, names []string) error {
+	err := c.store.Delete(ctx, names...)
+	for _, name := range slices.Backward(names) {
+		if o, _ := parseObject(objectstore.Object{Name: name}); err != nil && o.snapshot && !c.view.expiredAt(o.time) {
+			return cmp.Or(err, c.Mark(ctx, Marker{kind: expired, id: o.term.ID, fork: uint64(o.time)}))
+		}
+	}
+	return err
+}
+
+func (v *inventory) expiredAt(unix int64) bool {
+	return slices.ContainsFunc(v.markers, func(m Marker) bool { return m.kind == expired && unix <= int64(m.fork) })
 }
 
 // expiry is a Retention with the present by the store's clock.

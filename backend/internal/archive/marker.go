@@ -16,8 +16,9 @@ const (
 
 // The other kinds of markers.
 const (
-	kept = "kept" // cancels the earlier markers for the same fork
-	met  = "met"  // the master id was alive when the term other appeared
+	kept    = "kept"    // cancels the earlier markers for the same fork
+	expired = "expired" // the snapshots up to the Unix time fork have expired; see Prune
+	met     = "met"     // the master id was alive when the term other appeared
 )
 
 // Marker is an object beside the directories of the terms, so that one cheap request shows it. Its name is all that

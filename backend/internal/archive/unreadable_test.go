@@ -128,3 +128,35 @@ func TestAnUnreadableTermIsStillTheLatest(t *testing.T) {
 		check(guardedStore{withheld: []string{unlisted}, cold: true})
 	}
 }
+
+func TestLockedObjectsAreNoLoss(t *testing.T) {
+	for locks := range 1 << 6 {
+		m := newSimulation(t).newMaster(1)
+		for range 2 {
+			m.write(2)
+			m.snapshot()
+		}
+		m.now += day
+		m.write(2)
+		m.upload()
+		m.write(2)
+		m.upload()
+		needed := lastOf(m.store.names())
+		m.write(2)
+		m.snapshot()
+		names := m.load().Expired(Retention{Period: time.Hour, Now: utc(m.now), History: m.history})
+		var s guardedStore
+		for i, name := range names {
+			if locks>>(i%6)&1 == 1 {
+				s.locked = append(s.locked, name)
+			}
+		}
+		err := m.loadGuarded(s).Prune(t.Context(), names)
+		if faults := m.load().Verify(t.Context(), nil); len(faults) > 0 || (err == nil) != (s.locked == nil) || len(names) < 4 {
+			t.Fatalf("%q of %q locked: %v, %v", s.locked, names, err, faults)
+		}
+		if delete(m.store, needed); len(m.load().Verify(t.Context(), nil)) == 0 {
+			t.Fatalf("%q locked: a loss goes unnoticed", s.locked)
+		}
+	}
+}

@@ -90,10 +90,12 @@ func (v *view) missing() (faults []error) {
 }
 
 // holes returns an error for each chain whose beginning is lost. Pruning may leave segments before the first
-// snapshot, though no empty one, and leaves objects that are dated in the future.
+// snapshot, though no empty one, and leaves objects that are locked, or dated in the future.
 func (v *view) holes(b *branch, chains []*chain) (faults []error) {
 	last := b.last()
-	plausible := func(o *object) bool { return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew }
+	plausible := func(o *object) bool {
+		return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew && !v.expiredAt(o.time)
+	}
 	afterSnapshot, end := b.undone(), b.base
 	for _, c := range chains {
 		switch {

@@ -41,7 +41,7 @@ func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return t.request(func() error { return t.store.Delete(t.ctx, names...) })
+	return t.request(func() error { return catalog.Prune(t.ctx, names) })
 }
 
 func (t *term) notePruned(err error) {
