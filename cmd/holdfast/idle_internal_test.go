@@ -50,11 +50,13 @@ var walk = map[string]string{
 	"token list --sentinel ADDR":                        "",
 	"token revoke t --sentinel ADDR":                    "",
 	"drill kill-master --dir missing":                   serverFlags + " writers pipeline reads runs duration deadline json",
-	"backup list missing":                               "group json",
-	"backup find missing k":                             "group db",
-	"backup verify missing":                             "group max-age",
+	"backup list missing":                               "group branch json",
+	"backup find missing k":                             "group branch db",
+	"backup verify missing":                             "group branch max-age quick",
+	"backup dismiss missing b":                          "group branch",
+	"backup keep missing b":                             "group branch",
 	"backup restore empty.rdb -p PORT":                  "replace keep-existing functions force",
-	"backup restore missing --output out.rdb":           "group to dry-run",
+	"backup restore missing --output out.rdb":           "group branch to dry-run",
 	"ca issue missing shop":                             "out days",
 	"ca retire missing":                                 "dir force",
 	"check-aof missing":                                 "fix truncate-to-timestamp",
@@ -67,7 +69,7 @@ const (
 	// What these ask for holds anyway, or needs a terminal. TestEveryToolTakesEveryName covers the address.
 	exempt = "help version exit-code quiet no-auth-warning askpass raw resp2 host port uri"
 	// These were not in b02a6a6, or are about the connection, so they may fail a command before its first request.
-	mayFail = "keep-existing users functions settings dry-run stdin-tag socket dir tls tls-group-ca auth-user sentinel-user user to output force"
+	mayFail = "keep-existing users functions settings dry-run stdin-tag socket dir tls tls-group-ca auth-user sentinel-user user to output force identity"
 )
 
 var samples = map[string]string{
