@@ -113,12 +113,18 @@ func (d Dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 		return nil, err
 	}
 	file, err := os.Open(d.path(name))
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("%w: %w", ErrUnreadable, d.explain(err))
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, blameFile(d.explain(err))
 	}
 	return fileReader{ctx, file}, nil
+}
+
+// blameFile adds ErrUnreadable to an error that may concern only one file.
+func blameFile(err error) error {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EIO) {
+		return fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	return err
 }
 
 // Stat implements Store.
@@ -162,7 +168,8 @@ func (r fileReader) Read(p []byte) (int, error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
-	return r.ReadCloser.Read(p)
+	n, err := r.ReadCloser.Read(p)
+	return n, blameFile(err)
 }
 
 // List implements Store. It skips what vanishes meanwhile.
@@ -172,8 +179,9 @@ func (d Dir) List(ctx context.Context, dir string) (objects []Object, _ error) {
 		name := path.Join(dir, entry)
 		info, err := os.Stat(d.path(name))
 		var found []Object
-		switch err = d.explain(err); {
+		switch {
 		case err != nil:
+			err = d.explain(err)
 		case info.Mode().IsRegular():
 			found = []Object{{name, info.Size(), info.ModTime(), false}}
 		case strings.HasSuffix(entry, "/"):

@@ -43,7 +43,7 @@ func Open(url, credentials string) (Store, error) {
 func OpenExisting(url, credentials string, progress io.Writer) (Store, error) {
 	store, err := Open(url, credentials)
 	if s, ok := store.(*s3); ok {
-		s.wait, s.progress = commandWait, progress
+		s.patience, s.progress = commandPatience, progress
 	}
 	if root, ok := store.(Dir); ok {
 		if _, err := os.Stat(string(root)); errors.Is(err, fs.ErrNotExist) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -242,7 +243,7 @@ func TestLockedObjectsCostFewRequests(t *testing.T) {
 			}
 		}, func(t *testing.T, s *s3) {
 			wantError(t, s.Delete(t.Context(), names...), "deleting s3://bucket/p/a", "AccessDenied")
-			if n := b.count(http.MethodDelete); n > 100 || len(b.objects) != len(names)-1 {
+			if n := b.count(http.MethodDelete); n > maxRefusals+1 || len(b.objects) != len(names)-1 {
 				t.Errorf("%d objects after %d requests", len(b.objects), n)
 			}
 		})
@@ -261,5 +262,31 @@ func TestOnlySomeRefusalsConcernOneObject(t *testing.T) {
 				t.Errorf("%v; %v", err, list)
 			}
 		})
+	}
+}
+
+func TestAnObjectThatAlwaysFailsIsUnreadable(t *testing.T) {
+	faults := maps.Clone(outages)
+	faults["unknown refusal"] = refusing(400, "InvalidRequest")
+	faults["no body"] = func(w http.ResponseWriter, _ *http.Request) { objectHeader(w, 100) }
+	for name, fault := range faults {
+		for _, p := range []patience{nodePatience, commandPatience} {
+			b := newBucket(map[string]string{"once": "x"})
+			var failed atomic.Bool
+			simulate(t, "", func(w http.ResponseWriter, r *http.Request) {
+				if strings.HasSuffix(r.URL.Path, "always") || !failed.Swap(true) {
+					fault(w, r)
+				} else {
+					b.ServeHTTP(w, r)
+				}
+			}, func(t *testing.T, s *s3) {
+				s.patience = p
+				wantObject(t, s, "once", []byte("x"))
+				began, waitsLong := time.Now(), p == commandPatience && (name == "503" || name == "429")
+				if _, err := get(t.Context(), s, "always"); !errors.Is(err, ErrUnreadable) || time.Since(began) > time.Minute != waitsLong {
+					t.Errorf("%s: %v after %v", name, err, time.Since(began))
+				}
+			})
+		}
 	}
 }

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -19,6 +17,7 @@ import (
 const (
 	amazonEndpoint = "https://s3.amazonaws.com"
 	deleteBatch    = 1000 // the most that S3 deletes in one request
+	maxRefusals    = 100  // after so many, the rest of a batch is presumed to be locked too
 )
 
 // s3 is a Store in a bucket.
@@ -26,12 +25,11 @@ type s3 struct {
 	client *minio.Core
 	conf.BackupLocation
 	retrier
-	wait     time.Duration // for how long a request is repeated
-	partSize int64         // larger objects are uploaded in parts
+	partSize int64 // larger objects are uploaded in parts
 }
 
 func newS3(location conf.BackupLocation, credentials string, network *http.Transport) (Store, error) {
-	s := &s3{BackupLocation: location, wait: briefWait, partSize: leastPartSize}
+	s := &s3{BackupLocation: location, retrier: retrier{patience: nodePatience}, partSize: leastPartSize}
 	watched := &transport{caFile: location.CAFile, answered: &s.answered}
 	watched.network.Store(network)
 	scheme, host, _ := strings.Cut(location.Endpoint, "://")
@@ -75,11 +73,6 @@ func bucketLookup(pathStyle *bool) minio.BucketLookupType {
 	return minio.BucketLookupDNS
 }
 
-// do repeats a request as needed, and explains its error.
-func (s *s3) do(ctx context.Context, verb, name string, request func() error) error {
-	return s.explain(ctx, verb, name, s.retry(ctx, s.wait, request))
-}
-
 // List implements Store.
 func (s *s3) List(ctx context.Context, dir string) ([]Object, error) { return s.list(ctx, dir, true) }
 
@@ -94,29 +87,30 @@ func (s *s3) Entries(ctx context.Context, dir string) (names []string, _ error) 
 
 func (s *s3) list(ctx context.Context, dir string, recursive bool) (objects []Object, _ error) {
 	prefix, err := listPrefix(dir)
-	options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
-	for more := true; more && err == nil; {
-		start := options.StartAfter
-		err = s.do(ctx, "listing", prefix, func() error {
-			for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
-				if o.Err != nil && options.StartAfter > start {
-					return nil // after progress, the request for the rest has its own time
-				} else if o.Err != nil {
-					return o.Err
-				}
-				options.StartAfter = o.Key
-				rest, ok := strings.CutPrefix(o.Key, options.Prefix)
-				if ok && (validName(rest) || !recursive && validName(strings.TrimSuffix(rest, "/"))) { // consoles create "folder/"
-					cold := o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
-					objects = append(objects, Object{prefix + rest, o.Size, o.LastModified, cold})
-				}
-			}
-			more = false
-			return ctx.Err() // the iterator ends early without an error when its context does
-		})
-	}
 	if err != nil {
 		return nil, err
+	}
+	options := minio.ListObjectsOptions{Prefix: s.Prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
+	listRest := func() error {
+		for o := range s.client.ListObjectsIter(ctx, s.Bucket, options) {
+			if o.Err != nil {
+				return o.Err
+			}
+			options.StartAfter = o.Key
+			rest, ok := strings.CutPrefix(o.Key, options.Prefix)
+			if ok && (validName(rest) || !recursive && validName(strings.TrimSuffix(rest, "/"))) { // consoles create "folder/"
+				cold := o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"
+				objects = append(objects, Object{prefix + rest, o.Size, o.LastModified, cold})
+			}
+		}
+		return ctx.Err() // the iterator ends early without an error when its context does
+	}
+	for reached := ""; ; reached = options.StartAfter { // progress earns another wait
+		if err := s.retry(ctx, s.wait, listRest); err == nil {
+			break
+		} else if options.StartAfter <= reached {
+			return nil, s.explain(ctx, "listing", prefix, err)
+		}
 	}
 	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 	return slices.Compact(objects), nil
@@ -128,19 +122,20 @@ func (s *s3) Delete(ctx context.Context, names ...string) (refused error) {
 		return err
 	}
 	for batch := range slices.Chunk(names, deleteBatch) {
-		batch = s.deleteTogether(ctx, batch)
-		// Locked objects come in long runs. The steps over them are random, so that no other object stays for good.
-		for i, run := 0, 0; i < len(batch); i += 1 + rand.N(1+run*run/8) {
+		refusals := 0
+		for _, name := range s.deleteTogether(ctx, batch) {
 			err := s.retry(ctx, s.wait, func() error {
-				return s.client.RemoveObject(ctx, s.Bucket, s.Prefix+batch[i], minio.RemoveObjectOptions{})
+				return s.client.RemoveObject(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{})
 			})
-			switch explained := unlessMissing(s.explain(ctx, "deleting", batch[i], err)); {
-			case explained == nil:
-				run = 0
-			case minio.ToErrorResponse(err).StatusCode/100 == 4:
-				refused, run = cmp.Or(refused, explained), run+1
-			default:
-				return explained
+			if err == nil || missing(err) {
+				continue
+			}
+			refused = cmp.Or(refused, s.explain(ctx, "deleting", name, err))
+			refusals++
+			if throttled(err) || !is[minio.ErrorResponse](err) { // the others would fail too
+				return refused
+			} else if refusals == maxRefusals {
+				break
 			}
 		}
 	}

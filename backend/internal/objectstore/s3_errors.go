@@ -12,14 +12,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
 
 const (
-	reading        = "reading" // the verb of Get and Stat
 	checkEndpoint  = "check the endpoint in the URL, and that the service is up and reachable from here"
 	checkAccessKey = "this endpoint does not know the access key: check the credentials and the endpoint"
 	checkRegion    = "set region= in the URL to the region of the bucket"
@@ -29,8 +27,13 @@ const (
 
 var errNotS3 = errors.New("the reply is not that of an S3 service; check that the endpoint is its API, not its console")
 
-// withholds matches the codes with which a service may refuse to return one object, and yet return others.
-var withholds = regexp.MustCompile(`^(InvalidObjectState|AccessDenied|Forbidden|KMS\..*(Denied|Disabled|NotFound|InvalidState).*)$`).MatchString
+func missing(err error) bool { return minio.ToErrorResponse(err).Code == minio.NoSuchKey }
+
+// withheld reports whether the service refuses an object on purpose.
+func withheld(err error) bool {
+	code := minio.ToErrorResponse(err).Code
+	return code == "InvalidObjectState" || code == "AccessDenied" || code == "Forbidden" || strings.HasPrefix(code, "KMS.")
+}
 
 // remedies says what to do about the error codes of S3.
 var remedies = map[string]string{
@@ -59,9 +62,6 @@ func (s *s3) explain(ctx context.Context, verb, name string, err error) error {
 		return nil
 	}
 	cause := cmp.Or(context.Cause(ctx), explainFailure(err))
-	if verb == reading && withholds(minio.ToErrorResponse(err).Code) && ctx.Err() == nil {
-		cause = fmt.Errorf("%w: %w", ErrUnreadable, cause)
-	}
 	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", verb, s.Bucket, s.Prefix, name, s.Endpoint, cause)
 }
 

@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-// ErrUnreadable is wrapped by the error for an object that the store refuses to return: it is in cold storage, or
-// access to it or to its key is denied. Only a read of another object shows whether the store refuses them all.
-var ErrUnreadable = errors.New("the object cannot be read")
+// ErrUnreadable is wrapped by the error for an object that a working store does not return: it is in cold storage,
+// access to it or to its key is denied, or its disk fails. Only a read of another object shows whether all are affected.
+var ErrUnreadable = errors.New("an object cannot be read")
 
 // Store holds objects. A name is a path with slashes, relative to the store's URL, in which no element is
 // empty or begins with a dot. All methods are safe for concurrent use, and end when their context does.
@@ -34,8 +34,8 @@ type Store interface {
 	Entries(ctx context.Context, dir string) ([]string, error)
 	// List returns the objects below a directory, or all of them if dir is empty, sorted by name.
 	List(ctx context.Context, dir string) ([]Object, error)
-	// Delete removes objects, in the given order. One that does not exist is no error. It continues after one that
-	// is locked, though it may then leave others for the next call, and returns the first error.
+	// Delete removes objects, in the given order. One that does not exist is no error. It continues after those that
+	// are locked, unless they are very many, and returns the first error.
 	Delete(ctx context.Context, names ...string) error
 }
 

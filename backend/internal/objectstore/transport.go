@@ -23,10 +23,9 @@ import (
 const (
 	// stallTimeout is how long a request may go without progress. Its total time has no limit.
 	stallTimeout = 10 * time.Second
-	// listTimeout replaces it for a page of a listing, for which some services read a whole directory.
-	listTimeout = 3 * time.Minute
-	// joinTime is added for each part of an upload that is completed. Some services copy them, and are silent meanwhile.
-	joinTime = 4 * time.Second
+	// slowTimeout replaces it for a page of a listing, and for the completion of an upload in parts. Some services are
+	// silent while they read a whole directory, or copy the parts.
+	slowTimeout = 3 * time.Minute
 	// After the last byte of a request has left, buffers and proxies may still hold much of it. The reply may take
 	// one more stallTimeout for this many bytes.
 	bytesPerStall = 2 << 20
@@ -122,10 +121,8 @@ type watchdog struct {
 
 func newWatchdog(request *http.Request, cancel context.CancelCauseFunc) *watchdog {
 	timeout := stallTimeout
-	if query := request.URL.Query(); query.Has("list-type") {
-		timeout = listTimeout
-	} else if query.Has("uploadId") && request.Method == http.MethodPost { // it names each part in about 100 bytes
-		timeout += joinTime * time.Duration(request.ContentLength/100)
+	if query := request.URL.Query(); query.Has("list-type") || query.Has("uploadId") && request.Method == http.MethodPost {
+		timeout = slowTimeout
 	}
 	stalled := func() { cancel(fmt.Errorf("%w for %v", errStalled, timeout)) }
 	return &watchdog{timer: time.AfterFunc(timeout, stalled), timeout: timeout}

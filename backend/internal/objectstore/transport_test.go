@@ -96,7 +96,11 @@ func TestEveryStallEndsTheOperation(t *testing.T) {
 					timeout, requests := stallTimeout, time.Duration(1)
 					switch verb {
 					case "list":
-						timeout = listTimeout
+						timeout = slowTimeout
+					case "get": // the object, and then one that shows whether the service works
+						if where != "in the reply" {
+							requests = 2
+						}
 					case "delete": // together, and then the first alone
 						requests = 2
 					}
