@@ -4,44 +4,35 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 )
-
-// mustRestore requires that a target restores one of the prefixes.
-func (g *group) mustRestore(target string, want prefixes) {
-	g.t.Helper()
-	s, err := g.store.restore(target)
-	if err == nil {
-		err = g.clients.history.check(s, want)
-	}
-	if err != nil {
-		g.t.Errorf("restoring %s: %v", target, err)
-	}
-}
-
-// mustRefuse requires that a time in a gap is an error that names the restorable times.
-func (g *group) mustRefuse(t time.Time, listed ranges) {
-	g.t.Helper()
-	_, err := g.store.restore(target(t))
-	if err == nil {
-		g.t.Errorf("%s is in no range, but was restored", target(t))
-	} else if !slices.ContainsFunc(listed, func(r timeRange) bool { return strings.Contains(err.Error(), r.To.UTC().Format(time.TimeOnly)) }) {
-		g.t.Errorf("the error for %s names no range: %v", target(t), err)
-	}
-}
 
 func (g *generator) list() {
 	g.ranges = g.store.list()
 	g.t.Logf("%d writes; the ranges are:\n%s", len(g.history.writes), g.ranges)
 }
 
-// prefixesAt returns what a restore of the given second may result in.
-func (g *generator) prefixesAt(t time.Time) prefixes {
+// second returns the moment at which a second begins.
+func (g *generator) second(t time.Time) moment {
 	if g.wrongTimes.contain(t) {
-		return g.history.all()
+		return moment{target(t), g.history.all()}
 	}
-	return g.history.at(t)
+	return moment{target(t), g.history.at(t)}
+}
+
+// listedSeconds returns the seconds of the run that are in one of the ranges, and whose state the history has.
+func (g *generator) listedSeconds(listed ranges) []time.Time {
+	kept := listed.kept().periods()
+	return slices.DeleteFunc(g.run.seconds(), func(t time.Time) bool { return !kept.contain(t) || g.history.inRestore(t) })
+}
+
+// anyMoment returns a random second that the store lists, or `latest`.
+func (g *generator) anyMoment() moment {
+	all := []moment{g.latest()}
+	for _, t := range g.listedSeconds(g.store.list()) {
+		all = append(all, g.second(t))
+	}
+	return pick(g.random, all...)
 }
 
 // checkGaps requires an event for each end of a range and for each second that is in no range.
@@ -74,15 +65,15 @@ func (g *generator) checkGaps() {
 // second of any range, which a wrong clock may have put far from the run.
 func (g *generator) checkRandomTimes(n int) {
 	listed := g.ranges.kept().periods()
-	seconds := slices.DeleteFunc(g.run.seconds(), func(t time.Time) bool { return !listed.contain(t) })
+	seconds := g.listedSeconds(g.ranges)
 	g.random.Shuffle(len(seconds), func(i, j int) { seconds[i], seconds[j] = seconds[j], seconds[i] })
 	exact := 0
 	for i := range n {
 		t := seconds[(i-i/8)%len(seconds)]
-		if i%8 == 7 {
-			t = pick(g.random, pick(g.random, listed...).seconds()...)
+		if far := pick(g.random, pick(g.random, listed...).seconds()...); i%8 == 7 && !g.history.inRestore(far) {
+			t = far
 		}
-		if g.mustRestore(target(t), g.prefixesAt(t)); !g.wrongTimes.contain(t) {
+		if g.checkRestore(g.store.source, g.second(t), noRefusal); !g.wrongTimes.contain(t) {
 			exact++
 		}
 	}
@@ -143,12 +134,7 @@ func (g *generator) spoil(o object) (what string, undo func()) {
 }
 
 func (g *generator) checkRightOrRefused(t time.Time) {
-	s, err := g.store.restore(target(t))
-	if err == nil {
-		if err := g.history.check(s, g.prefixesAt(t)); err != nil {
-			g.t.Errorf("restoring %s: %v", target(t), err)
-		}
-	} else if !namesRestorable.MatchString(err.Error()) {
-		g.t.Errorf("the error for %s does not say what can be restored: %v", target(t), err)
+	if !g.history.inRestore(t) {
+		g.checkRestore(g.store.source, g.second(t), namesRestorable)
 	}
 }

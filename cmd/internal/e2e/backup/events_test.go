@@ -14,26 +14,35 @@ import (
 
 // event is something that happens while the clients write. Afterwards all processes run, and so do the clients.
 type event struct {
-	name string
-	play func(*generator)
-	gap  bool // it may leave a gap
+	name  string // for -backup.only
+	story string
+	play  func(*generator)
+	gap   bool // it may leave a gap
 	// jump is set if it may end a range although no write is missing. The next range begins only after the segment
 	// in which the clock was corrected, so seconds that are not listed may still be restored.
 	jump bool
 }
 
 var events = []event{
-	{name: "the master is killed", play: (*generator).killMaster},
-	{name: "the master is cut off from all but the store", play: (*generator).isolateMaster},
-	{name: "a switchover", play: (*generator).switchMaster},
-	{name: "a node restarts", play: (*generator).restartNode},
-	{name: "all nodes restart", play: (*generator).restartAll},
-	{name: "a short outage of the store", play: (*generator).shortOutage},
-	{name: "a failover during an outage of the store", play: (*generator).failoverInOutage},
-	{name: "an outage of the store outlasts the backlog", play: (*generator).longOutage, gap: true},
-	{name: "all nodes are killed", play: (*generator).killAll, gap: true},
-	{name: "a forced failover loses writes", play: (*generator).forceFailover, gap: true},
-	{name: "the master's clock is wrong", play: (*generator).wrongClock, jump: true},
+	{name: "kill", story: "the master is killed", play: (*generator).killMaster},
+	{name: "isolate", story: "the master is cut off from all but the store", play: (*generator).isolateMaster},
+	{name: "switch", story: "a switchover", play: (*generator).switchMaster},
+	{name: "restart", story: "a node restarts", play: (*generator).restartNode},
+	{name: "restart-all", story: "all nodes restart", play: (*generator).restartAll},
+	{name: "outage", story: "a short outage of the store", play: (*generator).shortOutage},
+	{name: "outage-failover", story: "a failover during an outage of the store", play: (*generator).failoverInOutage},
+	{name: "overflow", story: "an outage of the store outlasts the backlog", play: (*generator).longOutage, gap: true},
+	{name: "kill-all", story: "all nodes are killed", play: (*generator).killAll, gap: true},
+	{name: "force", story: "a forced failover loses writes", play: (*generator).forceFailover, gap: true},
+	{name: "clock", story: "the master's clock is wrong", play: (*generator).wrongClock, jump: true},
+	{name: "locked", story: "a store that locks its objects loses replies", play: (*generator).lockObjects},
+	{name: "throttle", story: "the store throttles", play: (*generator).throttle},
+	{name: "slow-list", story: "the store lists slowly", play: (*generator).listSlowly},
+	{name: "cold", story: "old objects move to cold storage", play: (*generator).freezeObjects},
+	{name: "missing", story: "the store loses an object", play: (*generator).loseObject, gap: true},
+	{name: "full", story: "the store is full", play: (*generator).fillStore},
+	{name: "stale", story: "an old copy of the store is restored", play: (*generator).restoreStaleCopy},
+	{name: "clone", story: "a clone writes to the same URL", play: (*generator).runClone},
 }
 
 // maxBacklog is repl-backlog-max-size. The clients take most of a minute to fill it.
@@ -83,9 +92,9 @@ func (g *generator) restartAll() {
 }
 
 func (g *generator) beginOutage() {
-	o := pick(g.random, refusing, failing, hanging, forgetful)
-	g.note("the store %s", o)
-	g.store.relay.fail(o)
+	o := pick(g.random, outages...)
+	g.note("the store %s", o.story)
+	g.store.relay.inject(o.fault)
 }
 
 func (g *generator) shortOutage() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,15 +16,22 @@ import (
 
 var (
 	restoreCount = flag.Int("backup.restores", 10, "random times that the generator restores; every 125 get a group of their own")
-	eventCount   = flag.Int("backup.events", 0, "events in each group; 0: two for every five of its restores")
-	seed         = flag.Uint64("backup.seed", 286, "seed of the first group; 0: a random one")
+	eventCount   = flag.Int("backup.events", 0, "events in each group; 0: one for every four of its restores, and at least each of -backup.only")
+	only         = flag.String("backup.only", "", "names of the events to play, separated by commas; default: all, or a few for up to 10 restores")
+	seed         = flag.Uint64("backup.seed", 286, "seed of the first group, which is encrypted if that is odd; 0: a random one")
 )
 
 // restoresPerGroup keeps a long run short. A group has only one time to restore for each second that it runs.
 const restoresPerGroup = 125
 
+// A run with few restores, as in CI, plays only a few events.
+const (
+	fewRestores = 10
+	fewEvents   = "outage-failover,overflow,clock,isolate,locked,stale"
+)
+
 // Every second that `list` names restores exactly what the group had at that time, whatever has happened to the
-// group, its clocks and its store.
+// group, its clocks and its store. A restore is refused only for a cause that an event has given, and names it.
 func TestGenerator(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
@@ -32,6 +40,7 @@ func TestGenerator(t *testing.T) {
 			t.Parallel()
 			harness.Sandboxed(t, func(t *testing.T) {
 				testkit.RequireProgram(t, "nft")
+				harness.MustRun(t, "mount", "-t", "tmpfs", "none", "/run") // for the networks of clones
 				g := newGenerator(t, cmp.Or(*seed, rand.Uint64N(1<<32))+uint64(i))
 				g.generate(min(restoresPerGroup, *restoreCount-i*restoresPerGroup))
 			})
@@ -40,11 +49,16 @@ func TestGenerator(t *testing.T) {
 }
 
 func (g *generator) generate(restores int) {
-	for _, e := range g.draw(cmp.Or(*eventCount, max(1, restores*2/5))) {
+	defer func() { g.note("%v", g.tally) }()
+	chosen := g.chosenEvents()
+	for _, e := range g.draw(chosen, cmp.Or(*eventCount, max(len(chosen), restores/4))) {
 		g.play(e)
 	}
 	g.shutDown(g.proxy, g.sentinel)
 	g.shutDown(g.nodes...)
+	for _, dir := range g.unpruned { // so that the whole run can be checked
+		g.store.putBack(dir)
+	}
 
 	g.list()
 	g.checkGaps()
@@ -90,14 +104,16 @@ type generator struct {
 	jumps       periods     // around the events that set a clock
 	wrongTimes  periods     // when a clock was wrong, and what it showed then
 	lostSeconds []time.Time // seconds that the backlog has dropped
+	unpruned    []string    // copies of the store from before each pruning
 	ranges      ranges
+	reign       reign
 }
 
 func newGenerator(t *testing.T, seed uint64) *generator {
 	t.Logf("seed %d", seed)
 	g := &generator{random: rand.New(rand.NewPCG(seed, 0))}
-	g.group = startGroup(t, groupOptions{seed: seed, downAfter: "1000",
-		backup: []string{"backup-snapshot-interval 9s", fmt.Sprint("repl-backlog-max-size ", maxBacklog)}})
+	g.group = startGroup(t, groupOptions{seed: seed, downAfter: "1000", encrypted: seed%2 == 1,
+		backup: []string{"aof-timestamp-enabled yes", "backup-snapshot-interval 9s", fmt.Sprint("repl-backlog-max-size ", maxBacklog)}})
 	g.history = g.clients.history
 	g.run = period{time.Now().Add(time.Second), time.Now()}
 	return g
@@ -113,11 +129,26 @@ func (g *generator) pause(longest time.Duration) {
 	time.Sleep(longest - time.Duration(g.random.Int64N(int64(longest/2))))
 }
 
+// chosenEvents returns the events that the flags select.
+func (g *generator) chosenEvents() (chosen []event) {
+	if *only == "" && (*restoreCount > fewRestores || *eventCount > 0) {
+		return events
+	}
+	for name := range strings.SplitSeq(cmp.Or(*only, fewEvents), ",") {
+		i := slices.IndexFunc(events, func(e event) bool { return e.name == name })
+		if i < 0 {
+			g.t.Fatalf("-backup.only: there is no event %q; events_test.go has the names", name)
+		}
+		chosen = append(chosen, events[i])
+	}
+	return chosen
+}
+
 // draw returns n events in a random order. None repeats before all have happened.
-func (g *generator) draw(n int) (drawn []event) {
+func (g *generator) draw(from []event, n int) (drawn []event) {
 	for len(drawn) < n {
-		for _, i := range g.random.Perm(len(events)) {
-			drawn = append(drawn, events[i])
+		for _, i := range g.random.Perm(len(from)) {
+			drawn = append(drawn, from[i])
 		}
 	}
 	return drawn[:n]
@@ -126,9 +157,10 @@ func (g *generator) draw(n int) (drawn []event) {
 // play plays an event under load, and waits until the backup has every write. Sometimes a flush follows.
 func (g *generator) play(e event) {
 	previous := g.run.to
+	g.noteReign()
 	g.clients.start()
 	g.pause(800 * time.Millisecond)
-	g.note("%s", e.name)
+	g.note("%s: %s", e.name, e.story)
 	e.play(g)
 	g.awaitWhole()
 	g.settle()
@@ -141,8 +173,11 @@ func (g *generator) play(e event) {
 	if g.random.IntN(4) == 0 || g.history.beforeLastFlush() < 0 {
 		g.flush()
 	}
+	g.checkOneWriter()
+	g.checkNodeDirectory()
 }
 
+// settle stops the clients, and waits until the backup has their writes.
 func (g *generator) settle() {
 	g.clients.awaitWrites()
 	g.clients.stop()
@@ -155,5 +190,5 @@ func (g *generator) flush() {
 	g.clients.start()
 	g.clients.flush()
 	g.settle()
-	g.mustRestore("last-flush", exactly(g.history.beforeLastFlush()))
+	g.checkRestore(g.store.source, g.lastFlush(), noRefusal)
 }

@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -11,12 +13,16 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/view"
+	"holdfast/election/topology"
 )
 
-const groupName = "mymaster"
+const (
+	groupName      = "mymaster"
+	backupInterval = 200 * time.Millisecond
+)
 
 // group is three nodes, a sentinel and a proxy, each of which the test starts and stops itself. Every write needs a
 // replica's acknowledgement, however busy the machine is.
@@ -26,6 +32,7 @@ type group struct {
 	nodes           []*harness.Service
 	sentinel, proxy *harness.Service
 	clients         *clients
+	tally           *tally
 }
 
 // groupOptions says how a group differs from the default.
@@ -33,12 +40,17 @@ type groupOptions struct {
 	backup    []string // directives of the nodes that back up
 	downAfter string   // down-after-milliseconds; by default only a master that has died is replaced
 	released  string   // a release that the last node runs
+	program   string   // a release with the backup, which all components run
+	encrypted bool
 	seed      uint64
 }
 
 func startGroup(t *testing.T, o groupOptions) *group {
 	t.Helper()
-	g, dir, base := &group{t: t, store: startStore(t)}, t.TempDir(), freeport.Range(t, 9)
+	g, dir, base := &group{t: t, store: startStore(t), tally: new(tally)}, t.TempDir(), freeport.Range(t, 9)
+	if o.encrypted {
+		o.backup = append(o.backup, "backup-recipients "+g.store.newRecipient())
+	}
 	ports := []int{base, base + 1, base + 2}
 	for i, port := range ports {
 		g.nodes = append(g.nodes, g.newNode(dir, port, port+3, o, o.released != "" && i == len(ports)-1))
@@ -46,7 +58,10 @@ func startGroup(t *testing.T, o groupOptions) *group {
 	monitor := append(harness.MonitorDirectives(ports, base+6), "sentinel write-acks-policy "+groupName+" strict")
 	g.sentinel = harness.NewService(t, "sentinel", dir, base+7, monitor...)
 	g.proxy = harness.NewService(t, "proxy", dir, base+8, "sentinels "+address(g.sentinel), "group "+groupName, "hold-timeout 3m", "drain-timeout 1s")
-	g.start(append(g.nodes[:3:3], g.sentinel, g.proxy)...)
+	for _, s := range g.services() {
+		s.Program = cmp.Or(s.Program, o.program)
+	}
+	g.start(g.services()...)
 	g.awaitWhole()
 	if o.downAfter != "" {
 		g.tellSentinel("SET", groupName, "down-after-milliseconds", o.downAfter)
@@ -61,7 +76,7 @@ func (g *group) newNode(dir string, port, controlPort int, o groupOptions, relea
 	lines := []string{"managed yes", "appendonly yes", "write-acks-timeout 3m", "repl-ping-replica-period 1",
 		fmt.Sprint("control-port ", controlPort), "unixsocket " + filepath.Join(dir, fmt.Sprint(port))}
 	if !released {
-		lines = append(lines, "backup-url "+g.store.relayedURL(), "backup-credentials "+g.store.Credentials, "backup-interval 200ms")
+		lines = append(lines, "backup-url "+g.store.relayedURL(), "backup-credentials "+g.store.Credentials, fmt.Sprint("backup-interval ", backupInterval))
 		lines = append(lines, o.backup...)
 	}
 	node := harness.NewService(g.t, "node", dir, port, lines...)
@@ -69,6 +84,10 @@ func (g *group) newNode(dir string, port, controlPort int, o groupOptions, relea
 		node.Program = o.released
 	}
 	return node
+}
+
+func (g *group) services() []*harness.Service {
+	return append(slices.Clone(g.nodes), g.sentinel, g.proxy)
 }
 
 func address(s *harness.Service) string { return harness.Local(s.Port) }
@@ -115,15 +134,33 @@ func (g *group) tellSentinel(args ...string) {
 	})
 }
 
+// configure changes a directive for the whole group, and returns a function that changes it back.
+func (g *group) configure(directive, value string) (undo func()) {
+	g.t.Helper()
+	before, err := harness.Do(g.t, time.Minute, address(g.master()), "CONFIG", "GET", directive)
+	g.store.must(err)
+	harness.MustDo(g.t, address(g.proxy), "CONFIG", "SET", directive, value)
+	return func() { g.configure(directive, before.Elems[1].Text) }
+}
+
 // info returns the fields of a service's INFO, or none if it does not answer.
 func (g *group) info(s *harness.Service) map[string]string {
 	v, _ := harness.Do(g.t, 10*time.Second, address(s), "INFO")
 	return resp.ParseInfo(v.Text)
 }
 
+// askTopology connects from the caller's thread, which may be in a clone's network.
+func (g *group) askTopology() (*topology.Topology, error) {
+	v, err := harness.Do(g.t, 10*time.Second, address(g.sentinel), protocol.WatchGroupArgs(groupName)...)
+	if err != nil {
+		return nil, err
+	}
+	return topology.Unmarshal([]byte(v.Text))
+}
+
 // serving returns the master if it is one of the given nodes, and serves.
 func (g *group) serving(among ...*harness.Service) (*harness.Service, error) {
-	topology, err := view.AskTopology(g.t.Context(), []string{address(g.sentinel)}, groupName)
+	topology, err := g.askTopology()
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +180,9 @@ func (g *group) master() (master *harness.Service) {
 	})
 	return master
 }
+
+// branch returns the master's replication ID, which names its branch and its directory in the store.
+func (g *group) branch() string { return g.info(g.master())["master_replid"] }
 
 func (g *group) others(node *harness.Service) []*harness.Service {
 	return slices.DeleteFunc(slices.Clone(g.nodes), func(s *harness.Service) bool { return s == node })
@@ -220,6 +260,39 @@ func (g *group) awaitStored() {
 		}
 		return h.check(s, exactly(len(h.writes)))
 	})
+}
+
+// awaitUploads waits until the master says that the store has every write. The clients must be stopped.
+func (g *group) awaitUploads() {
+	g.t.Helper()
+	g.await("the master has uploaded every write", func() error {
+		if info := g.info(g.master()); info["holdfast_backup_age_seconds"] != "0" {
+			return fmt.Errorf("the backup is %s: %s", info["holdfast_backup_state"], info["holdfast_backup_error"])
+		}
+		return nil
+	})
+}
+
+// takeSnapshot has the master store a snapshot, and returns it. Unlike `backup now`, it works with every release.
+func (g *group) takeSnapshot() object {
+	g.t.Helper()
+	defer g.configure("backup-snapshot-interval", "1s")()
+	return g.awaitUpload("a snapshot", object.isSnapshot)
+}
+
+// awaitUpload returns the next wanted object that the master stores.
+func (g *group) awaitUpload(what string, wanted func(object) bool) (found object) {
+	g.t.Helper()
+	earlier, id := g.store.objects(), g.branch()
+	g.await("the master stores "+what, func() error {
+		for _, found = range g.store.added(earlier) {
+			if wanted(found) && strings.Contains(found.name, id) {
+				return nil
+			}
+		}
+		return errors.New("it does not")
+	})
+	return found
 }
 
 // stateOf returns the data of a node.

@@ -21,8 +21,24 @@ func newHistory() *history {
 }
 
 func (h *history) add(w *write) {
-	h.last.apply(w.commands)
+	w.applyTo(h.last)
 	h.writes, h.prints = append(h.writes, w), append(h.prints, h.last.fingerprint())
+}
+
+// addRestore adds a restore into the group that has just ended. It counts as a renewal with an unknown result,
+// because it replaces the lease too.
+func (h *history) addRestore(began time.Time, s state) {
+	h.add(&write{restored: s, renews: true, sent: began, acked: time.Now()})
+}
+
+// inRestore reports whether a restore into the group ran at t. It is not atomic, so no prefix has the state of then.
+func (h *history) inRestore(t time.Time) bool {
+	return slices.ContainsFunc(h.writes, func(w *write) bool { return w.restored != nil && period{w.sent, w.acked}.contains(t) })
+}
+
+// fork returns a copy that can be continued differently.
+func (h *history) fork() *history {
+	return &history{slices.Clone(h.writes), slices.Clone(h.prints), maps.Clone(h.last), maps.Clone(h.lost)}
 }
 
 // addConcurrent adds acknowledged writes in the order of their counts, which must be consecutive.
@@ -39,7 +55,7 @@ func (h *history) addConcurrent(writes []*write) error {
 func (h *history) stateAfter(prefix int) state {
 	s := state{}
 	for _, w := range h.writes[:prefix] {
-		s.apply(w.commands)
+		w.applyTo(s)
 	}
 	return s
 }
@@ -74,7 +90,7 @@ func (h *history) search(s state, open []*write, want fingerprint) (order []*wri
 			continue
 		}
 		next := maps.Clone(s)
-		next.apply(w.commands)
+		w.applyTo(next)
 		if rest, ok := h.search(next, slices.Concat(open[:i], open[i+1:]), want); ok && !found {
 			order, found = append([]*write{w}, rest...), true
 		}
@@ -105,17 +121,26 @@ func (h *history) at(t time.Time) prefixes {
 
 // check returns an error unless s is the state after one of the prefixes.
 func (h *history) check(s state, want prefixes) error {
+	prefix, err := h.find(s, want)
+	if err != nil {
+		return err
+	}
+	return h.checkLease(s, prefix)
+}
+
+// find returns which of the prefixes leads to s, apart from the lease.
+func (h *history) find(s state, want prefixes) (prefix int, err error) {
 	got := s.fingerprint()
 	if i := slices.Index(h.prints[want.shortest:want.longest+1], got); i >= 0 {
-		return h.checkLease(s, want.shortest+i)
+		return want.shortest + i, nil
 	}
 	if i := slices.Index(h.prints, got); i >= 0 {
-		return fmt.Errorf("it is the state after %s; want from %s to %s", h.describe(i), h.describe(want.shortest), h.describe(want.longest))
+		return 0, fmt.Errorf("it is the state after %s; want from %s to %s", h.describe(i), h.describe(want.shortest), h.describe(want.longest))
 	}
 	if h.lost[got] {
-		return fmt.Errorf("it has writes that the group has lost; want the state after %s", h.describe(want.longest))
+		return 0, fmt.Errorf("it has writes that the group has lost; want the state after %s", h.describe(want.longest))
 	}
-	return fmt.Errorf("the group never had this state. Compared with the one after %s:\n%s", h.describe(want.longest), s.difference(h.stateAfter(want.longest)))
+	return 0, fmt.Errorf("the group never had this state. Compared with the one after %s:\n%s", h.describe(want.longest), s.difference(h.stateAfter(want.longest)))
 }
 
 func (h *history) describe(prefix int) string {

@@ -3,6 +3,7 @@ package backup
 import (
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -11,36 +12,32 @@ import (
 	"testing"
 )
 
-// outage is a way in which a store fails.
-type outage string
+const anyPort = "127.0.0.1:0"
 
-const (
-	refusing  outage = "closes every connection"
-	failing   outage = "answers 503"
-	hanging   outage = "holds every request, and executes it late"
-	forgetful outage = "executes requests, but its replies are lost"
-)
-
-// relay is between the nodes and the store. It counts their requests, and causes outages.
+// relay is in front of the store. It counts requests, and passes them to a fault while it has one.
 type relay struct {
 	addr     string
 	forward  *httputil.ReverseProxy
 	requests atomic.Int64
 
 	mu     sync.Mutex
-	outage outage
-	ended  chan struct{} // closed at the end of the outage
+	fault  fault
+	mended chan struct{} // closed at the end of the fault
 }
 
-func startRelay(t *testing.T, store string) *relay {
+func startRelay(t *testing.T, addr, store string) *relay {
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
 	transport := &http.Transport{DisableCompression: true}
-	r := &relay{forward: &httputil.ReverseProxy{
+	r := &relay{addr: listener.Addr().String(), forward: &httputil.ReverseProxy{
 		Rewrite:   func(p *httputil.ProxyRequest) { p.Out.URL.Scheme, p.Out.URL.Host = "http", store }, // the signed Host header stays
 		Transport: transport,
 		ErrorLog:  log.New(io.Discard, "", 0),
 	}}
-	server := httptest.NewServer(r)
-	r.addr = server.Listener.Addr().String()
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: r}}
+	server.Start()
 	t.Cleanup(func() {
 		r.mend()
 		server.Close()
@@ -52,34 +49,25 @@ func startRelay(t *testing.T, store string) *relay {
 func (r *relay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	r.requests.Add(1)
 	r.mu.Lock()
-	outage, ended := r.outage, r.ended
+	handle, x := r.fault, exchange{request, w, r.forward, r.mended}
 	r.mu.Unlock()
-	switch outage {
-	case failing:
-		w.WriteHeader(http.StatusServiceUnavailable)
-		return
-	case forgetful:
-		r.forward.ServeHTTP(httptest.NewRecorder(), request)
-		panic(http.ErrAbortHandler)
-	case refusing:
-		panic(http.ErrAbortHandler)
-	case hanging:
-		<-ended
+	if handle == nil {
+		handle = exchange.execute
 	}
-	r.forward.ServeHTTP(w, request)
+	handle(x)
 }
 
-func (r *relay) fail(o outage) {
+func (r *relay) inject(f fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.outage, r.ended = o, make(chan struct{})
+	r.fault, r.mended = f, make(chan struct{})
 }
 
 func (r *relay) mend() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.outage != "" {
-		r.outage = ""
-		close(r.ended)
+	if r.fault != nil {
+		r.fault = nil
+		close(r.mended)
 	}
 }

@@ -1,17 +1,16 @@
 package backup
 
 import (
-	"encoding/json"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"filippo.io/age"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
@@ -22,109 +21,46 @@ const bucketPrefix = "backup"
 // store is an S3 server with the backup of one group. The nodes reach it through the relay, and the test directly.
 type store struct {
 	*testkit.S3
-	t      *testing.T
-	relay  *relay
-	url    string
-	output string // the file that restore writes
+	source
+	relay *relay
 }
 
 func startStore(t *testing.T) *store {
 	t.Helper()
-	s := &store{S3: testkit.StartS3(t), t: t, output: filepath.Join(t.TempDir(), "restored.rdb")}
-	s.url, s.relay = s.URL(bucketPrefix), startRelay(t, s.Addr)
-	return s
+	server := testkit.StartS3(t)
+	return &store{S3: server, relay: startRelay(t, anyPort, server.Addr), source: source{
+		t: t, url: server.URL(bucketPrefix), credentials: server.Credentials, output: filepath.Join(t.TempDir(), "restored.rdb"),
+	}}
 }
 
-func (s *store) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
+// newRecipient gives the commands a private key, and returns the public one.
+func (s *store) newRecipient() string {
+	identity, err := age.GenerateX25519Identity()
+	s.must(err)
+	s.identity = filepath.Join(s.t.TempDir(), "identity")
+	s.must(os.WriteFile(s.identity, []byte(identity.String()+"\n"), 0o600))
+	return identity.Recipient().String()
 }
 
 func (s *store) relayedURL() string { return strings.Replace(s.url, s.Addr, s.relay.addr, 1) }
 
-// run runs a subcommand of `holdfast backup`.
-func (s *store) run(subcommand string, flags ...string) (stdout string, err error) {
-	s.t.Helper()
-	args := append([]string{"backup", subcommand, s.url, "--credentials", s.Credentials}, flags...)
-	stdout, stderr, status := harness.Execute(s.t, 10*time.Minute, args...)
-	if status != 0 {
-		err = fmt.Errorf("status %d: %s%s", status, stdout, stderr)
-	}
-	return stdout, err
+// with returns the store as a source that has a fault. The nodes are not affected.
+func (s *store) with(f fault) source {
+	r := startRelay(s.t, anyPort, s.Addr)
+	r.inject(f)
+	return s.at(strings.Replace(s.url, s.Addr, r.addr, 1))
 }
 
-// target returns the value of --to for a second.
-func target(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-// namesRestorable matches an error that says which times can be restored, or that none can.
-var namesRestorable = regexp.MustCompile(`these times can be restored: .*\d\d:\d\d:\d\d|no time can be restored`)
-
-func (s *store) restore(target string) (state, error) {
-	s.t.Helper()
-	defer os.Remove(s.output)
-	if _, err := s.run("restore", "--to", target, "--output", s.output); err != nil {
-		if _, missing := os.Stat(s.output); missing == nil {
-			s.t.Errorf("a restore that failed has left its output: %v", err)
-		}
-		return nil, err
-	}
-	restored, err := readSnapshot(s.output)
-	s.must(err)
-	return restored, nil
+// copyAside copies the backup to a new directory. Hard links keep the server's attributes of each object.
+func (s *store) copyAside() (dir string) {
+	dir = s.t.TempDir()
+	harness.MustRun(s.t, "cp", "-al", filepath.Join(s.Dir, bucketPrefix)+"/.", dir)
+	return dir
 }
 
-func (s *store) verify() error {
-	_, err := s.run("verify")
-	return err
-}
-
-func (s *store) mustVerify() {
-	s.t.Helper()
-	if err := s.verify(); err != nil {
-		s.t.Errorf("verify: %v", err)
-	}
-}
-
-// timeRange is a range in the output of `list`.
-type timeRange struct {
-	From, To            time.Time
-	Snapshots, Segments int
-	End                 string
-	Undone              bool
-}
-
-type ranges []timeRange
-
-func (s *store) list() ranges {
-	s.t.Helper()
-	out, err := s.run("list", "--json")
-	s.must(err)
-	var groups []struct{ Ranges ranges }
-	if err := json.Unmarshal([]byte(out), &groups); err != nil || len(groups) != 1 || len(groups[0].Ranges.kept()) == 0 {
-		s.t.Fatalf("want one group with a range (%v): %s", err, out)
-	}
-	return groups[0].Ranges
-}
-
-// kept returns the ranges that no failover has undone.
-func (all ranges) kept() ranges {
-	return slices.DeleteFunc(slices.Clone(all), func(r timeRange) bool { return r.Undone })
-}
-
-func (all ranges) periods() (spans periods) {
-	for _, r := range all {
-		spans = append(spans, period{r.From, r.To})
-	}
-	return spans
-}
-
-func (all ranges) String() (text string) {
-	for _, r := range all {
-		text += fmt.Sprintf("%s to %s: %d snapshots, %d segments, undone %t, ends at %s\n", target(r.From), target(r.To), r.Snapshots, r.Segments, r.Undone, r.End)
-	}
-	return text
+// putBack returns to the store what was deleted since copyAside.
+func (s *store) putBack(dir string) {
+	harness.MustRun(s.t, "cp", "-alu", dir+"/.", filepath.Join(s.Dir, bucketPrefix))
 }
 
 // object is a snapshot or a segment, as its name describes it. A snapshot has from == to.
@@ -158,6 +94,25 @@ func (s *store) objects() (all []object) {
 		all = append(all, object{name, integer(parts[0]), integer(parts[len(parts)-2]), at})
 	}
 	return all
+}
+
+func (s *store) snapshots() []object {
+	return slices.DeleteFunc(s.objects(), func(o object) bool { return !o.isSnapshot() })
+}
+
+func (s *store) has(name string) bool {
+	_, err := os.Stat(filepath.Join(s.Dir, name))
+	return err == nil
+}
+
+// added returns the objects that are not among the earlier ones.
+func (s *store) added(earlier []object) []object {
+	return slices.DeleteFunc(s.objects(), func(o object) bool { return slices.Contains(earlier, o) })
+}
+
+// missing returns those of the earlier objects that the store has lost.
+func (s *store) missing(earlier []object) []object {
+	return slices.DeleteFunc(slices.Clone(earlier), func(o object) bool { return s.has(o.name) })
 }
 
 func (s *store) read(o object) []byte {

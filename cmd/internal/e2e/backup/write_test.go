@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -38,6 +39,7 @@ type write struct {
 	form            form
 	commands        [][]string
 	renews, flushes bool
+	restored        state // if not nil, the write stands for a restore that has left this state
 
 	sent, acked time.Time // acked is zero if the outcome is unknown
 	count       int64     // the counter after it
@@ -45,6 +47,13 @@ type write struct {
 }
 
 func (w *write) concurrent() bool { return w.form != plain && !w.flushes }
+
+func (w *write) applyTo(s state) {
+	if s.apply(w.commands); w.restored != nil {
+		clear(s)
+		maps.Copy(s, w.restored)
+	}
+}
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
