@@ -208,6 +208,7 @@ func (s infoSource) Replication() info.Replication {
 	}
 	if stamps := n.Stream.Stamps(); !n.Loading.Load() { // the loader changes them without the lock
 		f.WriteEnd, f.FlushEnd, f.Uploaded = stamps.WriteEnd(), stamps.FlushEnd(), stamps.Uploaded()
+		f.Lineage = n.Store.ScanOrder().Lineage()
 	}
 	if n.Fitness.Fit() && !f.Link.Stalled {
 		f.Priority = cfg.ReplicaPriority

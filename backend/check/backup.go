@@ -13,15 +13,16 @@ import (
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/objectstore"
-	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
 type (
 	// Timeline is the restorable history of one group.
 	Timeline = archive.Timeline
-	// Branch describes the Timeline of one of a group's writers.
-	Branch = archive.Branch
+	// History is a Timeline that can also be searched, and compared with a master.
+	History = archive.History
+	// StoredHistory is a History in a store.
+	StoredHistory = archive.StoredHistory
 	// Range is a period of a Timeline without a gap.
 	Range = archive.Range
 	// Target says which state of a Timeline to restore.
@@ -30,6 +31,13 @@ type (
 	Point = archive.Point
 	// Identities are the private keys of an encrypted backup.
 	Identities = encryption.Identities
+)
+
+// The states of a History's branch.
+const (
+	BranchCopied    = archive.Copied
+	BranchDismissed = archive.Dismissed
+	BranchContested = archive.Contested
 )
 
 // ErrRetry is wrapped by an error of a Timeline's reader if a second attempt can avoid the damaged object.
@@ -59,7 +67,11 @@ func BackupSettings(c *conf.NodeConfig) error {
 // If source has no backup but the files of a node, these are the history, and live is true: the node may replace
 // them at any time. That Timeline is an io.Closer.
 func OpenBackup(ctx context.Context, source, credentials string) (groups []Timeline, live bool, err error) {
-	return BackupOptions{Credentials: credentials}.Open(ctx, source)
+	histories, live, err := BackupOptions{Credentials: credentials}.Open(ctx, source)
+	for _, h := range histories {
+		groups = append(groups, h)
+	}
+	return groups, live, err
 }
 
 // BackupOptions says how to read a continuous backup.
@@ -70,7 +82,7 @@ type BackupOptions struct {
 }
 
 // Open is OpenBackup with these options.
-func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeline, live bool, err error) {
+func (o BackupOptions) Open(ctx context.Context, source string) (groups []History, live bool, err error) {
 	path := source
 	if strings.Contains(source, "://") {
 		location, _ := conf.ParseBackupURL(source) // openStore reports the error
@@ -86,28 +98,29 @@ func (o BackupOptions) Open(ctx context.Context, source string) (groups []Timeli
 	return openNode(ctx, path, err)
 }
 
-func (o BackupOptions) openStore(ctx context.Context, source string) ([]Timeline, error) {
+func (o BackupOptions) openStore(ctx context.Context, source string) (groups []History, _ error) {
 	store, err := objectstore.OpenExisting(source, o.Credentials, o.Progress)
 	if err != nil {
 		return nil, err
 	}
-	groups, err := archive.Open(ctx, archive.KeyedStore{Store: store, Keys: o.Identities})
-	if err == nil && len(groups) == 0 {
+	catalogs, err := archive.Open(ctx, archive.KeyedStore{Store: store, Keys: o.Identities})
+	if err == nil && len(catalogs) == 0 {
 		err = fmt.Errorf("%s holds neither a backup nor the files of a node: %s", source, whatIsASource)
 	}
-	restorable := slices.ContainsFunc(groups, func(t Timeline) bool { return len(t.Ranges()) > 0 })
-	for _, t := range groups {
-		if excluded := t.(*archive.Catalog).Excluded(); !restorable && errors.Is(excluded, objectstore.ErrUnreadable) {
+	restorable := slices.ContainsFunc(catalogs, func(c StoredHistory) bool { return len(c.Ranges()) > 0 })
+	for _, c := range catalogs {
+		if excluded := c.Excluded(); !restorable && errors.Is(excluded, objectstore.ErrUnreadable) {
 			return nil, excluded
 		} else if excluded != nil && o.Progress != nil {
 			fmt.Fprintln(o.Progress, "Warning: some times may not be restorable:", excluded)
 		}
+		groups = append(groups, c)
 	}
 	return groups, err
 }
 
 // openNode returns the error otherwise if path has no files of a node.
-func openNode(ctx context.Context, path string, otherwise error) (groups []Timeline, live bool, err error) {
+func openNode(ctx context.Context, path string, otherwise error) (groups []History, live bool, err error) {
 	own, err := archive.OpenNode(ctx, path)
 	if errors.Is(err, archive.ErrNoNode) {
 		err = otherwise
@@ -115,15 +128,5 @@ func openNode(ctx context.Context, path string, otherwise error) (groups []Timel
 	if err != nil {
 		return nil, false, err
 	}
-	return []Timeline{own}, true, nil
-}
-
-// FindKey prints the commands that changed a key in database db, or in any if db is negative. t must be from OpenBackup.
-func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer) error {
-	return archive.FindKey(ctx, t, key, db, out)
-}
-
-// Compare returns what t, which must be from OpenBackup, has in common with the master that has the given INFO.
-func Compare(t Timeline, position string, master resp.Info) archive.Overlap {
-	return archive.Compare(t, position, master)
+	return []History{own}, true, nil
 }

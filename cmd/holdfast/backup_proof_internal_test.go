@@ -49,7 +49,7 @@ func TestRestoreProvesItsSource(t *testing.T) {
 	failing := changed(current, "holdfast_backup_state:failing holdfast_backup_age_seconds:100")
 	successor := changed(current, "master_replid:%s holdfast_former_replids:%s@%s", otherID, id, current["master_repl_offset"])
 	forked := changed(first, "master_replid:%s holdfast_former_replids:%s@%s", otherID, id, first["master_repl_offset"])
-	released := changed(current, "holdfast_last_write_offset: holdfast_last_flush_offset: holdfast_uploaded_offset: master_repl_offset:99999")
+	released := changed(current, "holdfast_lineage: holdfast_last_write_offset: holdfast_last_flush_offset: holdfast_uploaded_offset: master_repl_offset:99999")
 	at := func(info resp.Info) check.Target {
 		return check.Target{Position: "0-" + id + "@" + info["holdfast_last_write_offset"]}
 	}
@@ -79,7 +79,10 @@ func TestRestoreProvesItsSource(t *testing.T) {
 		"a position before the fork":  {whole[:1], forked, at(first), "replace", ""},
 		"a clone's, with force":       {whole, forked, latest, "force", "warned"},
 		"no common past":              {whole[:1], changed(current, "master_replid:%s holdfast_group:%s", otherID, group), latest, "", "refused"},
-		"another group":               {old, changed(current, "holdfast_group:other"), lastFlush, "replace", ""},
+		"another group":               {old, changed(current, "holdfast_group:other holdfast_lineage:other"), lastFlush, "replace", ""},
+		"forgotten, without a group":  {old, changed(current, "master_replid:%s", otherID), lastFlush, "replace", "refused"},
+		"files without their group":   {old[1:], changed(current, "holdfast_group:%s", otherID), lastFlush, "replace", "refused"},
+		"0.2.0, an unshared store":    {whole[:1], changed(released, "master_replid:%s master_replid2:%s second_repl_offset:9999", otherID, id), lastFlush, "replace", "refused"},
 		"0.2.0 with its store":        {whole[:1], released, lastFlush, "replace", ""},
 		"0.2.0 with a copy":           {old, released, lastFlush, "replace", "refused"},
 		"0.2.0 is behind":             {whole[:1], changed(released, "holdfast_backup_age_seconds:100"), lastFlush, "replace", "refused"},
@@ -92,6 +95,10 @@ func TestRestoreProvesItsSource(t *testing.T) {
 				t.Errorf("%s, from %s: %q, want %q", name, source, got, tc.want)
 			}
 		}
+	}
+
+	if got := judge(t, oldStore, backups.Server{Info: changed(first, "loading:1")}, lastFlush); !strings.Contains(got, "is loading") {
+		t.Errorf("while the server knows no offsets: %q", got)
 	}
 
 	upload := func(context.Context) (resp.Info, error) {

@@ -20,8 +20,8 @@ type Catalog struct {
 	view  *view
 }
 
-// Open returns a Timeline for each Branch of each group in a store, the most recently written group last.
-func Open(ctx context.Context, store objectstore.Store) ([]Timeline, error) {
+// Open returns a Catalog for each Branch of each group in a store, the most recently written group last.
+func Open(ctx context.Context, store objectstore.Store) ([]StoredHistory, error) {
 	groups, err := listGroups(ctx, store, "")
 	if err != nil {
 		return nil, err
@@ -41,13 +41,13 @@ func Open(ctx context.Context, store objectstore.Store) ([]Timeline, error) {
 	slices.SortStableFunc(catalogs, func(a, b *Catalog) int {
 		return compareWritten(a.view.lastWritten(a.view.terms[0]), b.view.lastWritten(b.view.terms[0]), a.view.now)
 	})
-	var timelines []Timeline
+	var branches []StoredHistory
 	for _, c := range catalogs {
 		for _, id := range slices.Concat(c.view.dismissed, c.view.writers) {
-			timelines = append(timelines, &Catalog{store, c.group, newView(c.view.seenBy(id))})
+			branches = append(branches, &Catalog{store, c.group, newView(c.view.seenBy(id))})
 		}
 	}
-	return timelines, nil
+	return branches, nil
 }
 
 // Load lists the objects of one group, and reads one segment of each term. A group without objects is no error.

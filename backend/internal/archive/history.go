@@ -10,9 +10,9 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// history is what resolve needs of a source. A store searches by the names of its objects (resolver), and
+// index is what resolve needs of a source. A store searches by the names of its objects (resolver), and
 // a node's files are scanned (nodeResolver).
-type history interface {
+type index interface {
 	atPlace(want place) (Point, error)
 	atSecond(second int64) (Point, error)
 	atLatest() (Point, error)
@@ -22,7 +22,7 @@ type history interface {
 }
 
 // resolve returns the point that a target stands for.
-func resolve(h history, t Target) (Point, error) {
+func resolve(h index, t Target) (Point, error) {
 	switch {
 	case t.Position != "":
 		id, offset, err := parsePosition(t.Position)
@@ -39,14 +39,14 @@ func resolve(h history, t Target) (Point, error) {
 	return h.atLatest()
 }
 
-// flushSearch is what a history has found out about its last flush.
+// flushSearch is what an index has found out about its last flush.
 type flushSearch struct {
 	found  flushList
 	before Point // the state before the last of them, if that can be restored
 	hidden bool  // a later part of the stream is missing or damaged
 }
 
-func beforeLastFlush(h history) (Point, error) {
+func beforeLastFlush(h index) (Point, error) {
 	s, err := h.searchFlushes()
 	if err != nil {
 		return Point{}, err

@@ -15,8 +15,8 @@ var ErrNoNode = errors.New("no data files of a node")
 // OpenNode returns the history in a node's own files, which reaches back to their last rewrite. dir is the
 // directory of a node, of its append-only files, of `holdfast serve` or of `holdfast up`, or one of the
 // files. The node may be running: OpenNode changes and locks nothing, and ignores what is written later.
-// The Timeline is an io.Closer.
-func OpenNode(ctx context.Context, dir string) (Timeline, error) {
+// The History is an io.Closer.
+func OpenNode(ctx context.Context, dir string) (History, error) {
 	found, err := findNodes(dir)
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func OpenNode(ctx context.Context, dir string) (Timeline, error) {
 	return t, nil
 }
 
-// nodeTimeline is the Timeline in the files of one or more nodes of a group. The files with the furthest
+// nodeTimeline is the History in the files of one or more nodes of a group. The files with the furthest
 // position define the history. The others may reach further back, or have more exact times.
 type nodeTimeline struct {
 	histories []*nodeHistory // the furthest first
@@ -63,6 +63,8 @@ func (t *nodeTimeline) Close() (err error) {
 }
 
 func (t *nodeTimeline) Group() string { return t.histories[0].group }
+
+func (t *nodeTimeline) Branch() Branch { return Branch{} }
 
 func (t *nodeTimeline) Ranges() []Range { return t.longest().ranges() }
 

@@ -86,7 +86,7 @@ func (h *nodeHistory) unfitFor(t Target) error {
 	return nil
 }
 
-// nodeResolver is the history in a node's files.
+// nodeResolver is the index of a node's files.
 type nodeResolver struct {
 	*nodeHistory
 	ctx context.Context

@@ -70,7 +70,7 @@ func putNodeLog(t *testing.T, dir, base string, incr ...string) string {
 	return dir
 }
 
-func openNodeDir(t *testing.T, dir string) archive.Timeline {
+func openNodeDir(t *testing.T, dir string) archive.History {
 	t.Helper()
 	timeline, err := archive.OpenNode(t.Context(), dir)
 	if err != nil {
@@ -234,7 +234,7 @@ func TestOpenNodeFindsTheFiles(t *testing.T) {
 	if _, got := restoreNode(t, openNodeDir(t, root+"/saved"), archive.Target{Time: time.Unix(150, 0)}); !strings.Contains(got, "Only --to latest") {
 		t.Errorf("a time in a snapshot: %q", got)
 	}
-	if err := archive.FindKey(t.Context(), openNodeDir(t, root+"/saved"), "a", 0, io.Discard); !strings.Contains(fmt.Sprint(err), "no commands") {
+	if err := openNodeDir(t, root+"/saved").FindKey(t.Context(), "a", 0, io.Discard); !strings.Contains(fmt.Sprint(err), "no commands") {
 		t.Errorf("a key in a snapshot: %v", err)
 	}
 	for _, path := range []string{root, root + "/missing"} {

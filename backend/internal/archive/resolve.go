@@ -24,7 +24,7 @@ func (c *Catalog) Resolve(ctx context.Context, t Target) (Point, error) {
 	return Point{}, c.view.refuse("the backup is empty")
 }
 
-// resolver is the history in a store, for one attempt to resolve a target. It ends at the first damaged object.
+// resolver is the index of a store, for one attempt to resolve a target. It ends at the first damaged object.
 type resolver struct {
 	*view
 	ctx   context.Context
@@ -57,7 +57,7 @@ func (r resolver) atEnd(wanted string) (Point, error) {
 	p := r.point(c, c.to)
 	last := fmt.Sprintf("The last write in the backup was at %s.", formatSecond(p.Time.Unix()))
 	if p.Time.IsZero() {
-		last = fmt.Sprintf("The backup ends at %s, without a recent write.", formatSecond(lastOf(c.readings).time))
+		last = fmt.Sprintf("The backup ends at %s.", formatSecond(lastOf(c.readings).time))
 	}
 	p.Warnings = []string{last + " The group has been idle since, or its later writes were not uploaded."}
 	return p, nil

@@ -14,29 +14,29 @@ import (
 	"holdfast/backend/internal/encryption"
 )
 
-// FindKey prints, oldest first, the gaps in t's surviving history and the commands that changed a key in database db,
-// or in any if db is negative. It continues past data that is missing or cannot be read, and then returns an error.
-func FindKey(ctx context.Context, t Timeline, key string, db int, out io.Writer) error {
-	visit := func(u *aof.Unit, w write) {
+// changePrinter prints the commands that change a key in database db, or in any if db is negative.
+func changePrinter(key string, db int, out io.Writer) writeVisitor {
+	return func(u *aof.Unit, w write) {
 		for _, c := range u.Commands {
 			if at := changedArg(c, key); at >= 0 && (db < 0 || changesDB(c, strconv.Itoa(db))) {
 				fmt.Fprintln(out, describeChange(w, c, at))
 			}
 		}
 	}
-	if node, ok := t.(*nodeTimeline); ok {
-		s := newNodeScanner(node.longest().files)
-		if s.files.onlySnapshot {
-			return fmt.Errorf("%s is a snapshot, which has no commands: give the backup-url or an appendonlydir", s.files.name)
-		}
-		s.wrote = visit
-		err := s.scan(ctx)
-		return errors.Join(err, s.damage, errors.Join(node.skipped...))
-	}
-	return t.(*Catalog).search(ctx, out, visit)
 }
 
-func (c *Catalog) search(ctx context.Context, out io.Writer, visit writeVisitor) error {
+func (t *nodeTimeline) FindKey(ctx context.Context, key string, db int, out io.Writer) error {
+	s := newNodeScanner(t.longest().files)
+	if s.files.onlySnapshot {
+		return fmt.Errorf("%s is a snapshot, which has no commands: give the backup-url or an appendonlydir", s.files.name)
+	}
+	s.wrote = changePrinter(key, db, out)
+	err := s.scan(ctx)
+	return errors.Join(err, s.damage, errors.Join(t.skipped...))
+}
+
+// FindKey implements History.
+func (c *Catalog) FindKey(ctx context.Context, key string, db int, out io.Writer) error {
 	var chains []*chain
 	for _, b := range slices.Backward(c.view.all) {
 		if b.undone() {
@@ -50,15 +50,19 @@ func (c *Catalog) search(ctx context.Context, out io.Writer, visit writeVisitor)
 		if i > 0 {
 			fmt.Fprintf(out, "Gap: the backup lacks writes before %s.\n", formatSecond(chain.first().time))
 		}
-		at := chain.cursorAt(chain.from)
+		at, inGap := chain.cursorAt(chain.from), false
 		for got := range fetch(ctx, c.store, chain.pieces) {
-			err := at.read(got, visit)
-			if _, damaged := errors.AsType[*damage](err); damaged || errors.Is(err, encryption.ErrKey) {
-				fmt.Fprintf(out, "Gap: %v.\n", err)
-				at, unread = chain.cursorAt(got.to), err
-			} else if err != nil {
+			err := at.read(got, changePrinter(key, db, out))
+			switch {
+			case err == nil:
+				inGap = false
+				continue
+			case !errors.As(err, new(*damage)) && !errors.Is(err, encryption.ErrKey):
 				return err
+			case !inGap:
+				fmt.Fprintf(out, "Gap: %v.\n", err)
 			}
+			at, inGap, unread = chain.cursorAt(got.to), true, err
 		}
 	}
 	return errors.Join(slices.Concat(c.view.missing(), c.view.damages(), []error{unread})...)

@@ -37,7 +37,7 @@ func TestFindKeyReportsWhatItCannotRead(t *testing.T) {
 		del("e")
 
 		var out strings.Builder
-		err := FindKey(t.Context(), m.load(), "k", 2, &out)
+		err := m.load().FindKey(t.Context(), "k", 2, &out)
 		if got := fmt.Sprint(out.String(), err); !regexp.MustCompile(`^` + line + `"a"\n` + want).MatchString(got) {
 			t.Errorf("%s:\n%s", fault, got)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"holdfast/backend/resp"
 )
 
 // Timeline is the restorable history of one group: in a backup, or in a node's directory.
@@ -21,6 +23,27 @@ type Timeline interface {
 	// Verify reads everything that is stored, and returns an error for each damaged part. Afterwards Ranges
 	// excludes those parts, as it does after Resolve or Read has found one.
 	Verify(ctx context.Context, progress io.Writer) []error
+}
+
+// History extends Timeline, which other programs may implement, and which therefore cannot gain methods.
+type History interface {
+	Timeline
+	// Compare returns the overlap with the master that has the given INFO. position may be empty.
+	Compare(position string, master resp.Info) Overlap
+	// FindKey prints, oldest first, the gaps and the commands that changed a key in database db, or in any if db is
+	// negative. It continues past data that is missing or cannot be read, and then returns an error.
+	FindKey(ctx context.Context, key string, db int, out io.Writer) error
+	// Branch describes the writer. It is zero for a node's files.
+	Branch() Branch
+}
+
+// StoredHistory is a History in a store. Catalog describes its methods.
+type StoredHistory interface {
+	History
+	Excluded() error
+	VerifyListing(context.Context) error
+	Dismiss(context.Context) error
+	Keep(context.Context) error
 }
 
 // Range is a period without a gap. Each second from From to To can be restored.
@@ -52,6 +75,8 @@ type Point struct {
 	Files     string    // path of the manifest or snapshot that has the position
 	FilesTime time.Time // when the files with the furthest position were last written
 	FilesEnd  uint64    // the replication offset at their end
-	in        *nodeHistory
-	at        place
+
+	// These save Read a second scan of those files.
+	in *nodeHistory
+	at place
 }

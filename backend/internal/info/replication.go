@@ -30,7 +30,7 @@ type Replication struct {
 
 	WriteEnd, FlushEnd, Uploaded uint64 // see repl.Stamps; a restore compares its source with them
 
-	Group                          string
+	Group, Lineage                 string
 	PromisedEpoch                  uint64
 	FeatureLevel, UsableLevel      int    // what replicas must know, and what clients can use
 	WaitsFor                       string // why the node has not joined its group; "" if nothing blocks it
@@ -95,6 +95,7 @@ func (r *Replication) print(b *text) {
 		b.field("holdfast_waits_for", strings.Join(strings.Fields(r.WaitsFor), " "))
 	}
 	b.field("holdfast_data_epoch", h.DataEpoch())
+	b.field("holdfast_lineage", r.Lineage)
 	b.field("holdfast_former_replids", repl.FormatAncestors(h.Ancestors()))
 	b.field("holdfast_last_write_offset", r.WriteEnd)
 	b.field("holdfast_last_flush_offset", r.FlushEnd)

@@ -22,10 +22,10 @@ func (s *Source) List(w io.Writer) {
 	}
 }
 
-func (s *Source) printGroup(w io.Writer, t check.Timeline) {
+func (s *Source) printGroup(w io.Writer, t check.History) {
 	ranges := t.Ranges()
 	fmt.Fprintf(w, "group %s: %s\n", t.Group(), s.summary(t))
-	if b := branchOf(t); b.State != "" {
+	if b := t.Branch(); b.State != "" {
 		fmt.Fprintf(w, "branch %s: the master_replid in INFO of its last master\n", b.ID)
 	}
 	if len(ranges) == 0 {
@@ -48,9 +48,9 @@ func (s *Source) printGroup(w io.Writer, t check.Timeline) {
 }
 
 // summary describes a group in a few words, which tell it from the others.
-func (s *Source) summary(t check.Timeline) string {
+func (s *Source) summary(t check.History) string {
 	text := extent(t.Ranges())
-	if b := branchOf(t); b.Copy && b.State != "copied" {
+	if b := t.Branch(); b.Copy && b.State != check.BranchCopied {
 		text += ", copied, " + b.State
 	} else if b.State != "" {
 		text += ", " + b.State
@@ -109,7 +109,7 @@ func (s *Source) ListJSON(w io.Writer) error {
 	}
 	var groups []group
 	for _, t := range s.groups {
-		g := group{t.Group(), branchOf(t).ID, branchOf(t).State, []period{}}
+		g := group{t.Group(), t.Branch().ID, t.Branch().State, []period{}}
 		for _, r := range t.Ranges() {
 			g.Ranges = append(g.Ranges, period{r.From.UTC(), r.To.UTC(), r.Snapshots, r.Segments, r.Bytes, r.End, r.Undone})
 		}

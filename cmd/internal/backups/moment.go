@@ -16,7 +16,7 @@ import (
 type Moment struct {
 	check.Point
 	target   check.Target
-	timeline check.Timeline
+	timeline check.History
 	progress io.Writer
 }
 
@@ -29,9 +29,9 @@ func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (
 	return s.find(ctx, t, target, now)
 }
 
-func (s *Source) find(ctx context.Context, t check.Timeline, target check.Target, now time.Time) (*Moment, error) {
+func (s *Source) find(ctx context.Context, t check.History, target check.Target, now time.Time) (*Moment, error) {
 	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
-		return &Moment{}, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
+		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
 	}
 	p, err := t.Resolve(ctx, target)
 	return &Moment{p, target, t, s.Progress}, err
@@ -44,7 +44,7 @@ func (s *Source) FindKey(ctx context.Context, w io.Writer, key string, db int) e
 		return err
 	}
 	fmt.Fprintf(w, "Changes of %q, each with the position just before it (restorable times: %s):\n", key, extent(t.Ranges()))
-	if err := check.FindKey(ctx, t, key, db, w); err != nil {
+	if err := t.FindKey(ctx, key, db, w); err != nil {
 		return fmt.Errorf("the list may be incomplete: %w", err)
 	}
 	return nil
@@ -87,7 +87,7 @@ func (m *Moment) Describe(w io.Writer) {
 		fmt.Fprintf(w, ", last written at %s", stamp(m.Time))
 	}
 	fmt.Fprintln(w, ".")
-	if b := branchOf(m.timeline); b.Copy && m.target.Position == "" {
+	if b := m.timeline.Branch(); b.Copy && m.target.Position == "" {
 		fmt.Fprintf(w, "Warning: The branch %s began on copied disks, and may be a clone's.\n", b.ID)
 	}
 	for _, warning := range m.Warnings {

@@ -1,13 +1,18 @@
 package backups
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
 )
+
+// errOlder is wrapped by the error for a source that has the master's history, but not enough of it.
+var errOlder = errors.New("may lack the server's last writes, so the state may be older than you mean")
 
 // proof compares a source with the running master of its group. Without it, last-flush could stand for a clone's
 // flush, or for that of last week in an old copy of the store.
@@ -23,7 +28,7 @@ func neededOffset(master resp.Info, target check.Target, now time.Time) uint64 {
 	switch {
 	case target.Position != "":
 		return 0
-	case master["holdfast_last_write_offset"] == "": // 0.2.0
+	case !reportsOffsets(master):
 		return uint64(master.Int("master_repl_offset"))
 	case target.LastFlush:
 		return uint64(master.Int("holdfast_last_flush_offset"))
@@ -33,22 +38,44 @@ func neededOffset(master resp.Info, target check.Target, now time.Time) uint64 {
 	return uint64(written)
 }
 
-// fault says how the source of m differs from the master, or returns "". older is true if it only lacks writes.
-// m has no position if the target could not be resolved.
-func (p proof) fault(t check.Timeline, m *Moment) (_ string, older bool) {
-	history, reach := check.Compare(t, p.target.Position, p.master), check.Compare(t, m.Position, p.master).Reach
-	atEnd := slices.ContainsFunc(t.Ranges(), func(r check.Range) bool { return r.End == m.Position })
+// reportsOffsets is false for a master of 0.2.0.
+func reportsOffsets(master resp.Info) bool { return master["holdfast_last_write_offset"] != "" }
+
+// noteUploaded takes note that the master has uploaded its writes. One of 0.2.0 does not say where they end, so
+// its own store passes if it reaches the master's term, as another machine's part of an unshared directory does not.
+func (p *proof) noteUploaded(source string) {
+	plain := func(url string) string { return strings.TrimSuffix(strings.TrimPrefix(url, "file://"), "/") }
+	if !reportsOffsets(p.master) && plain(source) == plain(p.master["holdfast_backup_url"]) {
+		p.needed = min(p.needed, uint64(max(0, p.master.Int("second_repl_offset"))))
+	}
+}
+
+// check says how t differs from the master, in words that follow "the source". position is that of the target, or
+// empty if it is not known.
+func (p *proof) check(t check.History, position string) error {
+	history, reach := t.Compare(p.target.Position, p.master), t.Compare(position, p.master).Reach
 	switch {
 	case !history.Own && history.Fork == 0:
-		return "has this group's id, but no history in common with the master that either remembers: it is a clone's, or an old copy", false
+		return errors.New("has this group's id, but no history in common with the master that either remembers: it is a clone's, or an old copy")
 	case !history.Own:
-		return fmt.Sprintf("has another history than the master after offset %d: that of a clone, or writes that the group has lost", history.Fork), false
-	case reach >= p.needed, !p.target.Time.IsZero() && !atEnd:
-		return "", false
+		return fmt.Errorf("has another history than the master after offset %d: that of a clone, or writes that the group has lost", history.Fork)
+	case reach >= p.needed, continuesAfter(t.Ranges(), p.target.Time, position):
+		return nil
 	}
 	cause := "it is an old copy, or has a gap"
-	if age := p.master.Int("holdfast_backup_age_seconds"); age > 0 && m.Files == "" && uint64(p.master.Int("holdfast_uploaded_offset")) < p.needed {
-		cause = fmt.Sprintf("the master has not uploaded those of the last %v; holdfast backup now does, or says why not", time.Duration(age)*time.Second)
+	if age := p.master.Int("holdfast_backup_age_seconds"); age > 0 && uint64(p.master.Int("holdfast_uploaded_offset")) < p.needed {
+		cause += fmt.Sprintf(", or lacks the last %v, which the master has not uploaded (see holdfast backup now)", time.Duration(age)*time.Second)
 	}
-	return fmt.Sprintf("may lack the server's last writes, so the state may be older than you mean. It reaches offset %d, and this target needs %d: %s", reach, p.needed, cause), true
+	return fmt.Errorf("%w. It reaches offset %d, and this target needs %d: %s", errOlder, reach, p.needed, cause)
+}
+
+// continuesAfter reports whether a source has a part of the stream after a time, so that nothing later matters. Only
+// the time's position proves that, because a range may end with the time at which its files were copied.
+func continuesAfter(ranges []check.Range, at time.Time, position string) bool {
+	if at.IsZero() {
+		return false
+	} else if position == "" {
+		return slices.ContainsFunc(surviving(ranges), func(r check.Range) bool { return at.Before(r.To) })
+	}
+	return !slices.ContainsFunc(ranges, func(r check.Range) bool { return r.End == position })
 }

@@ -1,9 +1,10 @@
 package backups
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,59 +29,66 @@ type Server struct {
 // which FindFor waits if uploads are missing.
 func (s *Source) FindFor(ctx context.Context, server Server, target check.Target, now time.Time) (*Moment, error) {
 	t, err := s.only(server.Info)
-	if err != nil {
+	namesSnapshot := s.live && strings.HasSuffix(s.Name, ".rdb") && target == check.Target{} // which is meant to be old
+	switch {
+	case err != nil:
 		return nil, err
-	} else if !isOwn(t, server.Info) || s.live && strings.HasSuffix(s.Name, ".rdb") { // a snapshot is meant to be old
+	case server.Info["loading"] == "1":
+		return nil, errors.New("the server is loading its data, and cannot be compared with the source: try again later")
+	case namesSnapshot || !s.isOwn(t, server.Info):
 		return s.find(ctx, t, target, now)
 	}
-	p := proof{target, server.Info, neededOffset(server.Info, target, now)}
-	ranges := surviving(t.Ranges())
-	covered := target.Position != "" || !target.Time.IsZero() && len(ranges) > 0 && !target.Time.After(ranges[len(ranges)-1].To)
-	if o := check.Compare(t, "", p.master); !o.Own || !covered && o.Reach < p.needed {
-		if t, err = s.catchUp(ctx, server, &p, now); err != nil {
+	p := &proof{target, server.Info, neededOffset(server.Info, target, now)}
+	if p.check(t, "") != nil {
+		if t, err = s.catchUp(ctx, server, p, now); err != nil {
 			return nil, err
 		}
 	}
 	m, err := s.find(ctx, t, target, now)
-	switch fault, older := p.fault(t, m); {
-	case fault == "":
-	case err != nil:
-		err = fmt.Errorf("%w. The source %s", err, fault)
-	case server.Force, older && !server.Replace && !target.LastFlush:
-		m.Warnings = append(m.Warnings, "The source "+fault+".")
+	if err != nil {
+		if fault := p.check(t, ""); fault != nil {
+			err = fmt.Errorf("%w. The source %w", err, fault)
+		}
+		return nil, err
+	}
+	switch fault := p.check(t, m.Position); {
+	case fault == nil:
+	case server.Force, errors.Is(fault, errOlder) && !server.Replace && !target.LastFlush:
+		m.Warnings = append(m.Warnings, fmt.Sprintf("The source %v.", fault))
 	default:
 		m.Describe(s.Progress)
-		err = fmt.Errorf("the source %s. Give the group's current backup-url or the directory of a running node, or confirm this state with --force", fault)
+		return nil, fmt.Errorf("the source %w. Give the group's current backup-url or the directory of a running node, or confirm this state with --force", fault)
 	}
-	return m, err
+	return m, nil
 }
 
-// isOwn reports whether t belongs to the group of the server with the given INFO. Without a group, only the
-// replication IDs tell.
-func isOwn(t check.Timeline, server resp.Info) bool {
-	if group := server["holdfast_group"]; group != "" {
-		return group == t.Group()
+// isOwn reports whether t belongs to the group of the server with the given INFO. The data's lineage stands for the
+// group of a node that has none, and for that of files that were copied without the rest of their directory.
+func (s *Source) isOwn(t check.History, server resp.Info) bool {
+	group, lineage := server["holdfast_group"], server["holdfast_lineage"]
+	if group == "" && lineage == "" { // Redis, or a node of 0.2.0
+		return server["holdfast_role"] != "" && t.Compare("", server).Fork > 0
 	}
-	return server["holdfast_role"] != "" && check.Compare(t, "", server).Related
+	return t.Group() == cmp.Or(group, lineage) || s.live && t.Group() == lineage
 }
 
-// catchUp waits until the master has uploaded what p needs, and opens the source again. It updates p.master, since a
-// failover may have begun another term.
-func (s *Source) catchUp(ctx context.Context, server Server, p *proof, began time.Time) (_ check.Timeline, err error) {
+// catchUp waits until the master has uploaded its writes from before a time, and opens the source again. It updates
+// p.master, since a failover may have begun another term.
+func (s *Source) catchUp(ctx context.Context, server Server, p *proof, began time.Time) (_ check.History, err error) {
 	fmt.Fprintln(s.Progress, "Waiting for the master's last writes to reach the source")
-	for end, done := time.Now().Add(uploadPatience), false; !done; {
+	for end := time.Now().Add(uploadPatience); time.Now().Before(end); {
 		poll.Sleep(ctx, 250*time.Millisecond)
-		asked := time.Now()
+		waited := time.Since(began)
 		if p.master, err = server.Ask(ctx); err != nil {
 			return nil, err
 		}
-		url, uploaded := p.master["holdfast_backup_url"], hasUploaded(p.master, asked.Sub(began))
-		if uploaded && p.master["holdfast_uploaded_offset"] == "" && slices.Contains([]string{s.Name, "file://" + s.Name}, url) {
-			p.needed = 0 // a master of 0.2.0 can only vouch for its own store
+		if s.live || p.master["holdfast_backup_url"] == "" { // the pause was enough for a replica
+			break
+		} else if hasUploaded(p.master, waited) {
+			p.noteUploaded(s.Name)
+			break
 		}
-		done = s.live || url == "" || uploaded || asked.After(end)
 	}
-	s.Close()
 	if err := s.Open(ctx); err != nil {
 		return nil, err
 	}

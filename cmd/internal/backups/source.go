@@ -29,12 +29,13 @@ type Source struct {
 	Quick       bool      // Verify downloads no data from a store
 	Progress    io.Writer // receives a line every few seconds
 
-	groups []check.Timeline
+	groups []check.History
 	live   bool // a node may replace the files, and with them a position
 }
 
 // Open reads the listing of the source, or reads it again.
 func (s *Source) Open(ctx context.Context) (err error) {
+	s.Close()
 	progress := restore.NewProgress(s.Progress, "Finding what can be restored", 0)
 	defer progress.End()
 	if err := poll.Connect(ctx, func() error {
@@ -43,9 +44,9 @@ func (s *Source) Open(ctx context.Context) (err error) {
 	}); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.Timeline) bool {
-		b := branchOf(t)
-		return !strings.HasPrefix(t.Group(), s.Group) || !strings.HasPrefix(b.ID, s.Branch) || b.State == "dismissed" && s.Branch == "" && !s.AllBranches
+	chosen := slices.DeleteFunc(slices.Clone(s.groups), func(t check.History) bool {
+		b := t.Branch()
+		return !strings.HasPrefix(t.Group(), s.Group) || !strings.HasPrefix(b.ID, s.Branch) || b.State == check.BranchDismissed && s.Branch == "" && !s.AllBranches
 	})
 	if len(chosen) == 0 && (s.Branch != "" || s.Group == "") {
 		return fmt.Errorf("%s has no branch %s. It has:%s", s.Name, cmp.Or(s.Branch, "that is not dismissed"), s.choices(nil))
@@ -71,12 +72,12 @@ func (s *Source) Close() {
 
 // only returns the one group of the source. It does not guess: after a rebuild, the newest group is the empty one.
 // server is the INFO of the server to restore into, or nil. Of several branches, it gets its own.
-func (s *Source) only(server resp.Info) (check.Timeline, error) {
-	groups := slices.CompactFunc(slices.Clone(s.groups), func(a, b check.Timeline) bool { return a.Group() == b.Group() })
+func (s *Source) only(server resp.Info) (check.History, error) {
+	groups := slices.CompactFunc(slices.Clone(s.groups), func(a, b check.History) bool { return a.Group() == b.Group() })
 	if len(groups) > 1 {
 		return nil, fmt.Errorf("%s holds %d groups. Which one should be restored? Add one of:%s", s.Name, len(groups), s.choices(server))
 	}
-	if i := slices.IndexFunc(s.groups, func(t check.Timeline) bool { return check.Compare(t, "", server).Own }); i >= 0 {
+	if i := slices.IndexFunc(s.groups, func(t check.History) bool { return t.Compare("", server).Own }); i >= 0 {
 		return s.groups[i], nil
 	} else if len(s.groups) > 1 && !s.AllBranches {
 		return nil, fmt.Errorf("the group has two writers, as when a clone uses its backup-url. Which branch should be restored? Add one of:%s", s.choices(server))
@@ -88,12 +89,12 @@ func (s *Source) only(server resp.Info) (check.Timeline, error) {
 func (s *Source) choices(server resp.Info) string {
 	var b strings.Builder
 	for _, t := range s.groups {
-		if branch := branchOf(t); branch.State != "" {
+		if branch := t.Branch(); branch.State != "" {
 			fmt.Fprintf(&b, "\n  --branch %s  (group %s: %s)", branch.ID, t.Group(), s.summary(t))
 			continue
 		}
 		fmt.Fprintf(&b, "\n  --group %s  (%s)", t.Group(), s.summary(t))
-		if isOwn(t, server) {
+		if s.isOwn(t, server) {
 			b.WriteString(": the group that you restore into")
 		}
 	}

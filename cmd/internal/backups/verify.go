@@ -17,7 +17,7 @@ func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, 
 	var faults []error
 	for _, t := range s.groups {
 		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
-		if b := branchOf(t); b.State == "contested" {
+		if b := t.Branch(); b.State == check.BranchContested {
 			faults = append(faults, fmt.Errorf("group %s has two writers. If the branch %s is a clone's, run: holdfast backup dismiss '%s' %[2]s", t.Group(), b.ID, s.Name))
 		}
 		if err := ctx.Err(); err != nil {
@@ -27,8 +27,8 @@ func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, 
 	return errors.Join(faults...)
 }
 
-func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.Timeline) error {
-	if stored, ok := t.(interface{ VerifyListing(context.Context) error }); ok && s.Quick {
+func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.History) error {
+	if stored, ok := t.(check.StoredHistory); ok && s.Quick {
 		s.printGroup(w, t)
 		return stored.VerifyListing(ctx)
 	}
@@ -52,7 +52,7 @@ func (s *Source) verifyGroup(ctx context.Context, w io.Writer, t check.Timeline)
 	return errors.Join(append(faults, err)...)
 }
 
-func (s *Source) checkAge(t check.Timeline, maxAge time.Duration, now time.Time) error {
+func (s *Source) checkAge(t check.History, maxAge time.Duration, now time.Time) error {
 	ranges, advice := surviving(t.Ranges()), "ask holdfast status why the master uploads nothing"
 	if maxAge == 0 || len(ranges) == 0 || now.Sub(ranges[len(ranges)-1].To) <= maxAge { // without a range, verifyGroup fails
 		return nil
