@@ -45,19 +45,24 @@ func (v *inventory) describe(id string) Branch {
 //  2. They have two if a master of one has seen a term of the other appear. This needs no clock.
 //  3. They have two if each has grown after the other began.
 func (v *inventory) rivals(a, b string) bool {
-	ours, theirs, seen := v.beyond(a, b), v.beyond(b, a), false
-	if !slices.Contains(ours, a) || !slices.Contains(theirs, b) {
+	ours, theirs := v.beyond(a, b), v.beyond(b, a)
+	failover := slices.ContainsFunc(ours, func(id string) bool { return v.akin(id, theirs) })
+	if failover || !slices.Contains(ours, a) || !slices.Contains(theirs, b) {
 		return false
 	}
-	for _, id := range ours {
-		if slices.ContainsFunc(theirs, func(other string) bool { return v.kin.root(id) == v.kin.root(other) }) {
-			return false
-		}
-		seen = seen || slices.ContainsFunc(v.markers, func(m Marker) bool {
-			return m.id == id && slices.Contains(theirs, m.other) || m.other == id && slices.Contains(theirs, m.id)
-		})
-	}
-	return seen || v.outlasts(a, theirs) && v.outlasts(b, ours)
+	return v.met(ours, theirs) || v.met(theirs, ours) || v.outlasts(a, theirs) && v.outlasts(b, ours)
+}
+
+// akin reports whether only failovers separate a term from one of some others.
+func (v *inventory) akin(id string, others []string) bool {
+	return slices.ContainsFunc(others, func(other string) bool { return v.kin.root(id) == v.kin.root(other) })
+}
+
+// met reports whether one of some masters has seen one of some other terms appear.
+func (v *inventory) met(masters, others []string) bool {
+	return slices.ContainsFunc(v.markers, func(m Marker) bool {
+		return m.kind == met && slices.Contains(masters, m.id) && slices.Contains(others, m.other)
+	})
 }
 
 // beyond returns the terms that have objects on id's side of its fork with other.
@@ -115,20 +120,17 @@ func (v *inventory) seenBy(id string) *inventory {
 	return &next
 }
 
-// Terms returns the terms that have objects, and are not dismissed.
-func (c *Catalog) Terms() []Term {
-	return slices.DeleteFunc(slices.Clone(c.view.terms), func(t Term) bool { return c.view.marked(t.ID, Dismissed) })
-}
+// HasTerm reports whether the master with a replication id has stored an object.
+func (c *Catalog) HasTerm(id string) bool { return c.view.last[id] != nil }
 
-// Meetings returns the markers with which the master id says that it has seen strangers appear. known are the terms of
-// its last listing.
-func (c *Catalog) Meetings(id string, known []Term) (markers []Marker) {
-	for _, t := range c.Terms() {
-		if !slices.Contains(known, t) && c.view.kin.root(t.ID) != c.view.kin.root(id) {
-			markers = append(markers, Marker{kind: met, id: id, other: t.ID})
+// Strangers returns the terms that may be another writer's, for a process that has seen the given masters alive.
+func (c *Catalog) Strangers(seen []string) (ids []string) {
+	for _, t := range c.view.terms {
+		if !c.view.akin(t.ID, seen) && !c.view.marked(t.ID, Dismissed) {
+			ids = append(ids, t.ID)
 		}
 	}
-	return markers
+	return ids
 }
 
 // Lacks reports whether an entry of the group's directory is a term or marker that c does not have. A directory can
@@ -136,5 +138,5 @@ func (c *Catalog) Meetings(id string, known []Term) (markers []Marker) {
 func (c *Catalog) Lacks(entry string) bool {
 	t, isTerm := parseTerm(c.group, strings.TrimSuffix(entry, "/"))
 	m, isMarker := parseMarker(c.group + "/" + entry)
-	return isTerm && c.view.last[t.ID] == nil || isMarker && !slices.Contains(c.view.markers, m)
+	return isTerm && !c.HasTerm(t.ID) || isMarker && !slices.Contains(c.view.markers, m)
 }

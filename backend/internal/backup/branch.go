@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -9,98 +10,97 @@ import (
 	"holdfast/backend/internal/engine"
 )
 
-// branchWatch follows the state of a term's branch (rule 8). The engine lock guards all but entries.
+// branchWatch follows the state of a term's branch (rule 8). The engine lock guards it.
 type branchWatch struct {
-	state   string         // as in archive.Branch
-	notice  error          // what that means, and what to do; nil without a state
-	known   []archive.Term // those that preceded the term, or have been answered
-	entries []string       // of the group's directory, at the last review
-	unsure  bool           // a known term may belong to an idle master, which answers only after its next check
-	owed    bool           // a pruning was put off
+	archive.Branch
+	known  []string  // the strangers that preceded the term, or have been answered
+	unsure time.Time // since when it waits for an answer from the former, which may be alive; or zero
 }
 
 // begin takes a term's first listing. A master on a copied disk says so before it stores anything else.
 func (w *branchWatch) begin(t *term, c *archive.Catalog) error {
+	var o origin
+	t.locked(func() { o = t.origin })
+	strangers := c.Strangers(o.seen)
 	var copied bool
 	t.locked(func() {
-		w.known = c.Terms()
-		w.unsure = slices.ContainsFunc(w.known, func(k archive.Term) bool { return !t.origin.saw(k) })
-		copied = t.origin.copyFile != "" && t.Role.Managed && w.unsure && !slices.ContainsFunc(w.known, t.origin.saw)
+		if len(strangers) > 0 {
+			w.known, w.unsure = strangers, time.Now()
+			copied = o.copyFile != "" && t.Role.Managed && !slices.ContainsFunc(o.seen, c.HasTerm)
+		}
 	})
-	if copied && !c.BranchOf(t.history).Copy {
-		return w.update(t, c, archive.CopyMarker(t.dir.ID, t.history.Second))
-	}
-	return w.update(t, c)
+	return w.update(t, c, c.Introduction(t.history, copied))
 }
 
-// review lists the group if its directory has changed, and answers the terms that have appeared.
-func (w *branchWatch) review(t *term, entries []string) error {
-	if slices.Equal(entries, w.entries) {
-		return nil
+// review answers the strangers that have appeared. settled says that there were none, so that c is still valid.
+func (w *branchWatch) review(t *term, c *archive.Catalog) (settled bool, err error) {
+	var appeared []string
+	t.locked(func() {
+		appeared = slices.DeleteFunc(c.Strangers(t.origin.seen), func(id string) bool { return slices.Contains(w.known, id) })
+	})
+	if len(appeared) == 0 || !proveAlive(t) {
+		return len(appeared) == 0, w.update(t, c, nil)
 	}
-	c, err := t.list()
-	if err != nil {
-		return err
+	if err := w.update(t, c, archive.Meetings(t.dir.ID, appeared)); err != nil {
+		return false, err
 	}
-	markers := c.Meetings(t.dir.ID, w.known)
-	if len(markers) > 0 && !proveAlive(t) {
-		return w.update(t, c)
-	}
-	if err = w.update(t, c, markers...); err == nil {
-		t.locked(func() { w.known, w.entries = c.Terms(), slices.DeleteFunc(entries, c.Lacks) })
-	}
-	return err
+	t.locked(func() { w.known = append(w.known, appeared...) })
+	return false, nil
 }
 
 // proveAlive stores a new record, which gives even an idle master a branch of its own. A replaced master gets no
 // acknowledgement for it.
 func proveAlive(t *term) (stored bool) {
 	var goal uint64
-	t.locked(func() {
-		if t.chain != nil && !t.ended && t.mayAppend() {
-			t.Unit.Record(func() bool { t.Stream.Stamps().Stamp(); return true })
-			goal, t.chain.goal = t.Stream.Offset(), t.Stream.Offset()
-			t.Publish()
-		}
-	})
-	for end := time.Now().Add(longestRecheck); goal > 0 && !stored && time.Now().Before(end) && engine.Sleep(t.ctx, confirmPoll) == nil; {
+	t.locked(func() { goal = t.forceSegment() })
+	ctx, cancel := context.WithTimeout(t.ctx, longestRecheck)
+	defer cancel()
+	for goal > 0 && !stored && engine.Sleep(ctx, confirmPoll) == nil {
 		t.locked(func() { stored = t.chain != nil && t.chain.reaches(goal) })
 	}
 	return stored
 }
 
 // update stores markers, and adopts the resulting state.
-func (w *branchWatch) update(t *term, c *archive.Catalog, markers ...archive.Marker) (err error) {
+func (w *branchWatch) update(t *term, c *archive.Catalog, markers []archive.Marker) error {
 	if len(markers) > 0 {
-		if err = t.request(func() error { return c.Mark(t.ctx, markers...) }); err != nil {
-			return err
-		} else if c, err = t.list(); err != nil {
+		err := t.request(func() error { return c.Mark(t.ctx, markers...) })
+		if err == nil {
+			c, err = t.list()
+		}
+		if err != nil {
 			return err
 		}
 	}
 	b := c.BranchOf(t.history)
 	t.locked(func() {
-		if w.notice = explain(b, t.stats.URL); w.notice != nil && b.State != w.state {
-			t.Log.Warn("The backup needs a decision: " + w.notice.Error())
-			w.unsure = false // the operator decides
+		if b.State != "" && b.State != w.State {
+			t.Log.Warn("The backup needs a decision: " + explain(b, t.stats.URL).Error())
+			w.unsure = time.Time{} // the operator decides
 		}
-		if w.state = b.State; w.state == archive.Dismissed && !t.ended {
+		w.Branch = b
+		if b.State == archive.Dismissed && !t.ended {
 			t.dropChain()
 		}
 	})
 	return nil
 }
 
-// mayPrune reports whether the term counts as the only writer.
+// mayPrune reports whether the term counts as the only writer. An idle master answers it only after its next check.
 func (w *branchWatch) mayPrune(t *term) bool {
-	return w.state == "" && (!w.unsure || time.Since(t.began) > (idleIntervals+busyIntervals)*t.Config().BackupInterval)
+	intervals := time.Duration(idleIntervals + busyIntervals)
+	if t.stats.LastUpload.Before(t.began) { // no master can answer a term of which a full store has taken nothing
+		intervals = busyIntervals
+	}
+	return w.State == "" && time.Since(w.unsure) > intervals*t.Config().BackupInterval
 }
 
+// explain says what the state of a branch means, and what to do. It returns nil if there is none.
 func explain(b archive.Branch, url string) error {
 	switch b.State {
 	case archive.Contested:
-		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s; if it is the real one, "+
-			"run: holdfast backup dismiss '%s' %s", b.ID, url, append(b.Others, "OTHER-BRANCH")[0])
+		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s, and others write %v. "+
+			"For the clone's, run: holdfast backup dismiss '%s' BRANCH", b.ID, b.Others, url)
 	case archive.Copied:
 		return fmt.Errorf("this group began on copied disks, so nothing is pruned. If it is a clone, dismiss its branch; if it replaces "+
 			"the original, run: holdfast backup keep '%s' %s", url, b.ID)

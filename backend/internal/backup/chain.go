@@ -34,7 +34,6 @@ func (t *term) attach() error {
 	if err != nil {
 		return err
 	}
-	t.listed, t.listCost = time.Now(), catalog.Requests()
 	var offset uint64
 	t.locked(func() {
 		if offset = t.limit; !t.ended {
@@ -51,7 +50,7 @@ func (t *term) attach() error {
 func (t *term) continueAt(c archive.Continuation, found, empty bool) {
 	t.attached = true
 	switch stamps := t.Stream.Stamps(); {
-	case t.streamReplaced(), t.branch.state == archive.Dismissed:
+	case t.streamReplaced(), t.branch.State == archive.Dismissed:
 	case !found && empty && !t.unprotected.IsZero(): // the stream knows of no backup either
 		t.dropChain()
 	case !found:
@@ -81,6 +80,26 @@ func (t *term) checkChain() {
 	default:
 		t.dropChain()
 	}
+}
+
+// forceSegment causes a segment even without a write. It returns the offset that the chain will reach, or 0.
+func (t *term) forceSegment() uint64 {
+	if t.chain == nil || t.ended || !t.mayAppend() {
+		return 0
+	}
+	t.Unit.Record(func() bool { t.Stream.Stamps().Stamp(); return true })
+	t.chain.goal = t.Stream.Offset()
+	t.Publish()
+	return t.chain.goal
+}
+
+// noteLoss counts a gap for an object of c, unless a newer snapshot has made it needless. It takes the engine lock.
+func (t *term) noteLoss(c chain, object string) {
+	t.locked(func() {
+		if t.chain != nil && t.chain.snapshot == c.snapshot {
+			t.countGap(object + " is missing or unreadable; no lifecycle rule may delete objects or move them to cold storage")
+		}
+	})
 }
 
 func (t *term) countGap(why string) {

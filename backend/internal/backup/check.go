@@ -1,9 +1,7 @@
 package backup
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -11,7 +9,6 @@ import (
 
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/role"
 )
 
@@ -34,11 +31,11 @@ type storeCheck struct {
 
 // expectation is what a node should find in the store. When it changes, a check is due.
 type expectation struct {
-	dir     archive.Term  // of the master
-	term    *term         // nil unless this node is that master, and has listed the store
-	pruneBy time.Duration // backup-retention while its uploads or deletions fail, as in a full store, or a pruning is owed; otherwise 0
-	someDir bool          // the stream tells a replica that the group has a backup
-	thisDir bool          // and that this master has added to it
+	dir     archive.Term // of the master
+	term    *term        // nil unless this node is that master, and has listed the store
+	pruning pruning      // that is due in that term
+	someDir bool         // the stream tells a replica that the group has a backup
+	thisDir bool         // and that this master has added to it
 }
 
 func expectationOf(u *Uploader) expectation {
@@ -46,10 +43,7 @@ func expectationOf(u *Uploader) expectation {
 	if u.Role.Kind != role.Master {
 		e.someDir, e.thisDir = uploaded > 0, uploaded > max(h.Second, h.Epochs[len(h.Epochs)-1].Start)
 	} else if u.hasTerm() && u.term.attached {
-		e.term = u.term
-		if u.term.err() != nil || u.term.snapshots.pruneErr != nil || u.term.branch.owed && u.term.branch.mayPrune(u.term) {
-			e.pruneBy = u.Config().BackupRetention
-		}
+		e.term, e.pruning = u.term, u.term.pruner.next(u.term)
 	}
 	return e
 }
@@ -75,7 +69,7 @@ func (k *storeCheck) begin(u *Uploader) bool {
 	case k.failures > 0:
 		return since >= min(time.Duration(k.failures)*time.Second, longestRecheck, interval)
 	default:
-		return since >= idleIntervals*interval || since >= busyIntervals*interval && (u.stats.LastUpload.After(k.at) || e.pruneBy > 0)
+		return since >= idleIntervals*interval || since >= busyIntervals*interval && (u.stats.LastUpload.After(k.at) || e.pruning.due())
 	}
 }
 
@@ -95,7 +89,7 @@ func (k *storeCheck) look(ctx context.Context, u *Uploader) error {
 	case err != nil:
 		return err
 	case e.term != nil:
-		return cmp.Or(e.term.branch.review(e.term, entries), e.term.audit(e.pruneBy, errors.Is(k.err, objectstore.ErrUnreadable)))
+		return e.term.survey.run(e.term, entries, e.pruning)
 	case e.someDir && len(entries) == 0, e.thisDir && !found:
 		return fmt.Errorf("it does not see the master's objects in %s; all machines must reach the same store, so share a directory and mount it on each", e.dir.Dir())
 	}
@@ -104,7 +98,8 @@ func (k *storeCheck) look(ctx context.Context, u *Uploader) error {
 
 func (k *storeCheck) note(u *Uploader, err error) {
 	k.at, k.err = time.Now(), err
-	if k.failures++; err == nil {
+	k.failures++
+	if err == nil {
 		k.failures = 0
 	} else if k.failures == 2 && !u.Tasks.Canceled() {
 		u.Log.Warn("The check of the backup's store fails, and is repeated", "url", u.stats.URL, "err", err)

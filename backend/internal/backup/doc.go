@@ -2,8 +2,8 @@
 // stream in between. Package archive defines the objects and restores them.
 //
 // An Uploader begins a term whenever its node begins to serve as a master. The term lists the group's objects
-// once, to find where the backup ends. Two goroutines then work side by side: one uploads the stream from
-// there in segments, and one takes snapshots and deletes old objects. The rules:
+// to find where the backup ends. Two goroutines then work side by side: one uploads the stream from
+// there in segments, and one takes snapshots. A third checks the store, and deletes old objects. The rules:
 //
 //  1. A master uploads only what is confirmed (Deps.Confirmed). Every later master has the same bytes, so a
 //     replaced master that still uploads does no harm, and no lock is needed.

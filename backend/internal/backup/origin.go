@@ -32,8 +32,6 @@ func (o *origin) load(dir string) error {
 	return nil
 }
 
-func (o *origin) saw(t archive.Term) bool { return slices.Contains(o.seen, t.ID) }
-
 // NoteMaster is called when the node begins to replicate, or to lead. A replica without a group does not count: if
 // it is promoted, nothing ends its master. The engine lock is held.
 func (u *Uploader) NoteMaster(self bool) {
@@ -46,7 +44,7 @@ func (u *Uploader) NoteMaster(self bool) {
 func (u *Uploader) forgetCopy(master archive.Term) {
 	var file string
 	u.locked(func() {
-		if u.origin.saw(master) {
+		if slices.Contains(u.origin.seen, master.ID) {
 			file, u.origin.copyFile = u.origin.copyFile, ""
 		}
 	})

@@ -5,51 +5,56 @@ import (
 
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/objectstore"
-	"holdfast/conf"
 )
 
-// prune deletes the expired objects (rule 6). It follows each snapshot, and audit repeats it if necessary.
-func (t *term) prune() {
-	var leaving bool
-	if t.locked(func() { leaving = t.isLeaving() }); leaving {
-		return
-	}
-	if err := t.deleteExpired(t.Config()); t.ctx.Err() == nil {
-		t.locked(func() { t.notePruned(err) })
-	}
+// pruner deletes a term's expired objects (rule 6). The engine lock guards it.
+type pruner struct {
+	snapshot uint64 // of the last pruning
+	err      error
 }
 
-func (t *term) deleteExpired(cfg *conf.NodeConfig) error {
-	if cfg.BackupRetention == 0 {
-		return nil
+// pruning is an occasion to prune. The zero value is none.
+type pruning struct {
+	snapshot  uint64 // the offset of the newest one that the term has stored
+	retention time.Duration
+}
+
+func (p pruning) due() bool { return p.retention > 0 }
+
+// next returns the pruning that is due: after a snapshot, and while uploads or deletions fail, as in a full store.
+func (r *pruner) next(t *term) pruning {
+	wanted := t.snapshots.offset != r.snapshot || t.err() != nil || r.err != nil
+	if !wanted || t.isLeaving() || !t.branch.mayPrune(t) {
+		return pruning{}
 	}
-	catalog, err := t.list()
-	if err != nil {
-		return err
-	}
-	keep := archive.Retention{Period: cfg.BackupRetention, SnapshotInterval: cfg.BackupSnapshotInterval, Now: time.Now(), History: t.history}
-	t.locked(func() { keep.Idle = min(time.Since(t.stats.LastUpload), time.Since(t.began)) })
-	if _, isDir := t.store.(objectstore.Dir); isDir { // its clock may be the node's own, so a count protects against a wrong one
-		keep.Snapshots = int((cfg.BackupRetention-keep.Idle.Truncate(cfg.BackupSnapshotInterval))/cfg.BackupSnapshotInterval) + 1
-	}
-	names := catalog.Expired(keep)
+	return pruning{t.snapshots.offset, t.Config().BackupRetention}
+}
+
+func (r *pruner) prune(t *term, c *archive.Catalog, p pruning) {
+	interval := t.Config().BackupSnapshotInterval
+	keep := archive.Retention{Period: p.retention, SnapshotInterval: interval, Now: time.Now(), History: t.history}
 	t.locked(func() {
-		if t.branch.owed = !t.branch.mayPrune(t) || len(catalog.Meetings(t.dir.ID, t.branch.known)) > 0; t.branch.owed {
-			names = nil
+		keep.Idle = min(time.Since(t.stats.LastUpload), time.Since(t.began))
+		if _, isDir := t.store.(objectstore.Dir); isDir { // its clock may be the node's own, so a count protects against a wrong one
+			missed := min(time.Since(t.snapshots.taken), time.Since(t.began)) / interval
+			keep.Snapshots = int(p.retention/interval-missed) + 1
 		}
 	})
-	if len(names) == 0 {
-		return nil
+	var err error
+	if names := c.Expired(keep); len(names) > 0 {
+		err = t.request(func() error { return c.Prune(t.ctx, names) })
 	}
-	return t.request(func() error { return catalog.Prune(t.ctx, names) })
+	if t.ctx.Err() == nil {
+		t.locked(func() { r.note(t, p, err) })
+	}
 }
 
-func (t *term) notePruned(err error) {
+func (r *pruner) note(t *term, p pruning, err error) {
 	if err != nil {
 		t.stats.Failures++
 	}
-	if err != nil && t.snapshots.pruneErr == nil {
+	if err != nil && r.err == nil {
 		t.Log.Warn("Cannot delete expired objects of the backup, which continues: allow deletion, or set backup-retention to 0", "url", t.stats.URL, "err", err)
 	}
-	t.snapshots.pruneErr = err
+	r.snapshot, r.err = p.snapshot, err
 }

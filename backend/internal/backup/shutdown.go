@@ -50,7 +50,7 @@ func (t *term) finish(ctx context.Context) {
 // outstanding reports whether the store lacks confirmed writes, and whether it lacks a segment of this term. Without
 // that segment, a node that restarts from a snapshot cannot tell how its history relates to the backup's.
 func (t *term) outstanding() (writes, segment bool) {
-	if t.streamReplaced() || t.branch.state == archive.Dismissed {
+	if t.streamReplaced() || t.branch.State == archive.Dismissed {
 		return false, false
 	}
 	stored := t.stored()

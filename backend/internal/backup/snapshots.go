@@ -28,7 +28,6 @@ type snapshotState struct {
 	yielded   bool               // the last snapshot was abandoned for a full resync
 	newKeys   bool               // a snapshot is due, so that the present keys alone restore the latest state
 	err       error
-	pruneErr  error
 }
 
 // inherit continues the schedule of the previous master. A snapshot from the future was labeled by a wrong clock,
@@ -89,8 +88,8 @@ func (t *term) takeSnapshots() {
 		case over:
 		case wait > 0:
 			t.wakeSnapshots.wait(t.ctx, min(wait, idlePoll))
-		case t.storeSnapshot():
-			t.prune()
+		default:
+			t.storeSnapshot()
 		}
 	}
 }
@@ -112,16 +111,15 @@ func (t *term) snapshotDueIn() time.Duration {
 
 // maySnapshot reports whether a snapshot may begin now. A stopping node takes one only if the backup has none.
 func (t *term) maySnapshot() bool {
-	return !t.ended && t.branch.state != archive.Dismissed && (t.mayAppend() || t.finishing && t.chain == nil && t.canBeginChain())
+	return !t.ended && t.branch.State != archive.Dismissed && (t.mayAppend() || t.finishing && t.chain == nil && t.canBeginChain())
 }
 
 // storeSnapshot takes a snapshot and uploads it (rule 5).
-func (t *term) storeSnapshot() (stored bool) {
+func (t *term) storeSnapshot() {
 	f := &snapshotFile{body: t.newSpool(0)}
 	defer f.body.close()
-	stored = t.write(f) && t.awaitSegments(f) && t.send(f)
+	stored := t.write(f) && t.awaitSegments(f) && t.send(f)
 	t.locked(func() { t.noteResult(f, stored) })
-	return stored
 }
 
 // write writes the data to the file.

@@ -33,10 +33,7 @@ type term struct {
 	cancel        context.CancelFunc
 	wakeSegments  signal
 	wakeSnapshots signal
-
-	listed   time.Time     // when attach, and later audit, last listed the group
-	listCost int           // how many requests that took
-	prunedBy time.Duration // the retention with which audit last pruned
+	survey        survey
 
 	// The engine lock guards the fields below.
 	ended       bool
@@ -50,6 +47,7 @@ type term struct {
 	segments  segmentState
 	snapshots snapshotState
 	branch    branchWatch
+	pruner    pruner
 }
 
 // newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
@@ -162,12 +160,15 @@ func (t *term) oldest() time.Time {
 func (t *term) err() error { return errors.Join(t.segments.err, t.snapshots.err) }
 
 func (t *term) describe(b *info.Backup) {
-	b.Oldest, b.LastSnapshot, b.Err, b.PruneErr = t.oldest(), t.snapshots.label, cmp.Or(t.err(), b.CheckErr), t.snapshots.pruneErr
+	b.Oldest, b.LastSnapshot, b.Err = t.oldest(), t.snapshots.label, cmp.Or(t.err(), b.CheckErr)
+	if t.Config().BackupRetention > 0 {
+		b.PruneErr = t.pruner.err
+	}
 	if b.Err == nil && !t.attached && time.Since(t.began) > slowListing {
 		b.Err = errors.New("the store has not answered the listing yet; check its load and the network")
 	}
 	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
-	b.BranchState, b.BranchNotice = t.branch.state, t.branch.notice
+	b.BranchState, b.BranchNotice = t.branch.State, explain(t.branch.Branch, b.URL)
 	switch {
 	case b.BranchState == archive.Dismissed:
 		b.State, b.Err = info.BackupFailing, b.BranchNotice
