@@ -113,7 +113,7 @@ type model struct {
 	uploaded   uint64
 	began      int64
 	seen       []string
-	known      []Term // at the last listing
+	known      []string // the strangers at the last listing
 }
 
 type modelWrite struct {
@@ -149,7 +149,7 @@ func (m *model) succeed(offset, epoch uint64) *model {
 
 // attach continues the backup as a new master does.
 func (m *model) attach() *model {
-	m.known = m.load().Terms()
+	m.known = m.strangers()
 	if c, ok := m.load().Continuation(m.history, m.end()); ok {
 		m.uploaded = c.End
 		m.tick()

@@ -33,10 +33,12 @@ type Retention struct {
 //     objects precede, and that leaves Retention.Snapshots. Without an anchor the branch keeps everything.
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
 //  4. Another branch expires when the master's anchor is newer than its end, and it has stored nothing for
-//     the retention period and two snapshot intervals. Until then it may belong to a replaced master, or one of 0.2.0.
+//     the retention period and two snapshot intervals. Until then it may belong to a writer that has not answered.
 //  5. If an undone branch needs a snapshot before its parent's anchor, the parent keeps everything after that
 //     snapshot. A hole would look like a lost object.
 //  6. Nothing expires while the master's Branch has a state: another history may be the real one.
+//  7. If nothing of the master's branch can be restored, the newest branch that can takes its place. The store
+//     may be too full for the master's first snapshot.
 //
 // Snapshots and empty segments come first, oldest first. So an interrupted deletion only shortens the ranges
 // from their beginning, and does not look like a loss to Verify.
@@ -46,13 +48,16 @@ func (c *Catalog) Expired(p Retention) []string {
 	}
 	v := c.view.withHistory(p.History)
 	branches := v.branches(p.History.ID)
+	if i := slices.IndexFunc(branches, func(b *branch) bool { return b.newest() != nil }); i > 0 {
+		branches = v.branches(branches[i].id)
+	}
 	newest := branches[0].newest()
 	if newest == nil {
 		return nil
 	}
 	e := expiry{p, max(lastOf(newest.snapshots).stored, branches[0].last().stored) + int64(p.Idle.Seconds())}
 	v = v.trusting(func(o *object) bool { return o.to < lastOf(newest.snapshots).to }) // a cold snapshot is an anchor too
-	return e.unneeded(v, e.needed(v, v.branches(p.History.ID)))
+	return e.unneeded(v, e.needed(v, v.branches(branches[0].id)))
 }
 
 // Prune deletes the objects that Expired has named. If some stay, as locked ones do, a marker tells Verify that the

@@ -30,8 +30,8 @@ type inventory struct {
 	kin     disjointSets       // of the masters that one process has seen alive
 	markers []Marker           // the oldest first
 
-	writers, dismissed []string // see findWriters
-	foreign            []string // see seenBy
+	writers, dismissed, original []string // see findWriters
+	foreign                      []string // see seenBy
 }
 
 func newInventory(ctx context.Context, store objectstore.Store, listed []objectstore.Object) (*inventory, error) {
@@ -42,6 +42,9 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 			v.objects[o.term.ID] = append(v.objects[o.term.ID], o)
 		} else if m, ok := parseMarker(l.Name); ok {
 			v.markers = append(v.markers, m)
+			if m.kind == follows {
+				v.links = append(v.links, link{m.id, m.other, m.fork})
+			}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.objects)) {

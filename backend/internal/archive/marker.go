@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"holdfast/backend/internal/repl"
 )
 
 // The states of a Branch. The first two are also kinds of markers.
@@ -12,6 +14,7 @@ const (
 	Copied    = "copied"    // it began on copied disks, and may be a clone's
 	Dismissed = "dismissed" // the operator has declared it a clone's
 	Contested = "contested" // the group has two writers
+	Original  = "original"  // the only writer is a copy of it
 )
 
 // The other kinds of markers.
@@ -19,6 +22,7 @@ const (
 	kept    = "kept"    // cancels the earlier markers for the same fork
 	expired = "expired" // the snapshots up to the Unix time fork have expired; see Prune
 	met     = "met"     // the master id was alive when the term other appeared
+	follows = "follows" // the master id, which stores nothing else, shares the stream of the dismissed term other up to fork
 )
 
 // Marker is an object beside the directories of the terms, so that one cheap request shows it. Its name is all that
@@ -40,8 +44,25 @@ func (m Marker) file() string {
 	return strings.TrimSuffix(fmt.Sprintf("%06d-%s-%s-%d-%s", m.serial, m.kind, m.id, m.fork, m.other), "-") + ".marker"
 }
 
-// CopyMarker says that a master, whose own stream begins at the offset fork, has started from a copied disk.
-func CopyMarker(id string, fork uint64) Marker { return Marker{kind: Copied, id: id, fork: fork} }
+// Introduction returns the markers that a new master stores first. copied says that it has started from a copied disk.
+func (c *Catalog) Introduction(h *repl.History, copied bool) (markers []Marker) {
+	v := c.view.withHistory(h)
+	if copied && !v.marked(h.ID, Copied) {
+		markers = append(markers, Marker{kind: Copied, id: h.ID, fork: h.Second})
+	}
+	for _, m := range v.covering(h.ID, Dismissed) { // its successor may remember no earlier master
+		markers = append(markers, Marker{kind: follows, id: h.ID, other: m.id, fork: v.lineage.shared(h.ID, m.id)})
+	}
+	return markers
+}
+
+// Meetings returns the markers with which the master id says that it has seen strangers appear.
+func Meetings(id string, strangers []string) (markers []Marker) {
+	for _, other := range strangers {
+		markers = append(markers, Marker{kind: met, id: id, other: other})
+	}
+	return markers
+}
 
 // Mark stores markers. They take effect with the next listing.
 func (c *Catalog) Mark(ctx context.Context, markers ...Marker) error {
@@ -73,9 +94,12 @@ func (v *inventory) marked(id, kind string) bool { return len(v.covering(id, kin
 // Dismiss declares c's branch a clone's, from where it leaves the other writers.
 func (c *Catalog) Dismiss(ctx context.Context) error {
 	b := c.Branch()
-	if b.State == "" {
+	switch b.State {
+	case "":
 		return fmt.Errorf("the branch %s is the group's only writer, and did not begin on copied disks; to end its backup, remove backup-url", b.ID)
-	} else if b.State == Dismissed {
+	case Original:
+		return fmt.Errorf("the branch %s has ended; if its copy replaces it, use holdfast backup keep for the copy", b.ID)
+	case Dismissed:
 		return nil
 	}
 	m := Marker{kind: Dismissed, id: b.ID}

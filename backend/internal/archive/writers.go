@@ -11,13 +11,19 @@ import (
 // Branch describes the history of one writer. A group has several if a clone of it uses the same store.
 type Branch struct {
 	ID     string   // the replication id of its newest master
-	State  string   // the first that applies of Dismissed, Contested and Copied, or empty
+	State  string   // the first that applies of Dismissed, Contested, Copied and Original, or empty
 	Copy   bool     // it began on copied disks
 	Others []string // the other writers; empty while the store has nothing of this master
 }
 
 // Branch returns the branch that a Catalog from Open restores.
-func (c *Catalog) Branch() Branch { return c.view.describe(c.view.terms[0].ID) }
+func (c *Catalog) Branch() Branch {
+	id := c.view.terms[0].ID
+	if slices.Contains(c.view.original, id) {
+		return Branch{ID: id, State: Original}
+	}
+	return c.view.describe(id)
+}
 
 // BranchOf returns the branch of the master with the history h.
 func (c *Catalog) BranchOf(h *repl.History) Branch { return c.view.withHistory(h).describe(h.ID) }
@@ -86,7 +92,8 @@ func (v *inventory) outlasts(id string, others []string) bool {
 	return last.time > began && last.time <= v.now+maxSkew && (copies || compareStored(last, first) > 0)
 }
 
-// findWriters notes the newest term of each writer, and of each dismissed branch.
+// findWriters notes the newest term of each writer, and of each dismissed branch. If the only writer is a copy, its
+// original may just be idle or stopped, and has a branch too.
 func (v *inventory) findWriters() {
 	var tips []string // the last terms of all other branches, the newest first
 	for _, b := range newView(v).all {
@@ -104,6 +111,12 @@ func (v *inventory) findWriters() {
 	}
 	if len(tips) > 0 && !slices.Contains(v.writers, tips[0]) {
 		v.writers = append(v.writers, tips[0])
+	}
+	if len(v.writers) == 1 && v.marked(tips[0], Copied) {
+		others := slices.DeleteFunc(slices.Clone(v.terms), func(t Term) bool { return v.marked(t.ID, Copied) || v.marked(t.ID, Dismissed) })
+		if len(others) > 0 {
+			v.original = []string{slices.MaxFunc(others, v.compareTerms).ID}
+		}
 	}
 }
 

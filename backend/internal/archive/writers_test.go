@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"holdfast/backend/internal/repl"
 )
 
 // promote is succeed on a replica that has followed m. succeed alone is a start from a disk.
@@ -16,14 +18,23 @@ func (m *model) promote(offset, epoch uint64) *model {
 
 // look is a master's periodic check of the store.
 func (m *model) look() {
-	c := m.load()
-	if markers := c.Meetings(m.history.ID, m.known); len(markers) > 0 {
+	appeared := slices.DeleteFunc(m.strangers(), func(id string) bool { return slices.Contains(m.known, id) })
+	if len(appeared) > 0 {
 		m.append("PING")
 		m.tick()
 		m.upload()
-		m.must(c.Mark(m.Context(), markers...))
+		m.must(m.load().Mark(m.Context(), Meetings(m.history.ID, appeared)...))
 	}
-	m.known = c.Terms()
+	m.known = append(m.known, appeared...)
+}
+
+func (m *model) strangers() []string {
+	return m.load().Strangers(append(slices.Clone(m.seen), m.history.ID))
+}
+
+func (m *model) introduce(copied bool) {
+	c := m.load()
+	m.must(c.Mark(m.Context(), c.Introduction(m.history, copied)...))
 }
 
 func (w *simulation) must(err error) {
@@ -41,7 +52,7 @@ func (m *model) branch(state string) *Catalog {
 	var found []Branch
 	for _, t := range all {
 		c := t.(*Catalog)
-		if found = append(found, c.Branch()); c.Branch().ID == m.history.ID && c.Branch().State == state && c.BranchOf(m.history).State == state {
+		if found = append(found, c.Branch()); c.Branch().ID == m.history.ID && c.Branch().State == state && (state == Original || c.BranchOf(m.history).State == state) {
 			m.expect(c, Target{}, m.data())
 			return c
 		}
@@ -136,10 +147,13 @@ func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
 		s.run(10)
 		original := s.model
 		s.model = s.succeed(s.end(), s.nextEpoch())
-		s.must(s.load().Mark(s.Context(), CopyMarker(s.history.ID, s.history.Second)))
+		s.introduce(true)
 		s.attach()
 		if s.run(15); s.prunes() {
 			s.Fatal("a copy prunes")
+		}
+		if original.branch(Original).Dismiss(s.Context()) == nil {
+			s.Fatal("the original can be dismissed, and its copy with it")
 		}
 		if s.IntN(2) == 0 {
 			s.must(s.branch(Copied).Dismiss(s.Context()))
@@ -153,4 +167,52 @@ func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
 		}
 		s.branch("")
 	})
+}
+
+func TestDismissalOutlastsTheClonesObjectsAndMemory(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	clone := m.succeed(m.end(), 2).attach()
+	m.look()
+	m.must(clone.branch(Contested).Dismiss(t.Context()))
+	m.now += day
+	if !m.prunes() || m.load().HasTerm(clone.history.ID) {
+		t.Fatal("the dismissed branch does not expire")
+	}
+	for epoch := range uint64(3) {
+		clone.history = repl.NewHistory(clone.history.ID, epoch+2, 0) // as after loading a snapshot
+		clone = clone.succeed(clone.end(), epoch+3)
+		clone.introduce(false)
+		if b := m.load().BranchOf(clone.history); b.State != Dismissed {
+			t.Fatalf("after %d restarts the clone is %+v", epoch+1, b)
+		}
+	}
+	m.branch("")
+}
+
+func TestMasterWithoutASnapshotPrunesTheHistoryBeforeIt(t *testing.T) {
+	old := newSimulation(t).newMaster(1)
+	for range 3 {
+		old.write(2)
+		old.snapshot()
+	}
+	old.write(2)
+	old.now += day
+	m := &model{simulation: old.simulation, group: old.group, history: repl.NewHistory(old.newID(), 2, 0)}
+	m.prune(Retention{Period: time.Hour, Idle: 24 * time.Hour})
+	old.expectRanges(old.load(), "7..8")
+	old.expect(old.load(), Target{}, old.data())
+}
+
+// Each start from a disk undoes a write, as in a crash loop without an append-only file.
+func TestManyUndoneBranchesHaveOneWriter(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	for epoch := range uint64(400) {
+		m.write(1)
+		saved := m.end()
+		m.write(1)
+		m = m.succeed(saved, epoch+2)
+		m.uploaded = saved
+	}
+	m.write(1)
+	m.branch("")
 }

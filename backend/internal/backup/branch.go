@@ -99,8 +99,12 @@ func (w *branchWatch) mayPrune(t *term) bool {
 func explain(b archive.Branch, url string) error {
 	switch b.State {
 	case archive.Contested:
-		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s, and others write %v. "+
-			"For the clone's, run: holdfast backup dismiss '%s' BRANCH", b.ID, b.Others, url)
+		clone, condition := b.ID, "a clone"
+		if !b.Copy && len(b.Others) > 0 {
+			clone, condition = b.Others[0], "the real one"
+		}
+		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s; if it is %s, "+
+			"run: holdfast backup dismiss '%s' %s", b.ID, condition, url, clone)
 	case archive.Copied:
 		return fmt.Errorf("this group began on copied disks, so nothing is pruned. If it is a clone, dismiss its branch; if it replaces "+
 			"the original, run: holdfast backup keep '%s' %s", url, b.ID)
