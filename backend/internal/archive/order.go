@@ -18,8 +18,11 @@ func (v *inventory) sortTerms() {
 		dismissed[t.ID] = v.marked(t.ID, Dismissed)
 	}
 	for _, k := range v.links {
+		if succeeded[k.other] || dismissed[k.id] || v.last[k.id] == nil {
+			continue
+		}
 		forks := v.last[k.other] != nil && v.last[k.other].to > k.until
-		succeeded[k.other] = succeeded[k.other] || !dismissed[k.id] && !(forks && v.rivals(k.id, k.other))
+		succeeded[k.other] = !forks || !v.rivals(k.id, k.other)
 	}
 	slices.SortStableFunc(v.terms, func(a, b Term) int {
 		return cmp.Or(compareBools(dismissed[a.ID], dismissed[b.ID]), compareBools(succeeded[a.ID], succeeded[b.ID]), v.compareTerms(b, a))

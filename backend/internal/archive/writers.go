@@ -92,6 +92,9 @@ func (v *inventory) outlasts(id string, others []string) bool {
 	return last.time > began && last.time <= v.now+maxSkew && (copies || compareStored(last, first) > 0)
 }
 
+// recentBranches is the number of branches whose rivals are sought. To compare all pairs would take cubic time.
+const recentBranches = 4
+
 // findWriters notes the newest term of each writer, and of each dismissed branch. If the only writer is a copy, its
 // original may just be idle or stopped, and has a branch too.
 func (v *inventory) findWriters() {
@@ -103,9 +106,10 @@ func (v *inventory) findWriters() {
 			v.dismissed = append(v.dismissed, b.id)
 		}
 	}
+	recent := tips[:min(len(tips), recentBranches)]
 	for _, id := range tips {
 		rival := func(other string) bool { return v.rivals(id, other) }
-		if !slices.ContainsFunc(v.writers, func(w string) bool { return !rival(w) }) && slices.ContainsFunc(tips, rival) {
+		if !slices.ContainsFunc(v.writers, func(w string) bool { return !rival(w) }) && slices.ContainsFunc(recent, rival) {
 			v.writers = append(v.writers, id)
 		}
 	}

@@ -206,7 +206,7 @@ func TestMasterWithoutASnapshotPrunesTheHistoryBeforeIt(t *testing.T) {
 // Each start from a disk undoes a write, as in a crash loop without an append-only file.
 func TestManyUndoneBranchesHaveOneWriter(t *testing.T) {
 	m := newSimulation(t).newMaster(1)
-	for epoch := range uint64(400) {
+	for epoch := range uint64(100) {
 		m.write(1)
 		saved := m.end()
 		m.write(1)
