@@ -96,8 +96,8 @@ func TestFailoverToARestoredReplicaRaisesNothing(t *testing.T) {
 		p.awaitBackup()
 	}
 	c := v.branchOf(r)
-	if b, met := c.Branch(), c.Meetings(m.info("master_replid"), nil); b.State != "" || len(met) > 0 {
-		t.Errorf("the branch is %+v, and the old master would store %v", b, met)
+	if b, met := c.Branch(), c.Strangers([]string{m.info("master_replid")}); b.State != "" || len(met) > 0 {
+		t.Errorf("the branch is %+v, and the old master would answer %v", b, met)
 	}
 }
 

@@ -38,6 +38,7 @@ const (
 	BranchCopied    = archive.Copied
 	BranchDismissed = archive.Dismissed
 	BranchContested = archive.Contested
+	BranchOriginal  = archive.Original
 )
 
 // ErrRetry is wrapped by an error of a Timeline's reader if a second attempt can avoid the damaged object.

@@ -43,7 +43,7 @@ func Open(ctx context.Context, store objectstore.Store) ([]StoredHistory, error)
 	})
 	var branches []StoredHistory
 	for _, c := range catalogs {
-		for _, id := range slices.Concat(c.view.dismissed, c.view.writers) {
+		for _, id := range slices.Concat(c.view.dismissed, c.view.writers, c.view.original) {
 			branches = append(branches, &Catalog{store, c.group, newView(c.view.seenBy(id))})
 		}
 	}

@@ -80,7 +80,7 @@ func (s *Source) only(server resp.Info) (check.History, error) {
 	if i := slices.IndexFunc(s.groups, func(t check.History) bool { return t.Compare("", server).Own }); i >= 0 {
 		return s.groups[i], nil
 	} else if len(s.groups) > 1 && !s.AllBranches {
-		return nil, fmt.Errorf("the group has two writers, as when a clone uses its backup-url. Which branch should be restored? Add one of:%s", s.choices(server))
+		return nil, fmt.Errorf("the backup has the branches of two writers, as when a copy of the group uses its backup-url. Which branch should be restored? Add one of:%s", s.choices(server))
 	}
 	return s.groups[len(s.groups)-1], nil
 }

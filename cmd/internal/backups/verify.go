@@ -16,6 +16,9 @@ import (
 func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, now time.Time) error {
 	var faults []error
 	for _, t := range s.groups {
+		if t.Branch().State == check.BranchOriginal && s.Branch == "" { // its objects are checked with the copy's
+			continue
+		}
 		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
 		if b := t.Branch(); b.State == check.BranchContested {
 			faults = append(faults, fmt.Errorf("group %s has two writers. If the branch %s is a clone's, run: holdfast backup dismiss '%s' %[2]s", t.Group(), b.ID, s.Name))
