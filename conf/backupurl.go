@@ -167,9 +167,10 @@ func (l *BackupLocation) setParameter(name, value string) error {
 	case "ca-file":
 		l.CAFile = value
 	case "sse":
-		if l.SSE = value; value != "AES256" && value != "aws:kms" {
+		if value != "AES256" && value != "aws:kms" {
 			return errors.New("sse must be AES256 or aws:kms")
 		}
+		l.SSE = value
 	case "sse-kms-key-id":
 		l.KMSKeyID = value
 	}

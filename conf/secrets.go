@@ -27,7 +27,7 @@ func variablePlace(directive string) Place { return Place{File: "$" + Variable(d
 func environment(part Part) (all []setting) {
 	for _, d := range Directives(part) {
 		// The zone has a variable too, because earlier releases refuse its flag, and a pod's label cannot reach a file.
-		// So do the recipients: if theirs were ignored, the backup would be stored in the clear.
+		// So does backup-recipients, because ignoring that variable would leave the backup unencrypted.
 		if !d.Has(Secret) && d.Name != "availability-zone" && d.Name != "backup-recipients" || isMonitorKey(d) {
 			continue
 		}

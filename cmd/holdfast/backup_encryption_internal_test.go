@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,6 +63,33 @@ func TestMisplacedPrivateKeyIsRefusedAndNotShown(t *testing.T) {
 	}
 }
 
+func TestTimeBeforeEncryptionNeedsNoKey(t *testing.T) {
+	t.Parallel()
+	nextSecond := func() string {
+		next := time.Unix(time.Now().Unix()+1, 0)
+		time.Sleep(time.Until(next))
+		return fmt.Sprint(next.Unix())
+	}
+	key, public := newIdentity(t)
+	dir, store := t.TempDir(), t.TempDir()
+	n, stop := startEncrypting(t, dir, store, "")
+	n.write("SET a v")
+	stop()
+	before := nextSecond()
+	n, _ = startEncrypting(t, dir, store, public)
+	n.write("SET b v")
+	after := nextSecond()
+	n.write("SET c v")
+	restore := "restore " + store + " --dry-run -o " + dir + "/out --to "
+	wantBackup(t, restore+before, "with 1 key.*done")
+	wantBackup(t, restore+after, "error: .*no key was given")
+	wantBackup(t, restore+after+key, "with 2 keys.*done")
+
+	snapshots, _ := filepath.Glob(store + "/*/*/*.rdb")
+	newest := slices.MaxFunc(snapshots, func(a, b string) int { return strings.Compare(filepath.Base(a), filepath.Base(b)) })
+	wantBackup(t, "verify "+newest+key, "error: .*decrypt the file with age -d")
+}
+
 func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 	keyA, a := newIdentity(t)
 	keyB, b := newIdentity(t)
@@ -82,7 +110,7 @@ func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 		earlier = append(earlier, wantBackup(t, "list --json "+store, `.*"end": "(\S+)".*done`)[1])
 		if step.wrong != "" {
 			wantBackup(t, restore, `error: cannot read \S+ it is encrypted, and no key .* of `+step.recipients+"$")
-			wantBackup(t, restore+step.wrong, `error: cannot read \S+ it is encrypted, and no key or the wrong key .* of `+step.recipients+"$")
+			wantBackup(t, restore+step.wrong, `error: cannot read \S+ it is encrypted, and the wrong key .* of `+step.recipients+"$")
 			wantBackup(t, restore+step.wrong+" --to last-flush", `error: .*the wrong key`)
 		}
 	}

@@ -244,7 +244,7 @@ func (m *model) segment(from, to uint64) storedObject {
 	var b bytes.Buffer
 	m.began = cmp.Or(m.began, m.now+m.clockError)
 	testSegments.Began, testSegments.Seen = m.began, m.seen
-	if err := testSegments.Write(&b, m.history, from, bytes.NewReader(m.stream[from:to])); err != nil {
+	if err := testSegments.Write(&b, m.history, from, 0, bytes.NewReader(m.stream[from:to])); err != nil {
 		m.Fatal(err)
 	}
 	return storedObject{b.Bytes(), m.now + m.storeError}

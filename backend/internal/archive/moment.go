@@ -2,11 +2,13 @@ package archive
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/encryption"
 )
 
 const (
@@ -88,6 +90,9 @@ func (r resolver) crossings(chains []*chain, second int64) (found []crossing, er
 			setBack := b.time < a.time && b.time-maxSkew <= second && second <= a.time+maxSkew
 			if a.time < second && second <= b.time || b.jump || b.inexact || setBack {
 				records, err := r.records(c.between(b.from, b.to))
+				if errors.Is(err, encryption.ErrKey) && !b.jump && !b.inexact && !setBack {
+					records, err = r.recordsWithoutKey(c, b, second)
+				}
 				if err != nil {
 					return nil, err
 				}
@@ -97,6 +102,22 @@ func (r resolver) crossings(chains []*chain, second int64) (found []crossing, er
 	}
 	slices.SortStableFunc(found, func(x, y crossing) int { return compareCrossings(x, y, second) })
 	return found, nil
+}
+
+// recordsWithoutKey returns the records of b. One record stands for the last pieces, if their labels show that they
+// have no write before second. Otherwise the idle time before a change of keys would need the new key.
+func (r resolver) recordsWithoutKey(c *chain, b reading, second int64) ([]record, error) {
+	end := b.to
+	for _, p := range slices.Backward(c.between(c.start(), b.to)) {
+		since := fetchOne(r.ctx, r.store, p).since
+		later := p.to > b.from && second <= since && since <= b.time // any other later time is that of a wrong clock
+		if since != NoWrite && !later {
+			break
+		}
+		end = p.from
+	}
+	records, err := r.records(c.between(b.from, end))
+	return append(records, record{end, b.time}), err
 }
 
 // crossings returns those among the records between the readings a and b.

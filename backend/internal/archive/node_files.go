@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
@@ -96,6 +97,9 @@ func (f *nodeFiles) add(path string) error {
 		return err
 	}
 	stat, err := file.Stat()
+	if encryption.IsEncrypted(file) {
+		err = fmt.Errorf("%s is encrypted: give the backup's URL instead, or decrypt the file with age -d", path)
+	}
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -22,7 +23,12 @@ import (
 //	#HISTORY:<the master's repl.History>
 //	#FORMER:<former replication id>@<offset up to which its stream is the same>,…
 //	#ORIGIN:<SegmentWriter.Began> <SegmentWriter.Seen> …
+//
+// Masters have no private key, so the encryption.Label of an encrypted segment repeats them, and adds:
+//
+//	#SINCE:<the second of its first write, or NoWrite>
 const (
+	sincePrefix   = "#SINCE:"
 	historyPrefix = "#HISTORY:"
 	formerPrefix  = "#FORMER:"
 	originPrefix  = "#ORIGIN:"
@@ -35,6 +41,9 @@ const (
 	maxReserved  = 1 << 30 // bytes that are allocated before they arrive, since a name can state any length
 )
 
+// NoWrite stands for the time of the first write in a segment that has none.
+const NoWrite int64 = -1
+
 // SegmentWriter compresses and encrypts segments, one after the other. The zero value is ready to use.
 type SegmentWriter struct {
 	Recipients encryption.Recipients
@@ -44,16 +53,17 @@ type SegmentWriter struct {
 }
 
 // Write writes a segment to w. h is the master's history, and stream has its stream from the given offset on.
-func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, stream io.Reader) (err error) {
+func (s *SegmentWriter) Write(w io.Writer, h *repl.History, from uint64, since int64, stream io.Reader) (err error) {
 	if s.enc == nil {
 		s.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 		if err != nil {
 			return err
 		}
 	}
-	header := encodeHeader(h, from) // the label repeats it, because masters have no private key
+	header := encodeHeader(h, from)
 	header = fmt.Appendf(header, "%s%d %s\r\n", originPrefix, s.Began, strings.Join(s.Seen, " "))
-	return s.Recipients.Encrypt(w, header, func(w io.Writer) error {
+	note := fmt.Appendf(nil, "%s%s%d\r\n", header, sincePrefix, since)
+	return s.Recipients.Encrypt(w, note, func(w io.Writer) error {
 		s.enc.Reset(w)
 		if _, err := io.Copy(s.enc, io.MultiReader(bytes.NewReader(header), stream)); err != nil {
 			return err
@@ -77,6 +87,7 @@ type segment struct {
 	former     string // the annotation, without its prefix
 	origin     string // likewise
 	recipients string // as in an encryption.Label
+	since      int64  // from the label, if the key is missing
 	stream     []byte
 }
 
@@ -104,9 +115,12 @@ func decodeSegment(o *object, d *download) (segment, error) {
 			s.former = string(former)
 		} else if origin, ok := bytes.CutPrefix(line, []byte(originPrefix)); ok {
 			s.origin = string(origin)
+		} else if since, ok := bytes.CutPrefix(line, []byte(sincePrefix)); ok {
+			s.since, _ = strconv.ParseInt(string(since), 10, 64) // 0 proves nothing
 		}
 	}
-	if s.stream = stream; err == nil && uint64(len(stream)) != o.length() {
+	s.stream = stream
+	if err == nil && uint64(len(stream)) != o.length() {
 		return segment{}, fmt.Errorf("it does not have the %d bytes that its name states", o.length())
 	}
 	return s, err

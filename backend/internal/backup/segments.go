@@ -30,6 +30,7 @@ type segment struct {
 	*repl.Excerpt
 	chain *chain
 	name  string
+	since int64 // the second of its first write
 }
 
 // uploadSegments uploads the stream until the term has ended and its remainder is stored.
@@ -84,7 +85,11 @@ func (t *term) cutSegment(c *chain, limit uint64) *segment {
 		t.segments.caughtUp = time.Now()
 	}
 	unix := cmp.Or(stamps.TimeAt(excerpt.To), stamps.Label(time.Now()))
-	return &segment{excerpt, c, t.dir.Segment(excerpt.From, excerpt.To, unix)}
+	since := archive.NoWrite
+	if record, _, ok := stamps.NextWrite(excerpt.From); ok && record < excerpt.To {
+		since = stamps.TimeAt(record + 1)
+	}
+	return &segment{excerpt, c, t.dir.Segment(excerpt.From, excerpt.To, unix), since}
 }
 
 func (t *term) pending(c *chain, limit uint64) pending {
@@ -126,7 +131,7 @@ func (p pending) dueIn(interval time.Duration, size uint64, leaving bool) time.D
 func (t *term) upload(s *segment) (stored bool) {
 	body := t.newSpool(min(2*segmentSize, t.Stream.Backlog().Capacity()/4))
 	defer body.close()
-	err := t.segments.writer.Write(body, t.history, s.From, s)
+	err := t.segments.writer.Write(body, t.history, s.From, s.since, s)
 	s.Close()
 	if err != nil {
 		t.locked(func() {

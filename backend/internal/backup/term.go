@@ -75,13 +75,16 @@ func (t *term) run() {
 }
 
 // awaitLevel returns an error unless every component can continue an encrypted backup. It does nothing without keys.
-func (t *term) awaitLevel() (err error) {
-	for began := time.Now(); t.keys.Text != "" && time.Since(began) < levelTime; {
-		if err = t.Allow("backup-recipients"); err == nil || engine.Sleep(t.ctx, confirmPoll) != nil {
-			break
+func (t *term) awaitLevel() error {
+	if t.keys.Text == "" {
+		return nil
+	}
+	for began := time.Now(); ; {
+		err := t.Allow("backup-recipients")
+		if err == nil || time.Since(began) > levelTime || engine.Sleep(t.ctx, confirmPoll) != nil {
+			return err
 		}
 	}
-	return err
 }
 
 // confirmed returns the offset up to which the term may upload (rule 1).

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrKey is wrapped by the error for an object with an intact Label that names none of the Identities.
-var ErrKey = errors.New("give --identity a file with the private key")
+var ErrKey = errors.New("it is encrypted")
 
 var privateKey = regexp.MustCompile(`(?i)AGE-SECRET-KEY-(PQ-)?1\w{20,58}`)
 
@@ -47,9 +47,18 @@ func (ids *Identities) ReadFiles(files []string) error {
 	return nil
 }
 
+// magic begins every encrypted object.
+const magic = "age-encryption.org/"
+
+// IsEncrypted reports whether a file is in age's format.
+func IsEncrypted(file io.ReaderAt) bool {
+	head := make([]byte, len(magic))
+	_, err := file.ReadAt(head, 0)
+	return err == nil && string(head) == magic
+}
+
 // Decrypt returns the content of an object, which need not be encrypted. The Label is valid with ErrKey too.
 func (ids Identities) Decrypt(object io.Reader) (io.Reader, Label, error) {
-	const magic = "age-encryption.org/"
 	in, u := bufio.NewReader(object), unwrapper{keys: ids}
 	if head, err := in.Peek(len(magic)); string(head) != magic {
 		return in, Label{}, err
@@ -79,5 +88,9 @@ func (u *unwrapper) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 			return key.Unwrap(stanzas)
 		}
 	}
-	return nil, fmt.Errorf("it is encrypted, and no key or the wrong key was given: %w of %s", ErrKey, strings.ReplaceAll(u.Recipients, ",", " or "))
+	given := "the wrong key"
+	if len(u.keys) == 0 {
+		given = "no key"
+	}
+	return nil, fmt.Errorf("%w, and %s was given: add --identity with the private key of %s", ErrKey, given, strings.ReplaceAll(u.Recipients, ",", " or "))
 }

@@ -24,7 +24,7 @@ type Replicas interface {
 	RequireLevel(level protocol.FeatureLevel)
 }
 
-// Gate decides whether hash fields may get a time to live. It is safe for concurrent use. Allow, NoteUse
+// Gate decides whether the node may use what needs a feature level. It is safe for concurrent use. Allow, NoteUse
 // and Observe need the engine lock, so that the data does not change meanwhile.
 type Gate struct {
 	role     *role.Snapshot
@@ -36,7 +36,7 @@ type Gate struct {
 	deadline time.Time             // when commands stop waiting for state.Wanted
 	waiting  bool                  // a command waits in Allow
 	orders   int                   // number of sentinel requests that hold the engine lock or wait for it
-	settings protocol.FeatureLevel // the level that AllowDirective has asked for
+	standing protocol.FeatureLevel // the level that a directive wants; unlike state.Wanted, it outlasts a refusal
 }
 
 // New returns the gate of a node.
@@ -104,7 +104,8 @@ func (g *Gate) awaitCommit() {
 func (g *Gate) AllowDirective(name string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.settings = protocol.Release030Level; !g.inGroup() || g.level() >= g.settings {
+	g.standing = protocol.Release030Level
+	if !g.inGroup() || g.level() >= g.standing {
 		return nil
 	}
 	return errors.New(name + ": " + cmp.Or(g.state.Group.Obstacle, "this needs a leading sentinel of Holdfast 0.3.0 or later: upgrade and start all sentinels"))
@@ -183,7 +184,7 @@ func (g *Gate) Report() protocol.NodeFeatures {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	state := g.state
-	state.Wanted = max(state.Wanted, g.settings)
+	state.Wanted = max(state.Wanted, g.standing)
 	return state
 }
 

@@ -94,16 +94,17 @@ func (a *Answers) behind(g *group.Group, level protocol.FeatureLevel) (older, si
 	return older, silent
 }
 
-// raiseFeatures commits the feature level that the master needs.
+// raiseFeatures raises the feature level, one step at a time, to what the master needs.
 func (s *step) raiseFeatures() {
 	p := s.a.node(s.g.Master.Addr).probe
 	if p == nil || s.a.Level < group.LevelFeatures || max(p.Features.Used, p.Features.Wanted) <= s.g.FeatureLevel {
 		return
 	}
-	level := protocol.FieldExpiryLevel
-	if why, _ := featureObstacle(s.g, s.a); level > s.g.FeatureLevel && (why == "" || p.Features.Used >= level) {
-		s.commit(&group.Set{FeatureLevel: &level})
-	} else if next := protocol.Release030Level; s.g.FeatureLevel == level && p.Features.Wanted >= next && s.a.checkGate(s.g, next) == nil {
+	next := s.g.FeatureLevel + 1
+	why, _ := featureObstacle(s.g, s.a)
+	switch {
+	case next == protocol.FieldExpiryLevel && (why == "" || p.Features.Used >= next), // rules 2 and 3
+		next == protocol.Release030Level && s.a.checkGate(s.g, next) == nil: // rule 6
 		s.commit(&group.Set{FeatureLevel: &next})
 	}
 }
