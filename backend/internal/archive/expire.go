@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/repl"
 )
 
@@ -60,20 +59,32 @@ func (c *Catalog) Expired(p Retention) []string {
 	return e.unneeded(v, e.needed(v, v.branches(branches[0].id)))
 }
 
-// Prune deletes the objects that Expired has named. If some stay, as locked ones do, a marker tells Verify that the
-// holes between them are no loss.
+// Prune deletes the objects that Expired has named. If locked ones stay with holes between them, it marks those that
+// can begin a chain, so that Verify does not take the holes for a loss.
 func (c *Catalog) Prune(ctx context.Context, names []string) error {
-	err := c.store.Delete(ctx, names...)
-	for _, name := range slices.Backward(names) {
-		if o, _ := parseObject(objectstore.Object{Name: name}); err != nil && o.snapshot && !c.view.expiredAt(o.time) {
-			return cmp.Or(err, c.Mark(ctx, Marker{kind: expired, id: o.term.ID, fork: uint64(o.time)}))
+	refused := c.store.Delete(ctx, names...)
+	if refused == nil {
+		return nil
+	}
+	left, err := Load(ctx, c.store, c.group)
+	if err != nil || len(left.view.missing()) == 0 {
+		return refused
+	}
+	for id, objects := range left.view.objects {
+		for _, o := range slices.Backward(objects) {
+			if o.length() == 0 && !left.view.hasExpired(o) && slices.Contains(names, o.name) {
+				_ = left.Mark(ctx, Marker{kind: expired, id: id, fork: o.from}) // the pruning has failed, so it is repeated
+				break
+			}
 		}
 	}
-	return err
+	return refused
 }
 
-func (v *inventory) expiredAt(unix int64) bool {
-	return slices.ContainsFunc(v.markers, func(m Marker) bool { return m.kind == expired && unix <= int64(m.fork) })
+func (v *inventory) hasExpired(o *object) bool {
+	return slices.ContainsFunc(v.markers, func(m Marker) bool {
+		return m.kind == expired && o.from <= m.fork && o.from <= v.lineage.shared(m.id, o.term.ID)
+	})
 }
 
 // expiry is a Retention with the present by the store's clock.

@@ -53,7 +53,8 @@ type download struct {
 }
 
 func (d *download) Read(p []byte) (n int, err error) {
-	if err = cmp.Or(d.err, d.ctx.Err()); err == nil && d.body == nil {
+	err = cmp.Or(d.err, d.ctx.Err())
+	if err == nil && d.body == nil {
 		d.body, err = d.store.Get(d.ctx, d.object.name)
 	}
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -50,34 +51,33 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 	for _, id := range slices.Sorted(maps.Keys(v.objects)) {
 		v.terms = append(v.terms, v.objects[id][0].term)
 		v.last[id] = slices.MaxFunc(v.objects[id], func(a, b *object) int { return cmp.Compare(a.to, b.to) })
-		if err := v.probe(ctx, store, v.objects[id]); err != nil {
-			return nil, err
-		}
 	}
 	if err := v.readHeaders(ctx, store); err != nil {
 		return nil, err
 	}
 	v.lineage = newLineage(v.links)
 	v.sortTerms()
+	if err := v.probe(ctx, store); err != nil {
+		return nil, err
+	}
 	v.findWriters()
 	return v, nil
 }
 
-// headerAttempts is the number of unreadable segments after which a term counts as one without a header.
-const headerAttempts = 8
-
-// readHeaders reads the links of each term from one of its segments.
+// readHeaders reads the links of each term from one of its segments. If that fails it tries several at once, because
+// each failure may be slow.
 func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) error {
-	tried := map[*object]bool{}
-	for terms, attempt := v.terms, 0; len(terms) > 0 && attempt < headerAttempts; attempt++ {
+	for _, attempts := range []int{1, 8} {
 		var pieces []piece
-		for _, t := range terms {
-			all := v.objects[t.ID] // unreadable objects come in runs, so each attempt looks further back
-			if o := cmp.Or(cheapestSegment(all[:len(all)>>(attempt/2)], tried), cheapestSegment(all, tried)); o != nil {
-				pieces, tried[o] = append(pieces, whole(o)), true
+		for _, t := range v.terms {
+			if _, done := v.keys[t.ID]; done {
+				continue
+			}
+			segments := slices.DeleteFunc(slices.Clone(v.objects[t.ID]), func(o *object) bool { return o.snapshot || v.isDamaged(o) })
+			for run := range slices.Chunk(segments, len(segments)/attempts+1) { // far apart: unreadable ones come in runs
+				pieces = append(pieces, whole(cheapestSegment(run)))
 			}
 		}
-		terms = nil
 		for got := range fetch(ctx, store, pieces) {
 			d, damaged := errors.AsType[*damage](got.err)
 			switch {
@@ -89,13 +89,11 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 					v.kin.join(id, got.object.term.ID)
 				}
 				v.links = append(v.links, linksOf(got.object.term.ID, repl.ParseAncestors(got.former))...)
-				continue
 			case !damaged:
 				return got.err
 			case !d.deleted(): // the master may have pruned it
 				v.damaged[d.object.name] = d
 			}
-			terms = append(terms, got.object.term)
 		}
 	}
 	return nil
@@ -103,10 +101,10 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 
 // cheapestSegment returns a small segment, because only a whole one has a checksum. It prefers the newest,
 // which is pruned last.
-func cheapestSegment(objects []*object, tried map[*object]bool) (best *object) {
+func cheapestSegment(segments []*object) (best *object) {
 	const small = 64 << 10
-	for _, o := range objects {
-		if !o.snapshot && !tried[o] && (best == nil || best.doubtful || o.length() <= max(best.length(), small)) {
+	for _, o := range segments {
+		if best == nil || best.doubtful || o.length() <= max(best.length(), small) {
 			best = o
 		}
 	}
@@ -115,15 +113,21 @@ func cheapestSegment(objects []*object, tried map[*object]bool) (best *object) {
 
 func (v *inventory) isDamaged(o *object) bool { return v.damaged[o.name] != nil }
 
-// damages returns the known damage, in the order of the names. One unreadable object stands for all of its term.
+// damages returns the known damage, in the order of the names. The last unreadable object stands for all, since there
+// may be thousands.
 func (v *inventory) damages() (all []error) {
-	withheld := map[Term]bool{}
+	var unreadable []error
 	for _, name := range slices.Sorted(maps.Keys(v.damaged)) {
-		if d := v.damaged[name]; !d.unreadable() || !withheld[d.object.term] {
-			all, withheld[d.object.term] = append(all, d), withheld[d.object.term] || d.unreadable()
+		if d := v.damaged[name]; d.unreadable() {
+			unreadable = append(unreadable, d)
+		} else {
+			all = append(all, d)
 		}
 	}
-	return all
+	if len(unreadable) > 1 {
+		return append(all, fmt.Errorf("%w (one of at least %d)", lastOf(unreadable), len(unreadable)))
+	}
+	return append(all, unreadable...)
 }
 
 // withDamage returns an inventory that also knows the given damage, as far as it has those objects.

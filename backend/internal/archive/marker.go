@@ -20,7 +20,7 @@ const (
 // The other kinds of markers.
 const (
 	kept    = "kept"    // cancels the earlier markers for the same fork
-	expired = "expired" // the snapshots up to the Unix time fork have expired; see Prune
+	expired = "expired" // the stream of id has expired up to fork; see Prune
 	met     = "met"     // the master id was alive when the term other appeared
 	follows = "follows" // the master id, which stores nothing else, shares the stream of the dismissed term other up to fork
 )

@@ -56,7 +56,8 @@ func parseObject(listed objectstore.Object) (*object, bool) {
 	dir, file, _ := strings.Cut(rest, "/")
 	term, ok := parseTerm(group, dir)
 	o := &object{name: listed.Name, term: term, stored: listed.Modified.Unix(), fraction: listed.Modified.Nanosecond(), size: listed.Size}
-	if o.doubtful = listed.Doubtful; o.doubtful && (dir == objectstore.Unlisted || ok && file == objectstore.Unlisted) {
+	o.doubtful = listed.Doubtful
+	if o.doubtful && (dir == objectstore.Unlisted || ok && file == objectstore.Unlisted) {
 		o.to, o.time = 1, o.stored+rounding // a segment stands for the term, so that no older one passes for the latest
 		return o, true
 	}

@@ -9,23 +9,42 @@ import (
 	"holdfast/backend/internal/objectstore"
 )
 
-// probe finds unreadable objects of a term with few requests. It tries the snapshots from the newest on until one can
-// be read, and what the listing puts in doubt: each such snapshot, and both ends of a run of such segments.
-func (v *inventory) probe(ctx context.Context, store objectstore.Store, objects []*object) error {
+// probe finds unreadable objects with few requests. It tries the snapshots from the newest on until one can be read,
+// those of terms without a header, and the suspects. Any other shows when it is needed.
+func (v *inventory) probe(ctx context.Context, store objectstore.Store) error {
 	readable := false
-	for i, o := range slices.Backward(objects) {
-		inRun := !o.snapshot && i > 0 && objects[i-1].doubtful && i+1 < len(objects) && objects[i+1].doubtful
-		if wanted := o.snapshot && !readable || o.doubtful && !inRun; !wanted {
-			continue
-		}
-		d := &damage{o, store.Stat(ctx, o.name)}
-		if readable = readable || o.snapshot && d.cause == nil; d.unreadable() {
-			v.damaged[o.name] = d
-		} else if d.cause != nil && !d.deleted() {
-			return d.cause
+	for _, t := range v.terms {
+		_, hasHeader := v.keys[t.ID]
+		readable = readable && hasHeader
+		suspect := suspects(v.objects[t.ID])
+		for _, o := range slices.Backward(v.objects[t.ID]) {
+			if !suspect[o] && (readable || !o.snapshot) {
+				continue
+			}
+			switch d := (&damage{o, store.Stat(ctx, o.name)}); {
+			case d.cause == nil:
+				readable = readable || o.snapshot
+			case d.unreadable():
+				v.damaged[o.name] = d
+			case !d.deleted():
+				return d.cause
+			}
 		}
 	}
 	return nil
+}
+
+// suspects returns the doubtful objects of a term that decide its ranges: the snapshots, and the first segment after
+// each snapshot. That one may precede the snapshot by name.
+func suspects(objects []*object) map[*object]bool {
+	found, first := map[*object]bool{}, true
+	for i, o := range objects {
+		if o.doubtful && (first || o.snapshot || i+1 < len(objects) && objects[i+1].snapshot) {
+			found[o], first = true, false
+		}
+		first = first || o.snapshot
+	}
+	return found
 }
 
 // trusting returns an inventory in which some of the unreadable objects count as intact.

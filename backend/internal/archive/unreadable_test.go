@@ -151,12 +151,40 @@ func TestLockedObjectsAreNoLoss(t *testing.T) {
 				s.locked = append(s.locked, name)
 			}
 		}
-		err := m.loadGuarded(s).Prune(t.Context(), names)
+		err := errors.Join(m.loadGuarded(s).Prune(t.Context(), names), m.loadGuarded(s).Prune(t.Context(), s.locked))
 		if faults := m.load().Verify(t.Context(), nil); len(faults) > 0 || (err == nil) != (s.locked == nil) || len(names) < 4 {
 			t.Fatalf("%q of %q locked: %v, %v", s.locked, names, err, faults)
 		}
+		if markers := m.load().view.markers; len(markers) > 1 || len(markers) > 0 && len(s.locked) == len(names) {
+			t.Fatalf("%q locked: needless markers %v", s.locked, markers)
+		}
 		if delete(m.store, needed); len(m.load().Verify(t.Context(), nil)) == 0 {
 			t.Fatalf("%q locked: a loss goes unnoticed", s.locked)
+		}
+	}
+}
+
+// A lifecycle rule moves only the larger objects, so cold ones are scattered.
+func TestScatteredColdSegmentsCostFewRequests(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	for range 2 {
+		m.snapshot()
+		for range 20 {
+			m.write(2)
+			m.upload()
+		}
+	}
+	for step := 2; step < 6; step++ {
+		s, intact := guardedStore{cold: true}, m.load()
+		all := map[string]*damage{}
+		for i, o := range intact.view.objects[m.history.ID] {
+			if i%step == 1 && !o.snapshot {
+				s.withheld, all[o.name] = append(s.withheld, o.name), &damage{o, objectstore.ErrUnreadable}
+			}
+		}
+		c, want := m.loadGuarded(s), newView(intact.view.withDamage(all)).ranges()
+		if !slices.Equal(c.Ranges(), want) || len(c.view.damaged) > 14 {
+			t.Errorf("step %d: %v after %d refusals, want %v", step, c.Ranges(), len(c.view.damaged), want)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (c *Catalog) Requests() int {
 	for _, ofTerm := range c.view.objects {
 		objects += len(ofTerm)
 	}
-	return 1 + objects/pageSize + 2*len(c.view.terms)
+	return 2 + objects/pageSize + len(c.view.terms) + len(c.view.damaged)
 }
 
 // readAll reads every object, and passes the result to proceed until that returns false.
@@ -94,7 +94,7 @@ func (v *view) missing() (faults []error) {
 func (v *view) holes(b *branch, chains []*chain) (faults []error) {
 	last := b.last()
 	plausible := func(o *object) bool {
-		return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew && !v.expiredAt(o.time)
+		return o.time <= v.now+maxSkew && o.stored <= max(v.now, last.stored)+maxSkew && !v.hasExpired(o)
 	}
 	afterSnapshot, end := b.undone(), b.base
 	for _, c := range chains {
