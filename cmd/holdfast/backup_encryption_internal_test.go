@@ -118,6 +118,7 @@ func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 		wantBackup(t, restore+keyA+keyB+" --to "+position, fmt.Sprint("with ", i+1, " key.*done"))
 	}
 	wantBackup(t, "verify "+store+keyA, `error: .*the wrong key .* of `+b)
+	wantBackup(t, "verify "+store, `error: .*no key .* of age1\w+ or age1`) // the third key that it lacks
 	wantBackup(t, "verify "+store+keyA+keyB, `Valid\.\ndone`)
 	other := startBackedUpNode(t, t.TempDir())
 	wantBackup(t, "restore "+store+keyA+keyB+" -p "+other.port, `backup restore [^\n]*`+keyA+keyB+` .*done`)

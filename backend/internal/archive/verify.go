@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/encryption"
 )
 
 // Verify implements Timeline. It also reports a missing object that has left a hole. A gap after which a
@@ -15,9 +17,12 @@ import (
 func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	var found []*damage
 	var failure error
+	lacking := map[string]error{} // one object stands for all that need the same key
 	c.readAll(ctx, orDiscard(progress), func(err error) bool {
 		if d, ok := errors.AsType[*damage](err); ok {
 			found = append(found, d)
+		} else if errors.Is(err, encryption.ErrKey) {
+			lacking[errors.Unwrap(err).Error()] = err
 		} else {
 			failure = err
 		}
@@ -27,6 +32,9 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 	faults := append(c.view.missing(), c.view.damages()...)
 	if n := len(faults); n > 0 {
 		faults[n-1] = fmt.Errorf("%w; %s", faults[n-1], c.view.restorable())
+	}
+	for _, cause := range slices.Sorted(maps.Keys(lacking)) {
+		faults = append(faults, lacking[cause])
 	}
 	if failure != nil {
 		faults = append(faults, failure)
