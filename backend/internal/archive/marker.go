@@ -36,7 +36,8 @@ type Marker struct {
 
 func parseMarker(name string) (m Marker, ok bool) {
 	_, file, _ := strings.Cut(name, "/")
-	_, _ = fmt.Sscan(strings.NewReplacer("-", " ", ".marker", "").Replace(file), &m.serial, &m.kind, &m.id, &m.fork, &m.other) // checked below
+	words := strings.ReplaceAll(strings.TrimSuffix(file, ".marker"), "-", " ")
+	_, _ = fmt.Sscanf(words, "%d %s %s %d %s", &m.serial, &m.kind, &m.id, &m.fork, &m.other) // checked below
 	return m, m.file() == file
 }
 

@@ -178,7 +178,7 @@ func TestDismissalOutlastsTheClonesObjectsAndMemory(t *testing.T) {
 	if !m.prunes() || m.load().HasTerm(clone.history.ID) {
 		t.Fatal("the dismissed branch does not expire")
 	}
-	for epoch := range uint64(3) {
+	for epoch := range uint64(12) { // the markers' numbers get a second digit
 		clone.history = repl.NewHistory(clone.history.ID, epoch+2, 0) // as after loading a snapshot
 		clone = clone.succeed(clone.end(), epoch+3)
 		clone.introduce(false)
