@@ -18,7 +18,7 @@ type Backup struct {
 	//	none      no node that answers has backup-url
 	//	starting  the master stores its first snapshot, or looks for the end of the backup
 	//	ok        the store has accepted all but the latest writes
-	//	at-risk   like ok, but a replica that may become the master cannot reach the store, or sees another one
+	//	at-risk   like ok, but a replica that may become the master has other settings, or does not see the backup
 	//	behind    writes have waited for the store much longer than backup-interval
 	//	failing   the master's last request to the store has failed
 	//	stopped   other nodes have backup-url, and the master does not
@@ -40,12 +40,12 @@ const (
 // backup returns the state of the backup, and the notices about it.
 func (g *group) backup() (Backup, []Finding) {
 	b := g.backupState()
-	blind := g.backupChecks(b)
-	if len(blind) > 0 {
+	replicas := g.backupReplicas(b)
+	if b.State == "ok" && len(replicas) > 0 {
 		b.State = "at-risk"
 	}
 	var notices []Finding
-	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), g.backupSettings(), blind) {
+	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), replicas) {
 		notices = append(notices, Finding{"the nodes", c})
 	}
 	return b, notices
@@ -119,8 +119,8 @@ func (g *group) backupGap() (cs protocol.Conditions) {
 	return cs
 }
 
-// backupSettings names the replicas that would not continue the master's backup after a failover.
-func (g *group) backupSettings() (cs protocol.Conditions) {
+// backupReplicas names the replicas that would not continue the master's backup after a failover.
+func (g *group) backupReplicas(b Backup) (cs protocol.Conditions) {
 	for _, n := range g.replicas {
 		switch url, want := n.backupURL(), g.master.backupURL(); {
 		case want == "" || n.Err != nil || !n.mayLead():
@@ -130,16 +130,8 @@ func (g *group) backupSettings() (cs protocol.Conditions) {
 			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
 		case n.Info["holdfast_backup_recipients"] != g.master.Info["holdfast_backup_recipients"]:
 			cs.Noticef("backup-recipients-differ", "the replica %s has the backup-recipients %q, and the master %q, so a failover would change who can read the backup: give all nodes the same, and restart those that change", n.Addr, n.Info["holdfast_backup_recipients"], g.master.Info["holdfast_backup_recipients"])
-		}
-	}
-	return cs
-}
-
-// backupChecks names the replicas whose check of the store fails, although the master's backup works.
-func (g *group) backupChecks(b Backup) (cs protocol.Conditions) {
-	for _, n := range g.replicas {
-		if err := n.Info["holdfast_backup_check_error"]; err != "" && b.State == "ok" && n.mayLead() {
-			cs.Noticef("backup-at-risk", "the replica %s could not continue the backup if it became the master: %s", n.Addr, err)
+		case b.State == "ok" && n.Info["holdfast_backup_check_error"] != "":
+			cs.Noticef("backup-at-risk", "the replica %s could not continue the backup if it became the master: %s", n.Addr, n.Info["holdfast_backup_check_error"])
 		}
 	}
 	return cs
