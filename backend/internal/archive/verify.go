@@ -44,7 +44,7 @@ func (c *Catalog) Verify(ctx context.Context, progress io.Writer) []error {
 
 // VerifyListing is like Verify, but downloads no data. It only asks whether the newest snapshot can be read.
 func (c *Catalog) VerifyListing(ctx context.Context) error {
-	err := errors.New("no time can be restored")
+	err := fmt.Errorf("group %s: no time can be restored", c.group)
 	if newest := c.view.all[0].newest(); newest != nil {
 		err = c.store.Stat(ctx, lastOf(newest.snapshots).name)
 	}
