@@ -31,8 +31,9 @@ func missing(err error) bool { return minio.ToErrorResponse(err).Code == minio.N
 
 // withheld reports whether the service refuses an object on purpose.
 func withheld(err error) bool {
-	code := minio.ToErrorResponse(err).Code
-	return code == "InvalidObjectState" || code == "AccessDenied" || code == "Forbidden" || strings.HasPrefix(code, "KMS.")
+	r := minio.ToErrorResponse(err)
+	keyRefused := strings.HasPrefix(r.Code, "KMS.") && r.StatusCode/100 == 4 && !throttled(err)
+	return keyRefused || r.Code == "InvalidObjectState" || r.Code == "AccessDenied" || r.Code == "Forbidden"
 }
 
 // remedies says what to do about the error codes of S3.

@@ -36,7 +36,7 @@ func (s *s3) read(ctx context.Context, name string, request func() error) error 
 	unreadable := true
 	err := s.repeat(ctx, request, func(err error) time.Duration {
 		limit := s.limit(err, s.wait)
-		if missing(err) || withheld(err) && limit < s.wait {
+		if missing(err) || withheld(err) {
 			unreadable = withheld(err)
 			return limit
 		}
