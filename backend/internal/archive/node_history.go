@@ -122,7 +122,7 @@ func (h *nodeHistory) atLatest() (Point, error) {
 }
 
 func (h *nodeHistory) atSecond(second int64) (Point, error) {
-	m, i := h.last, slices.IndexFunc(h.runs, func(r writeRun) bool { return r.to >= second })
+	m, i := h.last, h.runAfter(second, time.Now().Unix())
 	switch {
 	case second > time.Now().Unix() && second > h.files.last().lastSecond()+1:
 		return Point{}, h.refuse("%s is in the future", formatSecond(second))
@@ -139,14 +139,30 @@ func (h *nodeHistory) atSecond(second int64) (Point, error) {
 	return h.point(m, h.timeWarnings(second, m)...), nil
 }
 
+// runAfter returns the index of the run that follows the beginning of a second, or -1 if none does. If the times pass
+// that second more than once, the closest one counts: a wrong clock has only jumped over it.
+func (h *nodeHistory) runAfter(second, now int64) int {
+	best, before := -1, true
+	for i, r := range h.runs {
+		if before && r.to >= second && (best < 0 || r.to < h.runs[best].to) {
+			best = i
+		}
+		before = r.to < second
+	}
+	if best >= 0 && before && second <= now && now < h.runs[best].to {
+		return -1
+	}
+	return best
+}
+
 // timeWarnings returns warnings about m as the state at the beginning of a second.
 func (h *nodeHistory) timeWarnings(second int64, m place) (all []string) {
 	if written := h.files.last().lastSecond(); second > written+1 {
 		all = append(all, fmt.Sprintf("The files were last written at %s. If they were copied then, or the node was stopped or cut off, "+
 			"they lack the group's later writes.", formatSecond(written)))
 	}
-	if slices.ContainsFunc(h.runs, func(r writeRun) bool { return r.before.compare(m) > 0 && !r.untimed && r.to < second }) {
-		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The first time is restored.", formatSecond(second)))
+	if slices.ContainsFunc(h.runs, func(r writeRun) bool { return !r.untimed && (r.before.compare(m) >= 0) == (r.to < second) }) {
+		all = append(all, fmt.Sprintf("A clock was set back, so the files pass %s more than once. The closest match is restored.", formatSecond(second)))
 	}
 	return all
 }
