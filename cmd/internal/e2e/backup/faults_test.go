@@ -126,5 +126,14 @@ func archiving(cold []object) fault {
 	return refusing(reads, http.StatusForbidden, "InvalidObjectState", exchange.execute)
 }
 
-// overQuota accepts no upload.
-var overQuota = refusing(exchange.uploads, http.StatusForbidden, "QuotaExceeded", exchange.execute)
+// overQuota accepts no upload until something is deleted.
+func overQuota() fault {
+	var hasRoom atomic.Bool
+	exceeds := func(x exchange) bool {
+		if x.deletes() {
+			hasRoom.Store(true)
+		}
+		return x.uploads() && !hasRoom.Load()
+	}
+	return refusing(exceeds, http.StatusForbidden, "QuotaExceeded", exchange.execute)
+}

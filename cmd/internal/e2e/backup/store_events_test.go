@@ -1,9 +1,9 @@
 package backup
 
 import (
-	"errors"
 	"path"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -93,36 +93,39 @@ func (g *generator) loseObject() {
 	g.clients.start()
 }
 
-// fillStore requires that the master makes room by the retention, and keeps the latest state.
+// fillStore requires that the master makes room by the retention, and keeps the newest snapshot and its segments.
 func (g *generator) fillStore() {
 	g.takeSnapshot()
-	g.settle()
-	stored := len(g.history.writes)
-	full := overQuota
+	full := overQuota()
 	if g.random.IntN(2) == 0 {
 		held := pick(g.random, g.store.snapshots()...)
 		g.note("%s cannot be deleted", held.name)
 		full = holding(held, full)
 	}
 	g.store.relay.inject(full)
-	g.clients.start()
+	defer g.store.relay.mend()
 	g.awaitBackupState("failing")
-	objects := g.store.objects()
+	g.clients.stop() // or the backlog might overflow
 	g.unpruned = append(g.unpruned, g.store.copyAside())
+	needed := g.neededForLatest()
 	restoreRetention := g.configure("backup-retention", "1s")
-	g.await("the master makes room", func() error {
-		if len(g.store.missing(objects)) == 0 {
-			return errors.New("it has deleted nothing")
-		}
-		return nil
-	})
+	g.awaitBackupState("ok")
 	restoreRetention()
-	g.clients.stop()
-	g.mustRestore("latest", exactly(stored))
-	g.store.relay.mend()
+	if lost := g.store.missing(needed); len(lost) > 0 {
+		g.t.Errorf("the master has deleted %s, which the latest state needed", lost[0].name)
+	}
 	g.flush() // the last one may have been pruned
-	g.store.mustVerify()
+	g.await("the pruning has ended, and the backup is valid", g.store.verify)
 	g.clients.start()
+}
+
+// neededForLatest returns the master's newest snapshot, and the segments after it.
+func (g *group) neededForLatest() []object {
+	id := g.branch()
+	ofOthers := func(o object) bool { return !strings.Contains(o.name, id) }
+	snapshots := slices.DeleteFunc(g.store.snapshots(), ofOthers)
+	newest := snapshots[len(snapshots)-1]
+	return slices.DeleteFunc(g.store.objects(), func(o object) bool { return ofOthers(o) || o.from < newest.to })
 }
 
 // restoreStaleCopy restores from a copy of the store that lacks a flush. A file gets what the copy has, but the
