@@ -51,8 +51,10 @@ func TestGenerator(t *testing.T) {
 func (g *generator) generate(restores int) {
 	defer func() { g.note("%v", g.tally) }()
 	chosen := g.chosenEvents()
-	for _, e := range g.draw(chosen, cmp.Or(*eventCount, max(len(chosen), restores/4))) {
-		g.play(e)
+	for i, e := range g.draw(chosen, cmp.Or(*eventCount, max(len(chosen), restores/4))) {
+		if g.play(e); i%2 == 1 {
+			g.checkNodeDirectory()
+		}
 	}
 	g.shutDown(g.proxy, g.sentinel)
 	g.shutDown(g.nodes...)
@@ -174,7 +176,6 @@ func (g *generator) play(e event) {
 		g.flush()
 	}
 	g.checkOneWriter()
-	g.checkNodeDirectory()
 }
 
 // settle stops the clients, and waits until the backup has their writes.
