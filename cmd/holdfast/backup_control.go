@@ -15,7 +15,7 @@ import (
 func backupNowCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "now", Short: "Make the master take a snapshot, and wait until it is stored", Args: cobra.NoArgs}
 	flags := reach.Flags{Risk: reach.Fills}
-	flags.RegisterRedisCLI(cmd.Flags())
+	flags.Register(cmd.Flags())
 	timeout := cmd.Flags().Duration("timeout", time.Hour, "how long to wait")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)

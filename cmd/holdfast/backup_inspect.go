@@ -70,7 +70,6 @@ So it does for two writers. A gap after an outage of the store is listed, but is
 
 func backupFindCommand() *cobra.Command {
 	var source backups.Source
-	var db int
 	cmd := &cobra.Command{
 		Use:   "find SOURCE KEY",
 		Short: "Print the commands that changed a key",
@@ -85,7 +84,7 @@ It exits 1 if a part of the stream is missing or cannot be read.`,
 			}
 			err := source.Open(cmd.Context())
 			if err == nil {
-				err = source.FindKey(cmd.Context(), cmd.OutOrStdout(), key, db)
+				err = source.FindKey(cmd.Context(), cmd.OutOrStdout(), key)
 			} else if _, absent := os.Stat(key); absent == nil || strings.Contains(key, "://") {
 				err = fmt.Errorf("%w. SOURCE comes first, and then KEY", err)
 			}
@@ -99,6 +98,5 @@ It exits 1 if a part of the stream is missing or cannot be read.`,
 		}
 		return nil
 	}
-	cmd.Flags().IntVarP(&db, "db", "n", -1, "only the database with this `number`; -1: all")
 	return cmd
 }

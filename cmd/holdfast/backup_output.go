@@ -25,7 +25,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time
 	if err := r.source.Open(cmd.Context()); err != nil {
 		return err
 	}
-	m, err := r.source.Find(cmd.Context(), target, now)
+	m, err := r.source.Find(cmd.Context(), backups.Server{}, target, now)
 	if err != nil {
 		return err
 	}

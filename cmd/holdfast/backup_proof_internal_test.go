@@ -85,6 +85,7 @@ func TestRestoreProvesItsSource(t *testing.T) {
 		"0.2.0, an unshared store":    {whole[:1], changed(released, "master_replid:%s master_replid2:%s second_repl_offset:9999", otherID, id), lastFlush, "replace", "refused"},
 		"0.2.0 with its store":        {whole[:1], released, lastFlush, "replace", ""},
 		"0.2.0 with a copy":           {old, released, lastFlush, "replace", "refused"},
+		"0.2.0, keeping keys":         {old, released, lastFlush, "", "warned"},
 		"0.2.0 is behind":             {whole[:1], changed(released, "holdfast_backup_age_seconds:100"), lastFlush, "replace", "refused"},
 		"0.2.0 has not listed":        {whole[:1], changed(released, "holdfast_backup_last_snapshot_time:0"), lastFlush, "replace", "refused"},
 	} {
@@ -118,7 +119,7 @@ func judge(t *testing.T, name string, server backups.Server, target check.Target
 		source := backups.Source{Name: name, Progress: io.Discard}
 		noError(t, source.Open(t.Context()))
 		defer source.Close()
-		switch m, err := source.FindFor(t.Context(), server, target, time.Now()); {
+		switch m, err := source.Find(t.Context(), server, target, time.Now()); {
 		case err != nil && strings.Contains(err.Error(), "--force"):
 			result = "refused"
 		case err != nil:

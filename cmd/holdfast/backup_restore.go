@@ -120,7 +120,7 @@ func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target c
 	if err := r.source.Open(ctx); err != nil {
 		return nil, err
 	}
-	m, err := r.source.FindFor(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace, Force: r.force}, target, now)
+	m, err := r.source.Find(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace, Force: r.force}, target, now)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/repl"
@@ -25,12 +24,11 @@ type index interface {
 func resolve(h index, t Target) (Point, error) {
 	switch {
 	case t.Position != "":
-		id, offset, err := parsePosition(t.Position)
+		want, err := parsePosition(t.Position)
 		if err != nil {
 			return Point{}, err
 		}
-		term, _ := parseTerm("", t.Position[:strings.IndexByte(t.Position, '@')])
-		return h.atPlace(place{epoch: term.Epoch, id: id, offset: offset})
+		return h.atPlace(want)
 	case t.LastFlush:
 		return beforeLastFlush(h)
 	case !t.Time.IsZero():

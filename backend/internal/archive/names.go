@@ -94,13 +94,14 @@ func parseOffset(digits string) (uint64, bool) {
 // position returns the text that stands for an offset in the term's stream.
 func (t Term) position(offset uint64) string { return fmt.Sprintf("%d-%s@%d", t.Epoch, t.ID, offset) }
 
-func parsePosition(text string) (id string, offset uint64, err error) {
+func parsePosition(text string) (place, error) {
 	dir, digits, _ := strings.Cut(text, "@")
 	term, ok := parseTerm("", dir)
-	if offset, err = strconv.ParseUint(digits, 10, 62); err != nil || !ok {
-		return "", 0, fmt.Errorf("%q is not a position; expected <epoch>-<replication id>@<offset>", text)
+	offset, err := strconv.ParseUint(digits, 10, 62)
+	if err != nil || !ok {
+		return place{}, fmt.Errorf("%q is not a position; expected <epoch>-<replication id>@<offset>", text)
 	}
-	return term.ID, offset, nil
+	return place{epoch: term.Epoch, id: term.ID, offset: offset}, nil
 }
 
 // formatSecond returns a time in a form that a restore accepts as its target.

@@ -238,7 +238,7 @@ func TestOpenNodeFindsTheFiles(t *testing.T) {
 	if _, got := restoreNode(t, openNodeDir(t, root+"/saved"), archive.Target{Time: time.Unix(150, 0)}); !strings.Contains(got, "Only --to latest") {
 		t.Errorf("a time in a snapshot: %q", got)
 	}
-	if err := openNodeDir(t, root+"/saved").FindKey(t.Context(), "a", 0, io.Discard); !strings.Contains(fmt.Sprint(err), "no commands") {
+	if err := openNodeDir(t, root+"/saved").FindKey(t.Context(), "a", io.Discard); !strings.Contains(fmt.Sprint(err), "no commands") {
 		t.Errorf("a key in a snapshot: %v", err)
 	}
 	for _, path := range []string{root, root + "/missing"} {

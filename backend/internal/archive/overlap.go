@@ -29,10 +29,10 @@ func (c *Catalog) Compare(position string, info resp.Info) Overlap {
 	joined.lineage = newLineage(slices.Concat(joined.links, links))
 	own, fork := joined.stream(master, unlimited), joined.lineage.shared(master, surviving.id)
 	o := Overlap{Own: surviving.end <= fork, Fork: fork, Reach: own.end}
-	if id, offset, err := parsePosition(position); err == nil {
-		o.Fork, o.Reach = joined.lineage.shared(master, id), 0
-		o.Own = offset <= o.Fork || o.Own && !slices.Contains(joined.foreign, id)
-		if chain := own.restoring(offset); chain != nil && offset <= o.Fork {
+	if at, err := parsePosition(position); err == nil {
+		o.Fork, o.Reach = joined.lineage.shared(master, at.id), 0
+		o.Own = at.offset <= o.Fork || o.Own && !slices.Contains(joined.foreign, at.id)
+		if chain := own.restoring(at.offset); chain != nil && at.offset <= o.Fork {
 			o.Reach = chain.to
 		}
 	}

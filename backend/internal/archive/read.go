@@ -19,11 +19,11 @@ var ErrRetry = errors.New("other objects restore the same point")
 // Read implements Timeline. Damage in a snapshot shows only at its end, so the caller's decoder may fail
 // first. Close therefore reads the rest of a snapshot, and returns the error of the reader.
 func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.ReadCloser, error) {
-	id, offset, err := parsePosition(p.Position)
+	at, err := parsePosition(p.Position)
 	if err != nil {
 		return nil, err
 	}
-	chain, err := c.view.locate(id, offset, p.Position)
+	chain, err := c.view.locate(at)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func (c *Catalog) Read(ctx context.Context, p Point, progress io.Writer) (io.Rea
 	r := &reader{PipeReader: in, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		r.err = c.explain(ctx, c.copy(ctx, out, chain.plan(offset), orDiscard(progress)), id, offset)
+		r.err = c.explain(ctx, c.copy(ctx, out, chain.plan(at.offset), orDiscard(progress)), at.id, at.offset)
 		out.CloseWithError(r.err)
 	}()
 	return r, nil

@@ -108,16 +108,16 @@ func (r resolver) records(pieces []piece) (records []record, err error) {
 }
 
 // locate returns the chain that restores a position.
-func (v *view) locate(id string, offset uint64, position string) (*chain, error) {
-	if c := v.stream(id, unlimited).restoring(offset); c != nil {
+func (v *view) locate(at place) (*chain, error) {
+	if c := v.stream(at.id, unlimited).restoring(at.offset); c != nil {
 		return c, nil
 	}
-	return nil, v.refuse("the position %s cannot be restored", position)
+	return nil, v.refuse("the position %s cannot be restored", at.position())
 }
 
 func (r resolver) atPlace(want place) (Point, error) {
 	offset, position := want.offset, want.position()
-	c, err := r.locate(want.id, offset, position)
+	c, err := r.locate(want)
 	if err != nil {
 		return Point{}, err
 	}

@@ -14,29 +14,29 @@ import (
 	"holdfast/backend/internal/encryption"
 )
 
-// changePrinter prints the commands that change a key in database db, or in any if db is negative.
-func changePrinter(key string, db int, out io.Writer) writeVisitor {
+// changePrinter prints the commands that change a key.
+func changePrinter(key string, out io.Writer) writeVisitor {
 	return func(u *aof.Unit, w write) {
 		for _, c := range u.Commands {
-			if at := changedArg(c, key); at >= 0 && (db < 0 || changesDB(c, strconv.Itoa(db))) {
+			if at := changedArg(c, key); at >= 0 {
 				fmt.Fprintln(out, describeChange(w, c, at))
 			}
 		}
 	}
 }
 
-func (t *nodeTimeline) FindKey(ctx context.Context, key string, db int, out io.Writer) error {
+func (t *nodeTimeline) FindKey(ctx context.Context, key string, out io.Writer) error {
 	s := newNodeScanner(t.longest().files)
 	if s.files.onlySnapshot {
 		return fmt.Errorf("%s is a snapshot, which has no commands: give the backup-url or an appendonlydir", s.files.name)
 	}
-	s.wrote = changePrinter(key, db, out)
+	s.wrote = changePrinter(key, out)
 	err := s.scan(ctx)
 	return errors.Join(err, s.damage, errors.Join(t.skipped...))
 }
 
 // FindKey implements History.
-func (c *Catalog) FindKey(ctx context.Context, key string, db int, out io.Writer) error {
+func (c *Catalog) FindKey(ctx context.Context, key string, out io.Writer) error {
 	var chains []*chain
 	for _, b := range slices.Backward(c.view.all) {
 		if b.undone() {
@@ -52,7 +52,7 @@ func (c *Catalog) FindKey(ctx context.Context, key string, db int, out io.Writer
 		}
 		at, inGap := chain.cursorAt(chain.from), false
 		for got := range fetch(ctx, c.store, chain.pieces) {
-			err := at.read(got, changePrinter(key, db, out))
+			err := at.read(got, changePrinter(key, out))
 			switch {
 			case err == nil:
 				inGap = false
@@ -83,26 +83,6 @@ func changedArg(c aof.Command, key string) int {
 		})
 	}
 	return at
-}
-
-// changesDB reports whether a valid write may change the database db.
-func changesDB(c aof.Command, db string) bool {
-	selected := strconv.Itoa(c.DB) == db || c.DB == aof.Unselected
-	switch command.Find(c.Args).Name {
-	case "flushall":
-		return true
-	case "swapdb":
-		return string(c.Args[1]) == db || string(c.Args[2]) == db
-	case "move":
-		return selected || string(c.Args[2]) == db
-	case "copy":
-		for i := len(c.Args) - 2; i > 2; i-- {
-			if strings.EqualFold(string(c.Args[i]), "db") {
-				return string(c.Args[i+1]) == db
-			}
-		}
-	}
-	return selected
 }
 
 // describeChange returns the line for c. It has only the beginnings of the arguments around the one at an index.

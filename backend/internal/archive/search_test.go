@@ -12,6 +12,7 @@ func TestFindKeyReportsWhatItCannotRead(t *testing.T) {
 	for fault, want := range map[string]string{
 		"none":    line + `"b"\n` + line + `"c"\n` + line + `"d"\nGap: .*\n` + line + `"e"\n<nil>`,
 		"damaged": `Gap: .* is damaged.*\n` + lost + `"c"\n` + line + `"d"\nGap: .*\n` + line + `"e"\n.* is damaged`,
+		"a run":   `Gap: .* is damaged.*\n` + lost + `"c"\n` + line + `"d"\nGap: .*\n` + line + `"e"\n.* is damaged`,
 		"missing": `Gap: .*\n` + lost + `"c"\n` + line + `"d"\nGap: .*\n` + line + `"e"\n.* is missing`,
 	} {
 		m := newSimulation(t).newMaster(1)
@@ -23,6 +24,9 @@ func TestFindKeyReportsWhatItCannotRead(t *testing.T) {
 		}
 		del("a")
 		switch name := del("b"); fault {
+		case "a run":
+			clear(m.store[name].data)
+			clear(m.store[del("b")].data)
 		case "damaged":
 			clear(m.store[name].data)
 		case "missing":
@@ -37,7 +41,7 @@ func TestFindKeyReportsWhatItCannotRead(t *testing.T) {
 		del("e")
 
 		var out strings.Builder
-		err := m.load().FindKey(t.Context(), "k", 2, &out)
+		err := m.load().FindKey(t.Context(), "k", &out)
 		if got := fmt.Sprint(out.String(), err); !regexp.MustCompile(`^` + line + `"a"\n` + want).MatchString(got) {
 			t.Errorf("%s:\n%s", fault, got)
 		}

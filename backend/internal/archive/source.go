@@ -30,9 +30,9 @@ type History interface {
 	Timeline
 	// Compare returns the overlap with the master that has the given INFO. position may be empty.
 	Compare(position string, master resp.Info) Overlap
-	// FindKey prints, oldest first, the gaps and the commands that changed a key in database db, or in any if db is
-	// negative. It continues past data that is missing or cannot be read, and then returns an error.
-	FindKey(ctx context.Context, key string, db int, out io.Writer) error
+	// FindKey prints, oldest first, the gaps and the commands that changed a key in any database. It continues past
+	// data that is missing or cannot be read, and then returns an error.
+	FindKey(ctx context.Context, key string, out io.Writer) error
 	// Branch describes the writer. It is zero for a node's files.
 	Branch() Branch
 }

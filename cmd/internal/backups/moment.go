@@ -20,15 +20,7 @@ type Moment struct {
 	progress io.Writer
 }
 
-// Find returns the moment that a target stands for.
-func (s *Source) Find(ctx context.Context, target check.Target, now time.Time) (*Moment, error) {
-	t, err := s.only(nil)
-	if err != nil {
-		return nil, err
-	}
-	return s.find(ctx, t, target, now)
-}
-
+// find returns the moment of t that a target stands for.
 func (s *Source) find(ctx context.Context, t check.History, target check.Target, now time.Time) (*Moment, error) {
 	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
 		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
@@ -37,14 +29,14 @@ func (s *Source) find(ctx context.Context, t check.History, target check.Target,
 	return &Moment{p, target, t, s.Progress}, err
 }
 
-// FindKey prints the commands that changed a key in database db, or in any if db is negative.
-func (s *Source) FindKey(ctx context.Context, w io.Writer, key string, db int) error {
+// FindKey prints the commands that changed a key.
+func (s *Source) FindKey(ctx context.Context, w io.Writer, key string) error {
 	t, err := s.only(nil)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "Changes of %q, each with the position just before it (restorable times: %s):\n", key, extent(t.Ranges()))
-	if err := t.FindKey(ctx, key, db, w); err != nil {
+	if err := t.FindKey(ctx, key, w); err != nil {
 		return fmt.Errorf("the list may be incomplete: %w", err)
 	}
 	return nil

@@ -69,6 +69,12 @@ func (p *proof) check(t check.History, position string) error {
 	return fmt.Errorf("%w. It reaches offset %d, and this target needs %d: %s", errOlder, reach, p.needed, cause)
 }
 
+// tolerates reports whether a restore that deletes nothing may continue after a fault. It must not undo the wrong
+// flush, but a master of 0.2.0 does not say whether there was another.
+func (p *proof) tolerates(fault error) bool {
+	return errors.Is(fault, errOlder) && (!p.target.LastFlush || !reportsOffsets(p.master))
+}
+
 // continuesAfter reports whether a source has a part of the stream after a time, so that nothing later matters. Only
 // the time's position proves that, because a range may end with the time at which its files were copied.
 func continuesAfter(ranges []check.Range, at time.Time, position string) bool {

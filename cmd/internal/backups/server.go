@@ -17,7 +17,7 @@ import (
 // the time after which a stalled upload fails.
 const uploadPatience = 12 * time.Second
 
-// Server is the server that a moment is restored into.
+// Server is the server that a moment is restored into. It is zero for a file.
 type Server struct {
 	Info    resp.Info                                // from before the source was opened; nil if it did not answer
 	Ask     func(context.Context) (resp.Info, error) // returns the current INFO
@@ -25,9 +25,9 @@ type Server struct {
 	Force   bool                                     // a failed proof is only a warning
 }
 
-// FindFor is like Find for a restore into a server. A source of the server's own group must pass a proof, for
-// which FindFor waits if uploads are missing.
-func (s *Source) FindFor(ctx context.Context, server Server, target check.Target, now time.Time) (*Moment, error) {
+// Find returns the moment that a target stands for. A source of the server's own group must pass a proof, for which
+// Find waits if uploads are missing.
+func (s *Source) Find(ctx context.Context, server Server, target check.Target, now time.Time) (*Moment, error) {
 	t, err := s.only(server.Info)
 	namesSnapshot := s.live && strings.HasSuffix(s.Name, ".rdb") && target == check.Target{} // which is meant to be old
 	switch {
@@ -53,7 +53,7 @@ func (s *Source) FindFor(ctx context.Context, server Server, target check.Target
 	}
 	switch fault := p.check(t, m.Position); {
 	case fault == nil:
-	case server.Force, errors.Is(fault, errOlder) && !server.Replace && !target.LastFlush:
+	case server.Force, !server.Replace && p.tolerates(fault):
 		m.Warnings = append(m.Warnings, fmt.Sprintf("The source %v.", fault))
 	default:
 		m.Describe(s.Progress)
