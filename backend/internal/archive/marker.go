@@ -25,8 +25,8 @@ const (
 	follows = "follows" // the master id, which stores nothing else, shares the stream of the dismissed term other up to fork
 )
 
-// Marker is an object beside the directories of the terms, so that one cheap request shows it. Its name is all that
-// counts. It is never changed or deleted.
+// Marker is an object beside the directories of the terms, so that one cheap request shows it. It is empty, so that
+// it fits into a full store, and is never changed or deleted.
 type Marker struct {
 	serial    int
 	kind      string
@@ -71,7 +71,7 @@ func (c *Catalog) Mark(ctx context.Context, markers ...Marker) error {
 		if len(c.view.markers) > 0 {
 			m.serial = lastOf(c.view.markers).serial + 1
 		}
-		if err := c.store.Put(ctx, c.group+"/"+m.file(), strings.NewReader(m.kind), int64(len(m.kind))); err != nil {
+		if err := c.store.Put(ctx, c.group+"/"+m.file(), strings.NewReader(""), 0); err != nil {
 			return err
 		}
 	}
