@@ -117,3 +117,22 @@ func TestStoreThatTakesNothingIsPruned(t *testing.T) {
 	}
 	v.expect(r, 0)
 }
+
+// Otherwise every listing would download megabytes once the first segments have expired.
+func TestSmallSegmentFollowsEachSnapshot(t *testing.T) {
+	v := newBackupDir(t)
+	p := begin(t, t.TempDir(), v.flags("--backup-interval", "1h")...)
+	p.awaitBackup()
+	for range 2 {
+		before := len(v.objects(".zst"))
+		for range 40 {
+			p.must("SET k " + strings.Repeat("x", 10<<10))
+		}
+		p.backUpNow()
+		var from, to int
+		name := filepath.Base(v.objects(".zst")[before])
+		if _, err := fmt.Sscanf(name, "%d-%d", &from, &to); err != nil || to-from > 150<<10 {
+			t.Errorf("the segment %s has %d bytes: %v", name, to-from, err)
+		}
+	}
+}

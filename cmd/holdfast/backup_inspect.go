@@ -48,7 +48,7 @@ func backupVerifyCommand() *cobra.Command {
 which it needs as much as a node. It changes nothing.
 
 It exits 1 if an object is damaged or missing, or if any group is older than --max-age.
-So it does for two writers. A gap after an outage of the store is listed, but is no error.`,
+Two writers fail it too. A gap after an outage of the store is listed, but is no error.`,
 		Example: "  holdfast backup verify s3://backups/holdfast --max-age 26h",
 		RunE: withOpenSource(&source, func(ctx context.Context, out io.Writer) error {
 			err := source.Verify(ctx, out, maxAge, time.Now())

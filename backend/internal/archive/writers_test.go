@@ -155,6 +155,10 @@ func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
 		if original.branch(Original).Dismiss(s.Context()) == nil {
 			s.Fatal("the original can be dismissed, and its copy with it")
 		}
+		ended := original.branch(Original)
+		if o := ended.Compare(lastOf(ended.Ranges()).End, map[string]string{"master_replid": s.history.ID}); o.Reach > original.end() {
+			s.Fatalf("the original passes for the copy's latest state: %+v", o)
+		}
 		if s.IntN(2) == 0 {
 			s.must(s.branch(Copied).Dismiss(s.Context()))
 			original.branch("")

@@ -17,6 +17,7 @@ type chain struct {
 
 	segment  string // the name of this term's last stored segment, which tells the history even if it has no bytes; or empty
 	snapshot string // the name of its newest stored snapshot, or empty
+	hasSmall bool   // this term has cut a small segment since that snapshot
 }
 
 // reaches reports whether this term's segments have reached an offset.

@@ -76,6 +76,9 @@ func (t *term) nextSegment() (*segment, time.Duration) {
 // cutSegment returns the chain's next segment, or nil if the backlog has just released it.
 func (t *term) cutSegment(c *chain, limit uint64) *segment {
 	size := min(segmentSize, t.Stream.Backlog().Capacity()/8) // half of what upload keeps in memory, so a full disk stops no segment
+	if !c.hasSmall {                                          // every listing downloads one for its header, and pruning deletes the earlier ones
+		size, c.hasSmall = 1, true
+	}
 	excerpt, stamps := t.Stream.Excerpt(c.end, limit, size), t.Stream.Stamps()
 	if excerpt == nil {
 		c.sending = 0

@@ -217,6 +217,7 @@ func (t *term) noteResult(f *snapshotFile, stored bool) {
 	t.snapshots.label, t.snapshots.taken, t.snapshots.newKeys = time.Unix(f.unix, 0), f.taken, false
 	t.Log.Info("Stored a snapshot in the backup", "url", t.stats.URL, "offset", f.offset, "bytes", f.body.size)
 	f.chain.snapshot, t.snapshots.offset = t.dir.Snapshot(f.offset, f.unix), f.offset
+	f.chain.hasSmall = false
 	switch {
 	case current:
 		t.unprotected = time.Time{}
