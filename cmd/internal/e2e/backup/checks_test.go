@@ -96,12 +96,12 @@ func (g *generator) checkEnds() {
 
 const deleted = "deleted"
 
-// checkDamage deletes or damages a random object, and restores the seconds around it. It puts the object back
-// afterwards.
-func (g *generator) checkDamage() {
+// checkDamage deletes or damages one of the objects that were neither pruned nor dismissed, and restores the seconds
+// around it. It puts the object back afterwards.
+func (g *generator) checkDamage(current []object) {
 	objects := g.store.objects()
 	kind := pick(g.random, ".rdb", ".zst", ".zst")
-	o := pick(g.random, slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return path.Ext(o.name) != kind })...)
+	o := pick(g.random, slices.DeleteFunc(slices.Clone(current), func(o object) bool { return path.Ext(o.name) != kind })...)
 	what, undo := g.spoil(o)
 	defer undo()
 	g.note("%s is %s", o.name, what)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -75,6 +76,14 @@ func (g *generator) endConflict(c *clone) {
 	g.awaitBranchState(uncontested)
 	c.shutDown(c.proxy, c.sentinel)
 	c.shutDown(c.nodes...)
+	g.dismissed = append(g.dismissed, c)
+}
+
+func (g *generator) isDismissed(o object) bool {
+	return slices.ContainsFunc(g.dismissed, func(c *clone) bool {
+		_, found := c.uploaded.Load(o.name)
+		return found
+	})
 }
 
 func (g *generator) checkNoneDeleted(objects []object) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,13 +19,14 @@ import (
 // reaches the same store. Its processes can be asked only within inside.
 type clone struct {
 	*group
-	network string
+	network  string
+	uploaded sync.Map // the names of its objects
 }
 
 // copyDisks returns a clone that has not started yet. With sameFiles it is like a snapshot below the file system, in
 // which the nodes cannot tell that they are copies. The clients must be stopped.
 func (g *group) copyDisks(seed uint64, sameFiles bool) *clone {
-	c, dir := &clone{&group{t: g.t, store: g.store, tally: g.tally}, fmt.Sprint("clone-", seed)}, g.t.TempDir()
+	c, dir := &clone{group: &group{t: g.t, store: g.store, tally: g.tally}, network: fmt.Sprint("clone-", seed)}, g.t.TempDir()
 	harness.MustRun(g.t, "ip", "netns", "add", c.network)
 	harness.MustRun(g.t, "ip", "-n", c.network, "link", "set", "lo", "up")
 	c.clients = newClients(g.t, address(g.proxy), seed)
@@ -74,7 +76,12 @@ func (c *clone) branch() (id string) {
 
 // boot starts the processes, and finds out which writes the disks had.
 func (c *clone) boot() {
-	startRelay(c.t, c.store.relay.addr, c.store.Addr)
+	startRelay(c.t, c.store.relay.addr, c.store.Addr).inject(func(x exchange) {
+		if x.uploads() {
+			c.uploaded.Store(x.object(), true)
+		}
+		x.execute()
+	})
 	c.start(c.services()...)
 	c.awaitWhole()
 	c.clients.reconcile(c.stateOf(c.master()))

@@ -58,6 +58,7 @@ func (g *generator) generate(restores int) {
 	}
 	g.shutDown(g.proxy, g.sentinel)
 	g.shutDown(g.nodes...)
+	current := slices.DeleteFunc(g.store.objects(), g.isDismissed)
 	for _, dir := range g.unpruned { // so that the whole run can be checked
 		g.store.putBack(dir)
 	}
@@ -68,7 +69,7 @@ func (g *generator) generate(restores int) {
 	g.checkEnds()
 	g.store.mustVerify()
 	for range max(2, restores/10) {
-		g.checkDamage()
+		g.checkDamage(current)
 	}
 }
 
@@ -107,6 +108,7 @@ type generator struct {
 	wrongTimes  periods     // when a clock was wrong, and what it showed then
 	lostSeconds []time.Time // seconds that the backlog has dropped
 	unpruned    []string    // copies of the store from before each pruning
+	dismissed   []*clone
 	ranges      ranges
 	reign       reign
 }
