@@ -32,7 +32,8 @@ type Retention struct {
 //     objects precede, and that leaves Retention.Snapshots. Without an anchor the branch keeps everything.
 //  3. An object that a wrong clock has dated in the future stays, but does not hold back the anchor.
 //  4. Another branch expires when the master's anchor is newer than its end, and it has stored nothing for
-//     the retention period and two snapshot intervals. Until then it may belong to a writer that has not answered.
+//     the retention period. Unless a failover has ended it, two snapshot intervals are added: it may belong to a
+//     writer that has not answered.
 //  5. If an undone branch needs a snapshot before its parent's anchor, the parent keeps everything after that
 //     snapshot. A hole would look like a lost object.
 //  6. Nothing expires while the master's Branch has a state: another history may be the real one.
@@ -129,7 +130,7 @@ func (e expiry) anchor(b *branch) *object {
 func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 	needed, anchors := map[*object]bool{}, map[*branch]*object{}
 	for _, b := range branches {
-		if e.abandoned(b, anchors[branches[0]]) {
+		if e.abandoned(v, b, anchors[branches[0]]) {
 			continue
 		}
 		parts := b.parts
@@ -153,9 +154,12 @@ func (e expiry) needed(v *inventory, branches []*branch) map[*object]bool {
 }
 
 // abandoned applies rule 4 to b. own is the anchor of the master's branch, or nil.
-func (e expiry) abandoned(b *branch, own *object) bool {
-	last := b.last()
-	return own != nil && last.stored < own.stored && e.olderThan(last, e.Period+2*e.SnapshotInterval)
+func (e expiry) abandoned(v *inventory, b *branch, own *object) bool {
+	last, age := b.last(), e.Period
+	if !v.akin(b.id, []string{e.History.ID}) {
+		age += 2 * e.SnapshotInterval
+	}
+	return own != nil && last.stored < own.stored && e.olderThan(last, age)
 }
 
 // keep adds the parts from the anchor on to needed.

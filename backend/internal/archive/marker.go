@@ -14,7 +14,7 @@ const (
 	Copied    = "copied"    // it began on copied disks, and may be a clone's
 	Dismissed = "dismissed" // the operator has declared it a clone's
 	Contested = "contested" // the group has two writers
-	Original  = "original"  // the only writer is a copy of it
+	Original  = "original"  // the only writer is a copy of an earlier state of it
 )
 
 // The other kinds of markers.

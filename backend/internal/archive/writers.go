@@ -95,8 +95,7 @@ func (v *inventory) outlasts(id string, others []string) bool {
 // recentBranches is the number of branches whose rivals are sought. To compare all pairs would take cubic time.
 const recentBranches = 4
 
-// findWriters notes the newest term of each writer, and of each dismissed branch. If the only writer is a copy, its
-// original may just be idle or stopped, and has a branch too.
+// findWriters notes the newest term of each writer, and of each dismissed branch.
 func (v *inventory) findWriters() {
 	var tips []string // the last terms of all other branches, the newest first
 	for _, b := range newView(v).all {
@@ -117,10 +116,19 @@ func (v *inventory) findWriters() {
 		v.writers = append(v.writers, tips[0])
 	}
 	if len(v.writers) == 1 && v.marked(tips[0], Copied) {
-		others := slices.DeleteFunc(slices.Clone(v.terms), func(t Term) bool { return v.marked(t.ID, Copied) || v.marked(t.ID, Dismissed) })
-		if len(others) > 0 {
-			v.original = []string{slices.MaxFunc(others, v.compareTerms).ID}
-		}
+		v.findOriginal(tips[0])
+	}
+}
+
+// findOriginal notes the history that a copy has left, if that has grown since the fork. Its group may only be idle or
+// stopped. Otherwise the copy continues all of it, as after a move to other machines.
+func (v *inventory) findOriginal(copyID string) {
+	others := slices.DeleteFunc(slices.Clone(v.terms), func(t Term) bool { return v.marked(t.ID, Copied) || v.marked(t.ID, Dismissed) })
+	if len(others) == 0 {
+		return
+	}
+	if id := slices.MaxFunc(others, v.compareTerms).ID; v.last[id].to > v.lineage.shared(id, copyID) {
+		v.original = []string{id}
 	}
 }
 

@@ -102,6 +102,25 @@ func TestAFailoverIsNoSecondWriter(t *testing.T) {
 	})
 }
 
+// In a full store, the backup would otherwise fail for two more snapshot intervals.
+func TestUndoneWritesExpireWithTheRetention(t *testing.T) {
+	eachScenario(t, 2, func(s *scenario) {
+		old := s.model
+		s.model = old.promote(old.end(), s.nextEpoch())
+		old.write(2)
+		old.upload()
+		s.attach()
+		for range 3 {
+			s.now += 5
+			s.snapshot()
+		}
+		s.prune(Retention{Period: time.Second, SnapshotInterval: 24 * time.Hour})
+		if s.load().HasTerm(old.history.ID) {
+			s.Errorf("the undone branch remains:\n%s", s.describe(s.load()))
+		}
+	})
+}
+
 func TestTwoWritersKeepEachOthersData(t *testing.T) {
 	eachScenario(t, *histories*4, func(s *scenario) {
 		s.run(10)
@@ -147,17 +166,22 @@ func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
 		s.run(10)
 		original := s.model
 		s.model = s.succeed(s.end(), s.nextEpoch())
+		grown := s.IntN(2) == 0
+		if grown {
+			original.write(2)
+		}
+		original.upload()
+		s.now += 5
 		s.introduce(true)
 		s.attach()
 		if s.run(15); s.prunes() {
 			s.Fatal("a copy prunes")
 		}
-		if original.branch(Original).Dismiss(s.Context()) == nil {
-			s.Fatal("the original can be dismissed, and its copy with it")
+		if all, _ := Open(s.Context(), s.store); !grown && len(all) != 1 {
+			s.Fatal("a copy that continues the whole backup has another branch beside it")
 		}
-		ended := original.branch(Original)
-		if o := ended.Compare(lastOf(ended.Ranges()).End, map[string]string{"master_replid": s.history.ID}); o.Reach > original.end() {
-			s.Fatalf("the original passes for the copy's latest state: %+v", o)
+		if grown && original.branch(Original).Dismiss(s.Context()) == nil {
+			s.Fatal("the original can be dismissed, and its copy with it")
 		}
 		if s.IntN(2) == 0 {
 			s.must(s.branch(Copied).Dismiss(s.Context()))

@@ -17,6 +17,8 @@ func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, 
 	var faults []error
 	for _, t := range s.groups {
 		if t.Branch().State == check.BranchOriginal && s.Branch == "" { // its objects are checked with the copy's
+			faults = append(faults, fmt.Errorf("group %s may have two writers: its copied branch lacks writes of the branch %s. "+
+				"Run holdfast backup dismiss or keep for the copy", t.Group(), t.Branch().ID))
 			continue
 		}
 		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
