@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"maps"
@@ -163,10 +164,19 @@ func TestALostObjectGivesTheRightDataOrAnError(t *testing.T) {
 				} else if delete(s.store, name); intact[name].modified == s.now {
 					continue // nothing shows that the newest object is missing
 				}
-				s.checkDamaged(name, flushed)
+				if !sameContent(o.data, intact[name].data) {
+					s.checkDamaged(name, flushed)
+				}
 			}
 		}
 	})
+}
+
+// sameContent reports whether two segments decompress alike. A changed byte may only point to an equal match.
+func sameContent(a, b []byte) bool {
+	x, errA := decompress(bytes.NewReader(a), 2*maxHeader)
+	y, errB := decompress(bytes.NewReader(b), 2*maxHeader)
+	return errA == nil && errB == nil && len(x) <= 2*maxHeader && len(a) == len(b) && bytes.Equal(x, y)
 }
 
 func (s *scenario) checkDamaged(name, flushed string) {
