@@ -12,21 +12,22 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Reads and heartbeats cause no request to the store, for fifteen times backup-interval.
-func TestIdleGroupMakesNoRequest(t *testing.T) {
+// For fifteen times backup-interval, reads and heartbeats cause no upload, and each node checks the store at most once.
+func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, groupOptions{})
 	g.clients.writeFor(0)
 	g.awaitStored()
-	g.await("three seconds pass without a request", func() error { // the first try sees the lease expire
-		before := g.store.relay.requests.Load()
-		for range 30 {
+	const masterAdds = 4                                              // a listing, a header, and two looks at its snapshot
+	g.await("three seconds pass with only the checks", func() error { // the first try sees the lease expire
+		objects, before := len(g.store.objects()), g.store.relay.requests.Load()
+		for end := time.Now().Add(15 * backupInterval); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 			harness.MustDo(t, address(g.proxy), "GET", counter.name)
 			harness.MustDo(t, address(g.master()), "GET", counter.name)
-			time.Sleep(100 * time.Millisecond)
-			if g.store.relay.requests.Load() != before {
-				return errors.New("the store got one")
-			}
+		}
+		requests, uploads := int(g.store.relay.requests.Load()-before), len(g.store.objects())-objects
+		if uploads > 0 || requests > len(g.nodes)+masterAdds {
+			return fmt.Errorf("the store got %d requests, and %d objects", requests, uploads)
 		}
 		return nil
 	})
