@@ -114,3 +114,35 @@ func TestRestartedMasterCatchesUpOnPruning(t *testing.T) {
 	m.backUpNow()
 	testkit.Eventually(t, "the first snapshot is deleted", func() bool { return v.objects(".rdb")[0] != first })
 }
+
+// Only the second master's headers say that the first and the third belong to one group.
+func TestLostHeaderMakesNoAncestorASecondWriter(t *testing.T) {
+	v := newBackupDir(t)
+	m, _ := v.saved()
+	for epoch := 1; epoch <= 2; epoch++ {
+		next := life(t, t.TempDir(), v.flags("--managed", "yes")...)
+		next.followIn(epoch, m)
+		next.awaitCopyOf(m)
+		m.stop()
+		m = next
+		m.leadAlone(epoch + 1)
+		m.must("INCR n")
+		m.awaitBackup()
+	}
+	for _, name := range v.objects(".zst") {
+		if strings.Contains(name, m.info("master_replid2")) {
+			if err := os.Truncate(name, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	m.awaitInfo("holdfast_backup_gaps", "1")
+	m.awaitBackup()
+	m.must("CONFIG SET backup-retention 1s")
+	snapshots := v.objects(".rdb")
+	testkit.Eventually(t, "the master prunes its first snapshot", func() bool {
+		m.backUpNow()
+		_, err := os.Stat(snapshots[len(snapshots)-1])
+		return err != nil
+	})
+}

@@ -92,6 +92,12 @@ func (c *Catalog) Group() string { return c.group }
 // Ranges implements Timeline.
 func (c *Catalog) Ranges() []Range { return c.view.ranges() }
 
+// HasObject reports whether the listing had a snapshot or segment.
+func (c *Catalog) HasObject(name string) bool {
+	wanted, ok := parseObject(objectstore.Object{Name: name})
+	return ok && slices.ContainsFunc(c.view.objects[wanted.term.ID], func(o *object) bool { return o.name == name })
+}
+
 // exclude leaves damaged objects out of later plans. If one of them was deleted, the master may have pruned it
 // and many others. A new listing then replaces the old one, and only a hole in that is a fault.
 func (c *Catalog) exclude(ctx context.Context, found ...*damage) {

@@ -33,7 +33,7 @@ func (c *Catalog) Compare(position string, info resp.Info) Overlap {
 		o.Fork, o.Reach = joined.lineage.shared(master, at.id), 0
 		o.Own = at.offset <= o.Fork || o.Own && !slices.Contains(joined.foreign, at.id)
 		if chain := own.restoring(at.offset); chain != nil && at.offset <= o.Fork {
-			o.Reach = chain.to
+			o.Reach = min(chain.to, surviving.end) // the master's own branch may be dismissed, and was then not searched
 		}
 	}
 	return o

@@ -185,7 +185,10 @@ func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
 		}
 		if s.IntN(2) == 0 {
 			s.must(s.branch(Copied).Dismiss(s.Context()))
-			original.branch("")
+			ended := original.branch("")
+			if o := ended.Compare(lastOf(ended.Ranges()).End, map[string]string{"master_replid": s.history.ID}); o.Reach > original.end() {
+				s.Fatalf("the original passes for the copy's latest state: %+v", o)
+			}
 			s.must(s.branch(Dismissed).Keep(s.Context()))
 		} else {
 			s.must(s.branch(Copied).Keep(s.Context()))

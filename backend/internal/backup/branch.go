@@ -13,8 +13,8 @@ import (
 // branchWatch follows the state of a term's branch (rule 8). The engine lock guards it.
 type branchWatch struct {
 	archive.Branch
-	known  []string  // the strangers that preceded the term, or have been answered
-	unsure time.Time // since when it waits for an answer from the former, which may be alive; or zero
+	known  []string  // the terms that preceded this one, or have been answered; a lost header must not make them new
+	unsure time.Time // since when it waits for an answer from strangers among the former, which may be alive; or zero
 }
 
 // begin takes a term's first listing. A master on a copied disk says so before it stores anything else.
@@ -24,22 +24,24 @@ func (w *branchWatch) begin(t *term, c *archive.Catalog) error {
 	strangers := c.Strangers(o.seen)
 	var copied bool
 	t.locked(func() {
+		w.known = c.Strangers(nil)
 		if len(strangers) > 0 {
-			w.known, w.unsure = strangers, time.Now()
+			w.unsure = time.Now()
 			copied = o.copyFile != "" && t.Role.Managed && !slices.ContainsFunc(o.seen, c.HasTerm)
 		}
 	})
 	return w.update(t, c, c.Introduction(t.history, copied))
 }
 
-// review answers the strangers that have appeared. settled says that there were none, so that c is still valid.
+// review answers the strangers that have appeared. settled says that none needed an answer, so that c is still valid.
 func (w *branchWatch) review(t *term, c *archive.Catalog) (settled bool, err error) {
 	var appeared []string
 	t.locked(func() {
 		appeared = slices.DeleteFunc(c.Strangers(t.origin.seen), func(id string) bool { return slices.Contains(w.known, id) })
 	})
-	if len(appeared) == 0 || !proveAlive(t) {
-		return len(appeared) == 0, w.update(t, c, nil)
+	settled = len(appeared) == 0 || c.BranchOf(t.history).State == archive.Dismissed
+	if settled || !proveAlive(t) {
+		return settled, w.update(t, c, nil)
 	}
 	if err := w.update(t, c, archive.Meetings(t.dir.ID, appeared)); err != nil {
 		return false, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/objectstore"
 )
 
@@ -47,7 +48,7 @@ func (s *survey) list(t *term, c chain, entries []string, p pruning) error {
 	if err != nil {
 		return err
 	}
-	if found, _ := catalog.Continuation(t.history, c.end); c.hasSnapshot() && found.End < c.end {
+	if found, _ := catalog.Continuation(t.history, c.end); c.hasSnapshot() && found.End < c.end && !lags(t, catalog, c) {
 		t.noteLoss(c, fmt.Sprint("the segment after offset ", found.End))
 	}
 	if settled, err := t.branch.review(t, catalog); !settled {
@@ -59,6 +60,14 @@ func (s *survey) list(t *term, c chain, entries []string, p pruning) error {
 		t.pruner.prune(t, catalog, p)
 	}
 	return nil
+}
+
+// lags reports whether a listing lacks the newest objects of a chain although the store has them. Some services list
+// an object only after a while, and each new snapshot would then be another gap.
+func lags(t *term, listing *archive.Catalog, c chain) bool {
+	return slices.ContainsFunc([]string{c.snapshot, c.segment}, func(name string) bool {
+		return name != "" && !listing.HasObject(name) && t.stat(name) == nil
+	})
 }
 
 // checkSnapshot counts a gap if the chain's snapshot is lost. A store that refuses all reads has lost nothing.

@@ -84,6 +84,21 @@ func losingReplies(which func(exchange) bool) fault {
 	}
 }
 
+// lagging answers every listing of all objects like the first one, and counts them.
+func lagging(count *atomic.Int64) fault {
+	var once sync.Once
+	first := httptest.NewRecorder()
+	return func(x exchange) {
+		if !x.lists() || x.URL.Query().Get("delimiter") != "" {
+			x.execute()
+			return
+		}
+		once.Do(func() { x.store.ServeHTTP(first, x.Request) })
+		x.reply.Write(first.Body.Bytes())
+		count.Add(1)
+	}
+}
+
 // locking neither overwrites nor deletes an object.
 func locking(s *store, next fault) fault {
 	changes := func(x exchange) bool { return x.deletes() || x.uploads() && s.has(x.object()) }

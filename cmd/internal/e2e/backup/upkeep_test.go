@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,17 @@ func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
 	g.clients.writeFor(0)
 	g.awaitStored()
 	g.mustRestore(target(idle), g.clients.history.at(idle.Truncate(time.Second)))
+}
+
+func TestLaggingListingIsNoGap(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s"}})
+	var listings atomic.Int64
+	g.store.relay.inject(lagging(&listings))
+	testkit.Eventually(t, "the master lists after three snapshots", func() bool { return listings.Load() >= 3 })
+	if gaps := g.info(g.master())["holdfast_backup_gaps"]; gaps != "0" {
+		t.Errorf("the master has counted %s gaps", gaps)
+	}
 }
 
 // Objects that are older than backup-retention are deleted, and every second since then can be restored.
