@@ -1,0 +1,84 @@
+package site
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/backend/protocol"
+)
+
+var errSwitching = errors.New("a planned switch is in progress: finish it with holdfast promote")
+
+// Admit makes a group the standby of a primary. It takes the place of a peer that is not connected. newPair is a
+// random ID.
+func Admit(own, standby protocol.SiteReport, newPair string) (protocol.Site, error) {
+	s, known := own.Site, IsPeer(own.Site, standby)
+	switch {
+	case standby.Group == own.Group:
+		return s, errors.New("the source is this group, or a copy of its directories: name another group")
+	case s.State != protocol.SitePrimary:
+		return s, fmt.Errorf("the source is %s, and only a primary can have a standby", s.State)
+	case known:
+		return s, nil
+	case own.Contact.Connected:
+		return s, fmt.Errorf("the source can have one standby, and has %s: run holdfast follow --stop at the source first", strings.Join(s.Peer.Nodes, ","))
+	}
+	s.Pair, s.Peer = cmp.Or(s.Pair, newPair), protocol.SitePeer{Group: standby.Group, Nodes: standby.Nodes}
+	return s, nil
+}
+
+// IsPeer reports whether a caller is the group's peer. A clone of the peer's machines has its ID and its state, but
+// another address.
+func IsPeer(s protocol.Site, caller protocol.SiteReport) bool {
+	return caller.Group != "" && caller.Group == s.Peer.Group && slices.Contains(s.Peer.Nodes, caller.Master)
+}
+
+// Follow makes the group a standby. Unless the request says Replace, a complete copy stays, and is continued.
+func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (protocol.Site, error) {
+	s, source := own.Site, r.From.Site
+	complete := s.State == protocol.SiteFollowing || s.State == protocol.SiteStuck
+	next := protocol.Site{
+		State: protocol.SiteCopying, Peer: r.Peer, Pair: source.Pair, Turn: source.Turn, Promotion: source.Promotion,
+		Refused: max(nextTurn(s)-1, source.Refused),
+	}
+	switch {
+	case complete && s.Pending != 0:
+		return s, errSwitching
+	case r.Replace:
+	case complete && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
+		next.State = protocol.SiteFollowing
+	case hasData && s.State != protocol.SiteCopying:
+		return s, errors.New("this group has data, which a new copy would replace: add --replace, which first saves it in a file")
+	}
+	return next, nil
+}
+
+// Leave ends a pair at one of its groups, which then takes writes independently of the other.
+func Leave(s protocol.Site) (protocol.Site, error) {
+	switch {
+	case s.State == protocol.SiteFenced:
+		return s, errors.New("this group is fenced: run holdfast follow --replace to follow its successor, or holdfast promote --force if that is lost")
+	case s.Pending != 0:
+		return s, errSwitching
+	}
+	return protocol.Site{Turn: s.Turn, Refused: s.Refused}, nil
+}
+
+// Stick stops a standby that cannot continue its complete copy.
+func Stick(s protocol.Site, reason string) protocol.Site {
+	if s.State == protocol.SiteFollowing {
+		s = Cancel(s, s.Pending)
+		s.State, s.Reason = protocol.SiteStuck, reason
+	}
+	return s
+}
+
+// Feeds reports whether a group sends its stream to the group with the given ID. One that copies or follows must
+// not: its FLUSHALL would empty the other.
+func Feeds(s protocol.Site, group string) bool {
+	offers := s.State == protocol.SiteFenced && s.Pending != 0
+	return group != "" && group == s.Peer.Group && (s.State == protocol.SitePrimary || offers)
+}
