@@ -1,0 +1,118 @@
+package sites
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/view"
+)
+
+const (
+	failoverTime = 20 * time.Second // for how long a request is repeated while no master takes it
+	pollPause    = 20 * time.Millisecond
+)
+
+// Group sends requests to a group's current master. It is not safe for concurrent use.
+type Group struct {
+	dialMaster func(context.Context) (*client.Conn, error)
+	conn       *client.Conn // nil until a request needs it
+}
+
+// OpenGroup connects to the group that the sentinels monitor. ctx and the contexts of later calls carry its
+// view.Access.
+func OpenGroup(ctx context.Context, name string, sentinels []string) (*Group, error) {
+	t, err := view.AskTopology(ctx, sentinels, name)
+	if err != nil {
+		return nil, err
+	}
+	g := &Group{dialMaster: func(ctx context.Context) (*client.Conn, error) {
+		t, err := view.AskTopology(ctx, sentinels, name)
+		if err != nil {
+			return nil, err
+		}
+		return view.Dial(ctx, t.Master.Addr)
+	}}
+	g.conn, _ = view.Dial(ctx, t.Master.Addr) // the first request tries again
+	return g, nil
+}
+
+// Close closes the connection. A later request opens another.
+func (g *Group) Close() {
+	if g.conn != nil {
+		g.conn.Close()
+		g.conn = nil
+	}
+}
+
+// Do sends a command to the master. It repeats the command during a failover, so that must be harmless.
+func (g *Group) Do(ctx context.Context, args ...string) (resp.Value, error) {
+	for began := time.Now(); ; {
+		v, err := g.try(ctx, args)
+		if err == nil || isFinal(err) {
+			return v, err
+		}
+		g.Close()
+		if time.Since(began) > failoverTime || !poll.Sleep(ctx, 5*pollPause) {
+			return v, fmt.Errorf("no master takes the request: %w; see holdfast status", err)
+		}
+	}
+}
+
+func (g *Group) try(ctx context.Context, args []string) (_ resp.Value, err error) {
+	if g.conn == nil {
+		if g.conn, err = g.dialMaster(ctx); err != nil {
+			return resp.Value{}, err
+		}
+	}
+	return g.conn.Do(ctx, args...)
+}
+
+// isFinal reports whether err is a refusal that another master would give too.
+func isFinal(err error) bool {
+	reply, _ := errors.AsType[resp.Error](err)
+	return strings.HasPrefix(string(reply), "ERR ") || view.IsRefusal(err)
+}
+
+// Send sends a request, and returns the confirmed state after it. After an error, the request may have taken effect.
+func (g *Group) Send(ctx context.Context, r protocol.SiteRequest) (report protocol.SiteReport, _ error) {
+	text, _ := json.Marshal(r) // it has only plain fields
+	v, err := g.Do(ctx, "HOLDFAST", "SITE", string(text))
+	switch reason, refused := strings.CutPrefix(v.Text, "ERR "); {
+	case err == nil:
+		err = json.Unmarshal([]byte(v.Text), &report)
+	case refused && strings.HasPrefix(strings.ToLower(reason), "unknown "):
+		err = fmt.Errorf("the master %s cannot have or be a standby: upgrade its group to Holdfast 0.3.0", g.conn.Addr())
+	case refused:
+		err = errors.New(reason)
+	}
+	return report, err
+}
+
+// Report returns the group's confirmed state.
+func (g *Group) Report(ctx context.Context) (protocol.SiteReport, error) {
+	return g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteGet})
+}
+
+// Await returns the first report for which done is true. With an error, it returns the last report that it had.
+func (g *Group) Await(ctx context.Context, done func(protocol.SiteReport) bool) (last protocol.SiteReport, _ error) {
+	for {
+		report, err := g.Report(ctx)
+		if err != nil {
+			return last, err
+		}
+		if last = report; done(report) {
+			return last, nil
+		}
+		if !poll.Sleep(ctx, pollPause) {
+			return last, ctx.Err()
+		}
+	}
+}
