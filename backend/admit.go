@@ -153,9 +153,20 @@ const misconfText = "MISCONF Redis is configured to save RDB snapshots, but it's
 	"Commands that may modify the data set are disabled, because this instance is configured to report errors during writes " +
 	"if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error."
 
-// unavailable returns an error text if a master must refuse command c because memory is full, writing
-// to disk has failed, or too few replicas are online. Otherwise it returns "".
+// notPrimaryText is an ordinary error, which a proxy passes on: no other node of the group would take the write.
+const notPrimaryText = readOnlyText + " This group is a standby or fenced: connect to the primary, see holdfast status."
+
+// unavailable returns an error text if a master must refuse command c, or "".
 func (n *Node) unavailable(c *command.Command) string {
+	if !n.IsPrimary() && (c.Has(command.Write) || c.Name == "publish" || c.Name == "spublish") {
+		return notPrimaryText
+	}
+	return n.impaired(c)
+}
+
+// impaired returns an error text if a master must refuse command c because memory is full, writing
+// to disk has failed, or too few replicas are online. Otherwise it returns "".
+func (n *Node) impaired(c *command.Command) string {
 	if n.Role.Kind != role.Master { // a replica must apply every write of its master
 		return ""
 	}
@@ -271,11 +282,11 @@ func (n *Node) refreshFlags() {
 	}
 	n.Unit.Leads = leads
 	n.hub.cursors.followRole()
-	n.fastPath = leads && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()
+	n.fastPath = leads && n.IsPrimary() && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()
 	switch {
 	case n.applying:
 		n.Store.SetExpiry(store.ExpiryIgnore)
-	case leads && !n.pause.stopsExpiry():
+	case leads && n.IsPrimary() && !n.pause.stopsExpiry():
 		n.Store.SetExpiry(store.ExpiryDelete)
 	default:
 		n.Store.SetExpiry(store.ExpiryHide)

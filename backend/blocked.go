@@ -343,3 +343,19 @@ func (t *clientTable) unblockAll(text string) {
 		s.conn.Loop().Post(s.resume)
 	}
 }
+
+// refuseBlockedWriters ends the waits of BLPOP and its like in a group that has stopped taking writes. They would
+// otherwise consume what arrives from the new primary.
+func (t *clientTable) refuseBlockedWriters() {
+	if t.IsPrimary() {
+		return
+	}
+	for _, s := range t.all {
+		if w := s.waiting; w != nil && len(w.keys) > 0 && w.h.cmd.Has(command.Write) {
+			w.countEnd(s, true)
+			s.unblock()
+			s.reply(resp.AppendError(nil, notPrimaryText), 0)
+			s.conn.Loop().Post(s.resume)
+		}
+	}
+}

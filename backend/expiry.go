@@ -93,7 +93,7 @@ func (n *Node) expireSlowly(c *store.ExpireCycle, took time.Duration, e effort) 
 
 // mayExpire reports whether the active expire cycle may run. The engine lock is held.
 func (n *Node) mayExpire() bool {
-	return n.Unit.Leads && !n.expiry.grace.active && n.PausedUntil == 0 && !n.debug.noActiveExpiry && !n.Stopped && !n.CronPaused
+	return n.Unit.Leads && n.IsPrimary() && !n.expiry.grace.active && n.PausedUntil == 0 && !n.debug.noActiveExpiry && !n.Stopped && !n.CronPaused
 }
 
 // expireFast runs a short active expire cycle between two cron ticks if too many expired keys remain.

@@ -78,12 +78,13 @@ func (n *Node) collectStats() {
 	n.infoStats.Store(f)
 }
 
-// writeRefusal returns why this master would not execute a SET now, or "". The engine lock is held.
+// writeRefusal returns why this master would not execute a SET now, or "". Being a standby is no fault, and
+// does not count. The engine lock is held.
 func (n *Node) writeRefusal() string {
 	if n.Role.Kind == role.Master && n.PausedUntil != 0 {
 		return "writes are paused"
 	}
-	return n.unavailable(command.Lookup([]byte("set")))
+	return n.impaired(command.Lookup([]byte("set")))
 }
 
 // continueFrom carries the peak memory and the latency percentiles over from the previous collection.

@@ -72,7 +72,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 // for its master's DELs instead. Expired keys from an append-only file are left to the active expire
 // cycle.
 func (n *Node) expireLoaded() {
-	if !n.Unit.Leads || n.Config().AppendOnly {
+	if !n.Unit.Leads || !n.IsPrimary() || n.Config().AppendOnly {
 		return
 	}
 	n.tick()

@@ -218,7 +218,7 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 	n := m.n
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	if !n.Unit.Leads || !n.Role.Serving || n.Stopped {
+	if !n.Unit.Leads || !n.IsPrimary() || !n.Role.Serving || n.Stopped {
 		return false
 	}
 	n.tick()

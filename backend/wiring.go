@@ -103,6 +103,10 @@ func (n *Node) wireGroup(state *engine.State) {
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
 		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
 		UserDeleted: func(user *acl.User) { n.killUser(nil, user) },
+		SiteChanged: func() {
+			n.refreshFlags()
+			n.clients.refuseBlockedWriters()
+		},
 	})
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }

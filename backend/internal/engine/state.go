@@ -15,6 +15,7 @@ import (
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/unit"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -46,6 +47,10 @@ type State struct {
 	Unit  unit.Writer
 	Role  role.State // only a role change writes it
 
+	// Package groupsetup replicates these two.
+	Site     protocol.Site        // whether the group is a primary or a standby
+	Followed protocol.StreamPoint // up to which a standby has applied its source's stream
+
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds
 	DataNow int64     // Unix milliseconds by which the current commands judge expiries; on a replica, the master's time
@@ -62,6 +67,10 @@ type State struct {
 
 // Config returns the current configuration. It is safe for concurrent use.
 func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
+
+// IsPrimary reports whether a master may change the data by itself: for clients, by expiry and by eviction. It is
+// false in a standby and in a fenced group. The engine lock is held.
+func (s *State) IsPrimary() bool { return s.Site.State == protocol.SitePrimary || !s.Role.Managed }
 
 // Uptime reads the clock, and returns the nanoseconds since the node's start.
 func (s *State) Uptime() int64 { return int64(time.Since(s.Started)) }

@@ -129,8 +129,10 @@ func (g *Governor) MakeRoom() (ok bool) {
 }
 
 // evictionPaused reports whether eviction is suspended because the data must not change: during CLIENT
-// PAUSE, or while the master hands over its role.
-func (g *Governor) evictionPaused() bool { return g.Role.Draining || g.PausedUntil != 0 }
+// PAUSE, while the master hands over its role, and in a standby.
+func (g *Governor) evictionPaused() bool {
+	return g.Role.Draining || g.PausedUntil != 0 || !g.IsPrimary()
+}
 
 // evictSome frees part of the lazily deleted values, or evicts a few keys if there are no such values.
 // The first result is false when nothing is left to free.

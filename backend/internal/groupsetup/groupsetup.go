@@ -13,18 +13,21 @@
 //  5. The master replicates no setup while a replica runs a release without this feature. When the
 //     last such replica leaves or is upgraded, the master sends the whole setup.
 //
-// CLIENT PAUSE (pause.go) and the history of deleted users (deletions.go) travel the same way.
+// CLIENT PAUSE (pause.go), the history of deleted users (deletions.go) and the state of a standby or its source
+// (site.go) travel the same way.
 // Change defines how these changes are encoded in the replication stream.
 package groupsetup
 
 import (
 	"bytes"
 	"maps"
+	"slices"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/script"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -37,6 +40,7 @@ type Deps struct {
 	UserChanged func(*acl.User)     // applies new rules to the user's connections
 	UserDeleted func(*acl.User)     // closes the user's connections
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
+	SiteChanged func()              // is called when engine.State.Site may have changed
 	MasterTime  func() int64        // returns the master's time in Unix milliseconds
 }
 
@@ -209,7 +213,7 @@ func (g *Setup) EncodeAll() string {
 	if g.pause.Until != 0 {
 		all = append(all, g.pauseChange())
 	}
-	return g.encode(append(all, g.shareableSaves()...))
+	return g.encode(slices.Concat(all, g.siteChanges(), g.shareableSaves()))
 }
 
 // ForSnapshot serializes the shared scripts, users and settings for a snapshot's header. It returns ""
@@ -251,7 +255,7 @@ func (g *Setup) Lead() {
 // Adopt applies the shared scripts, users and settings from the header of a snapshot that replaces the
 // node's data.
 func (g *Setup) Adopt(content string) {
-	g.last = 0
+	g.last, g.Followed = 0, protocol.StreamPoint{}
 	g.apply([]byte(content))
 }
 
@@ -262,6 +266,8 @@ func (g *Setup) Forget() {
 	g.values.Void()
 	g.restoreLocal(false)
 	g.whole, g.last, g.deletions.kept = false, 0, nil
+	g.forgetSite()
+	g.SiteChanged()
 }
 
 // restoreLocal restores the local value of each user and setting that the group no longer overrides.
@@ -291,13 +297,23 @@ func (g *Setup) apply(content []byte) {
 	for _, c := range changes {
 		g.applyChange(c)
 	}
-	g.restoreLocal(true)
+	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Key == siteKey }) {
+		g.restoreLocal(true)
+		g.SiteChanged()
+	}
 	g.applySaves(changes)
 }
 
 func (g *Setup) applyChange(c Change) {
-	if c.Key == pauseKey {
+	switch c.Key {
+	case pauseKey:
 		g.applyPause(c.Text)
+		return
+	case siteKey:
+		g.Site, _ = SiteIn(c)
+		return
+	case followedKey:
+		g.Followed = parseFollowed(c.Text)
 		return
 	}
 	if d, ok := deletionIn(c); ok {
@@ -308,6 +324,7 @@ func (g *Setup) applyChange(c Change) {
 	case Whole:
 		g.whole, g.deletions.kept = true, nil
 		g.applyPause("")
+		g.forgetSite()
 		g.values.Void()
 		g.Scripts.Forget()
 	case Flush:

@@ -55,6 +55,8 @@ type splitter struct {
 
 	messageEnd, fillerEnd uint64 // stream offsets after the last message and the last filler that were parsed
 
+	unitSetups [][]byte // the hf:setup records of the unit being parsed; they take effect at its end
+
 	writing  bool   // the unit being parsed is a write (see Stamps)
 	writeEnd uint64 // stream offset after the last complete write
 }
@@ -189,7 +191,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 	case isClock:
 		s.clock = dataclock.Parse(string(args[1][len(clockPrefix):]))
 	case isSetup:
-		s.addSetup(args[1])
+		content, _ := SetupContent(args[1])
+		s.unitSetups = append(s.unitSetups, bytes.Clone(content))
 		s.writing = true
 	case isGetAck:
 		s.getack = true
@@ -215,14 +218,6 @@ func (s *splitter) addCommitRecord(payload []byte, at int) {
 	s.commits = append(s.commits, says)
 }
 
-// addSetup adds a record of changed scripts, users or settings to the next batch. Such a record is
-// ignored inside MULTI…EXEC.
-func (s *splitter) addSetup(payload []byte) {
-	if content, _ := SetupContent(payload); !s.multi {
-		s.setups = append(s.setups, SetupRecord{Before: len(s.cmds), End: s.base + uint64(s.parsed), Content: bytes.Clone(content)})
-	}
-}
-
 func (s *splitter) remember(args [][]byte, at int) {
 	from := len(s.spans)
 	for i := range args {
@@ -240,6 +235,10 @@ func (s *splitter) endUnit() {
 	for i := s.ready; i < len(s.cmds); i++ {
 		s.cmds[i].end, s.cmds[i].mark, s.cmds[i].replies = s.parsed, s.mark, s.replies
 	}
+	for _, content := range s.unitSetups {
+		s.setups = append(s.setups, SetupRecord{Before: len(s.cmds), End: s.base + uint64(s.parsed), Content: content})
+	}
+	s.unitSetups = nil
 	if s.writing || s.db != s.wholeDB {
 		s.writing, s.writeEnd = false, s.base+uint64(s.parsed)
 	}

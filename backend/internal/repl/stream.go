@@ -339,6 +339,13 @@ func (s *Stream) AnnounceSetup(content string) (appended bool) {
 	return true
 }
 
+// AddSetup is like AnnounceSetup, but adds the record to the commands collected since Begin.
+func (s *Stream) AddSetup(content string) {
+	s.stamps.NoteTime(time.Now().Unix())
+	s.unit.writes = true
+	s.unit.add([][]byte{[]byte("PING"), AppendSetupPayload(nil, content)}, false)
+}
+
 // appendRecord appends Holdfast metadata to the replication stream as "PING <payload>", which plain
 // Redis replicas ignore.
 func (s *Stream) appendRecord(payload []byte) {

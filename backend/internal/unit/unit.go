@@ -30,6 +30,8 @@ type Writer struct {
 	echo   []byte             // the reply that a replica will compute for that command; empty if unknown
 	author replycache.Request // the client request that caused the collected commands
 	keeper *replycache.Keeper // has the replies that the request may overtake; may be nil
+
+	setupEnd *uint64 // see AddSetup; usually nil
 }
 
 // Init sets the replication stream that the Writer appends to, and the cache in which it stores the
@@ -79,6 +81,15 @@ func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
 	if u.Leads {
 		u.asCame, u.echo = true, u.echo[:0]
 		u.add(db, args, borrow)
+	}
+}
+
+// AddSetup adds an hf:setup record to the open unit. When the unit is complete, its end is stored in end.
+func (u *Writer) AddSetup(content string, end *uint64) {
+	if u.Leads {
+		u.count++
+		u.asCame, u.echo, u.setupEnd = false, u.echo[:0], end
+		u.stream.AddSetup(content)
 	}
 }
 
@@ -183,6 +194,10 @@ func (u *Writer) close() {
 		u.stream.Mark(mark)
 	}
 	u.stream.End()
+	if u.setupEnd != nil {
+		*u.setupEnd = u.stream.Offset()
+		u.setupEnd = nil
+	}
 	u.replies.Add(&u.author, u.stream.Position())
 	if len(overtaken) > 0 {
 		u.replies.AddOvertaken(overtaken)

@@ -1,0 +1,83 @@
+package groupsetup
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"holdfast/backend/protocol"
+)
+
+// A group's place in a pair of sites, and a standby's position in its source's stream, travel as these settings.
+// Unlike other changes, they are a part of the open unit. Otherwise a failover could separate a position from the
+// writes that it covers, and the next master would repeat or miss them.
+var (
+	siteKey     = Key{Kind: Setting, Name: "group.site"}
+	followedKey = Key{Kind: Setting, Name: "group.source"}
+)
+
+// SetSite changes and replicates engine.State.Site. The node must be the group's master.
+func (g *Setup) SetSite(next protocol.Site) {
+	g.Site = next
+	g.addToUnit(g.siteChange())
+	g.SiteChanged()
+}
+
+// SetFollowed changes and replicates engine.State.Followed. The node must be the group's master.
+func (g *Setup) SetFollowed(p protocol.StreamPoint) {
+	g.Followed = p
+	g.addToUnit(g.followedChange())
+}
+
+func (g *Setup) addToUnit(c Change) {
+	g.Unit.Begin()
+	g.Unit.AddSetup(g.encode([]Change{c}), &g.last)
+	g.Unit.End()
+}
+
+// SiteIn returns the state that c carries, if any. One that cannot be read counts as stuck, which takes no writes.
+func SiteIn(c Change) (s protocol.Site, ok bool) {
+	if c.Key != siteKey {
+		return s, false
+	}
+	if err := json.Unmarshal([]byte(c.Text), &s); err != nil {
+		s = protocol.Site{State: protocol.SiteStuck, Reason: "its stored state is damaged: " + err.Error()}
+	}
+	return s, true
+}
+
+func (g *Setup) siteChange() Change {
+	text, _ := json.Marshal(g.Site)
+	return Change{siteKey, string(text)}
+}
+
+func (g *Setup) followedChange() Change {
+	p := g.Followed
+	return Change{followedKey, fmt.Sprintf("%s:%d:%d:%d", p.ID, p.Offset, p.DB, p.Epoch)}
+}
+
+// parseFollowed reads what followedChange has written. No source continues from the result of any other text.
+func parseFollowed(text string) protocol.StreamPoint {
+	id, rest, _ := strings.Cut(text, ":")
+	var numbers [3]uint64
+	for i := range numbers {
+		digits, after, _ := strings.Cut(rest, ":")
+		n, err := strconv.ParseUint(digits, 10, 63)
+		if err != nil {
+			return protocol.StreamPoint{}
+		}
+		numbers[i], rest = n, after
+	}
+	return protocol.StreamPoint{ID: id, Offset: numbers[0], DB: int(numbers[1]), Epoch: numbers[2]}
+}
+
+// siteChanges returns both settings, or nothing for a group that needs neither: 0.2.0 may be among its nodes.
+func (g *Setup) siteChanges() []Change {
+	if c := g.siteChange(); c.Text != "{}" {
+		return []Change{c, g.followedChange()}
+	}
+	return nil
+}
+
+func (g *Setup) forgetSite() { g.Site, g.Followed = protocol.Site{}, protocol.StreamPoint{} }
