@@ -93,7 +93,8 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	}
 	var sources []conf.Pair // directives that only a reload changes
 	for _, name := range others {
-		if !slices.Contains(userSources, name) && !strings.HasPrefix(name, "tls-group-") || conf.TLSAwaitsRestart(name, others) {
+		reloadable := slices.Contains(userSources, name) || strings.HasPrefix(name, "tls-group-") || strings.HasPrefix(name, "source-")
+		if !reloadable || conf.TLSAwaitsRestart(name, others) {
 			fixed = append(fixed, name)
 			continue
 		}

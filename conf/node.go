@@ -122,6 +122,13 @@ type NodeConfig struct {
 	BackupSnapshotInterval time.Duration `conf:"backup-snapshot-interval"`
 	BackupRetention        time.Duration `conf:"backup-retention"` // 0: nothing is deleted
 
+	// How the master connects to its group's source or standby.
+	SourceUser         string `conf:"source-user"`
+	SourcePasswordFile string `conf:"source-password-file"`
+	SourceTLS          string `conf:"source-tls"` // auto | yes | no
+	SourceCA           string `conf:"source-ca"`
+	SourcePSYNCCommand string `conf:"source-psync-command"`
+
 	// Monitoring.
 	SlowlogSlowerThan       time.Duration `conf:"slowlog-log-slower-than"` // run time from which a command enters SLOWLOG; negative: off
 	SlowlogMaxLen           int           `conf:"slowlog-max-len"`

@@ -12,6 +12,7 @@ func TestEveryTextIsConfidentialOrKnownToBePublic(t *testing.T) {
 	place := regexp.MustCompile(`(file|filename|dir|dirname|script|hook|cpulist|-ip|-addr|address|hostname|nodename)$`)
 	public := strings.Fields(`bind unixsocket availability-zone tls-group-ca tls-group-names tls-ciphers tls-ciphersuites
 		sentinel-user auth-user monitor.auth-user proc-title-template syslog-ident ignore-warnings locale-collate
+		source-user source-ca source-psync-command
 		backup-url backup-credentials backup-recipients group address-map raft.id monitor.name`) // backup-url refuses keys
 	for _, d := range Directives(All) {
 		isText := slices.Contains([]Type{String, List, Lines, Renames}, d.Type)

@@ -110,6 +110,13 @@ var nodeTable = []Directive{
 	{Name: "backup-snapshot-interval", Type: Duration, Default: "24h", Min: 1, In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "time between two snapshots of the backup"},
 	{Name: "backup-retention", Type: Duration, Default: "168h", In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "how far back the backup can restore; older objects are deleted. 0: delete nothing"},
 
+	// A standby's source. CONFIG SET must not change these, or a client could have any file sent to a server as a password.
+	{Name: "source-user", Type: String, In: Node, Doc: "user for logging in to the source. Empty: the default user, or a group's own"},
+	{Name: "source-password-file", Type: String, In: Node, Doc: "file with the source's password. Empty: the group's password if the source proves tls-group-ca, otherwise none"},
+	{Name: "source-tls", Type: Enum, Default: "auto", Enum: []string{"auto", "yes", "no"}, In: Node, Doc: "whether the source uses TLS. auto: if source-ca, tls-group-ca or tls-replication is set"},
+	{Name: "source-ca", Type: String, In: Node, Doc: "the source's CA: a server's CA certificates, or another group's tls-group-ca file"},
+	{Name: "source-psync-command", Type: String, Default: "PSYNC", In: Node, Doc: "the name of PSYNC at the source"},
+
 	// Commands.
 	{Name: "rename-command", Type: Renames, In: Node, Flags: Repeated, Doc: "a command and its new name; \"\" disables it"},
 	{Name: "enable-protected-configs", Type: Enum, Default: "no", Enum: yesNoLocal, In: Node, Doc: "who may change dir and dbfilename by CONFIG SET: no (nobody), yes (everyone), or local (clients of this machine)"},

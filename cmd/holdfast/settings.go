@@ -70,7 +70,7 @@ func checkSettings[C conf.Config](args []string) error {
 }
 
 // filesToRead are the directives that name files which must exist at startup.
-var filesToRead = []string{"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca", "backup-credentials"}
+var filesToRead = []string{"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca", "backup-credentials", "source-password-file", "source-ca"}
 
 // enterDir makes dir the working directory, because paths in a redis.conf are relative to dir. If a file
 // exists only relative to the original working directory, enterDir first makes its path absolute.

@@ -50,7 +50,7 @@ var derived = []string{"dir", "daemonize", "managed", "replicaof", "sentinels", 
 
 // Paths lists the directives whose file names are made absolute, because tools such as `holdfast status`
 // read the proxy's configuration from other working directories.
-var Paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca"}
+var Paths = []string{"password-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-group-ca", "source-password-file", "source-ca"}
 
 // Errors for keys that the user may not set.
 var (

@@ -1,0 +1,127 @@
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// headStart is how long the addresses that the operator gave are tried alone. They may lead through a tunnel or a
+// balancer that the peer does not know of.
+const headStart = time.Second
+
+// ErrNoSites means that a server does not know HOLDFAST SITE.
+var ErrNoSites = errors.New("it does not run Holdfast 0.3.0 or later: upgrade all components of its group")
+
+// Ask sends HOLDFAST SITE. Only a group's serving master answers, and other nodes reply with NOTMASTER.
+func Ask(ctx context.Context, conn *client.Conn, r protocol.SiteRequest) (report protocol.SiteReport, err error) {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return report, err
+	}
+	reply, err := conn.Do(ctx, "HOLDFAST", "SITE", string(text))
+	if err == nil {
+		err = json.Unmarshal([]byte(reply.Text), &report)
+	} else if strings.HasPrefix(reply.Text, "ERR unknown") {
+		err = ErrNoSites
+	}
+	return report, err
+}
+
+// Find returns the address of a group's serving master, of the server that Redis Sentinel names, or of the one
+// server. While no Sentinel answers, it returns the server that they named last.
+func Find(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
+	switch {
+	case !p.IsServer():
+		return FindGroup(ctx, cfg, p)
+	case p.MasterName == "":
+		return slices.Concat(p.Addrs, p.Nodes)[0], nil
+	}
+	addr, err := first(ctx, cfg, p.Addrs, nil, func(ctx context.Context, conn *client.Conn, _ string) (string, error) {
+		reply, err := conn.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", p.MasterName)
+		if words := reply.Strings(); len(words) == 2 {
+			return net.JoinHostPort(words[0], words[1]), nil
+		} else if err == nil {
+			err = fmt.Errorf("it monitors no master named %q", p.MasterName)
+		}
+		return "", err
+	})
+	if err != nil && len(p.Nodes) > 0 {
+		return p.Nodes[0], nil
+	}
+	return addr, err
+}
+
+// FindGroup is Find for a Holdfast group, whose ID may be unknown yet.
+func FindGroup(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
+	reported := slices.DeleteFunc(slices.Clone(p.Nodes), func(addr string) bool { return slices.Contains(p.Addrs, addr) })
+	return first(ctx, cfg, p.Addrs, reported, func(ctx context.Context, conn *client.Conn, addr string) (string, error) {
+		report, err := Ask(ctx, conn, protocol.SiteRequest{Action: protocol.SiteGet})
+		if err == nil && p.Group != "" && report.Group != p.Group {
+			err = fmt.Errorf("it belongs to the group %s instead of %s: run holdfast follow again at the standby", report.Group, p.Group)
+		}
+		return addr, err
+	})
+}
+
+// question asks the server at addr where the master is.
+type question func(ctx context.Context, conn *client.Conn, addr string) (master string, err error)
+
+// first asks all addresses in parallel, so that dead machines delay nothing, and returns the first answer. The others
+// wait until the preferred ones have failed, or for headStart.
+func first(ctx context.Context, cfg *conf.NodeConfig, preferred, others []string, ask question) (string, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
+	defer cancel()
+	total := len(preferred) + len(others)
+	found, failed := make(chan string, total), make(chan string, total)
+	start := func(addrs []string) {
+		for _, addr := range addrs {
+			asking.Go(func() {
+				if master, err := ask.at(ctx, cfg, addr); err != nil {
+					failed <- addr + ": " + err.Error()
+				} else {
+					found <- master
+				}
+			})
+		}
+	}
+	start(preferred)
+	startOthers, late := sync.OnceFunc(func() { start(others) }), time.After(headStart)
+	var failures []string
+	for len(failures) < total {
+		if len(failures) == len(preferred) {
+			startOthers()
+		}
+		select {
+		case master := <-found:
+			return master, nil
+		case why := <-failed:
+			failures = append(failures, why)
+		case <-late:
+			startOthers()
+		}
+	}
+	slices.Sort(failures)
+	return "", errors.New("found no master: " + strings.Join(failures, "; "))
+}
+
+func (ask question) at(ctx context.Context, cfg *conf.NodeConfig, addr string) (string, error) {
+	conn, err := Connect(ctx, cfg, addr)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return ask(ctx, conn, addr)
+}
