@@ -8,7 +8,8 @@ import (
 )
 
 // Summary combines the setup of a snapshot with the changes that follow it, without applying any user or
-// setting. It omits pauses and requests to save files, which must not be repeated when data is restored.
+// setting. It omits pauses, requests to save files and the group's place in a pair of sites, which must not return
+// when data is restored.
 type Summary struct {
 	scripts *script.Engine
 	group   string
@@ -48,7 +49,7 @@ func (s *Summary) add(c Change) error {
 			return errors.New("cannot load a cached script: " + fail)
 		}
 	case Setting, User:
-		if c.Key != pauseKey {
+		if c.Key != pauseKey && c.Key != siteKey && c.Key != followedKey {
 			s.values[c.Key] = &value{text: c.Text} // a deleted user stays, because a node's own files may define it
 		}
 	}

@@ -237,7 +237,7 @@ func TestRelayKeepsBytesAndPositions(t *testing.T) {
 }
 
 // A record about the setup keeps its place among the commands, whatever pieces the stream comes in.
-// In a transaction it is no record.
+// In a transaction it takes effect at the end.
 func TestSetupKeepsItsPlace(t *testing.T) {
 	master := newStream()
 	master.Append(0, words("set a 1"))
@@ -248,7 +248,7 @@ func TestSetupKeepsItsPlace(t *testing.T) {
 	master.AnnounceSetup("g:" + strings.Repeat("x", 3*minChunk))
 	master.Begin()
 	master.Add(0, words("set d 1"))
-	master.Mark(AppendSetupPayload(nil, "g:no"))
+	master.AddSetup("g:nested")
 	master.End()
 	master.Publish()
 	stream := contents(t, master, 0)
@@ -278,7 +278,7 @@ func TestSetupKeepsItsPlace(t *testing.T) {
 			}
 			s.done()
 		}
-		if want := "a g:f b c g:x d "; got != want {
+		if want := "a g:f b c g:x d g:n "; got != want {
 			t.Errorf("in pieces of %d bytes: %s, want %s", piece, got, want)
 		}
 	}
