@@ -11,8 +11,10 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/netio/unixmsg"
+	"holdfast/election/topology"
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/discovery"
+	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
 )
@@ -23,7 +25,8 @@ type predecessor struct {
 	version     int             // version of the handover protocol that both processes support; 0 if they share none
 	admin       netio.Inherited // the listener of the previous process's admin HTTP server
 	reach       reload.Reach
-	sameBackEnd bool // both processes use the same group or master, or the previous process never found one
+	group       *topology.Topology // of the Holdfast group that the previous process serves, or nil
+	sameBackEnd bool               // both processes use the same group or master, or the previous process never found one
 }
 
 // TakeOver makes Start inherit the old process's listeners and clients over the given socket. The old
@@ -71,7 +74,7 @@ func (p *Proxy) inheritBackEnd(w *reload.Welcome) (otherData bool) {
 		p.predecessor.reach = reload.Reach{Master: true, LoggedIn: p.cfg.RequirePass != ""}
 		return false
 	}
-	p.predecessor.reach = *w.Reach
+	p.predecessor.reach, p.predecessor.group = *w.Reach, w.Group.Topology
 	foundNone := w.Master == "" && w.Cluster == nil && w.Group.Topology == nil && w.Group.Redis == nil
 	p.predecessor.sameBackEnd = sameGroup || foundNone || w.Master != "" && w.Master == p.cfg.Master
 	return !p.predecessor.sameBackEnd
@@ -138,6 +141,10 @@ func (p *Proxy) awaitReady() error {
 			err = nil
 		case nodeconn.RefusesLogin(err):
 			return fmt.Errorf("the master refuses the proxy's login: check auth-user and auth-pass: %w", err)
+		case p.cfg.Master != "" && monitor.IsWayBack(err, p.predecessor.group):
+			// The clients must leave the group before it is fenced, or they would get -READONLY.
+			p.log.Warn("the new master still follows the group: requests wait for holdfast promote --back", "master", p.cfg.Master)
+			err = nil
 		case late && p.sharesOutage():
 			err = nil
 		}

@@ -3,12 +3,15 @@ package monitor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"holdfast/backend/resp"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/nodeconn"
 )
@@ -49,9 +52,27 @@ func (m *Monitor) probeMaster(ctx context.Context, addr string, request []string
 	case err != nil:
 		return fmt.Errorf("master %s: %w", addr, err)
 	case len(v.Elems) > 0 && v.Elems[0].Text != "master":
-		return fmt.Errorf("%s is not a master", addr)
+		return &notMasterError{addr, v.Elems}
 	}
 	return nil
+}
+
+type notMasterError struct {
+	addr string
+	role []resp.Value // the reply to ROLE
+}
+
+func (e *notMasterError) Error() string { return e.addr + " is not a master" }
+
+// IsWayBack reports whether err, a result of Probe, shows a server that is connected to the master of a Holdfast
+// group as a replica, without being a member. group may be nil.
+func IsWayBack(err error, group *topology.Topology) bool {
+	e, ok := errors.AsType[*notMasterError](err)
+	if !ok || group == nil || len(e.role) < 4 || e.role[3].Text != "connected" {
+		return false
+	}
+	isMember := slices.ContainsFunc(group.Replicas, func(n topology.Node) bool { return n.Addr == e.addr })
+	return !isMember && net.JoinHostPort(e.role[1].Text, fmt.Sprint(e.role[2].Int)) == group.Master.Addr
 }
 
 // LacksOnlyPassword reports whether err, a result of Probe, shows a master that the proxy can use all the same.
