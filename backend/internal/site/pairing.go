@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +25,12 @@ func Admit(own, standby protocol.SiteReport, newPair string) (protocol.Site, err
 	case own.Contact.Connected:
 		return s, fmt.Errorf("the source can have one standby, and has %s: run holdfast follow --stop at the source first", strings.Join(s.Peer.Nodes, ","))
 	}
-	s.Pair, s.Peer = cmp.Or(s.Pair, newPair), protocol.SitePeer{Group: standby.Group, Nodes: standby.Nodes}
+	// The ID stays if it can, so that a lost primary that returns still finds a later turn. But a former standby must
+	// not bring a turn of its own, and a clone must not share one fence with its original.
+	if s.Pair == "" || standby.Pair == s.Pair || standby.Group == s.Peer.Group {
+		s.Pair = newPair
+	}
+	s.Peer = protocol.SitePeer{Group: standby.Group, Nodes: standby.Nodes}
 	return s, nil
 }
 
@@ -47,6 +51,8 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	switch {
 	case complete && s.Pending != 0:
 		return s, errSwitching
+	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:
+		return s, errors.New("this group was promoted after the source, which will stop taking writes: run holdfast follow --replace there; to keep the source's data instead, run holdfast promote --force there, and repeat this command")
 	case r.Replace:
 	case complete && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
 		next.State = protocol.SiteFollowing

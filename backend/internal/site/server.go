@@ -25,16 +25,16 @@ func Take(s protocol.Site, turn uint64, end protocol.StreamPoint, p protocol.Sit
 	return s, nil
 }
 
-// Yield fences a primary, so that the server that follows it can take over.
+// Yield fences a primary, so that the server that follows it can take over. Each attempt gets a new turn.
+// Otherwise the late Cancel of an interrupted attempt could lift the fence after the server has taken over.
 func Yield(s protocol.Site) (protocol.Site, error) {
 	switch {
 	case !s.Peer.IsServer():
 		return s, errors.New("no server follows this group as its way back; to switch to another group, run holdfast promote there")
-	case s.State == protocol.SitePrimary:
-		s.State, s.Pending = protocol.SiteFenced, nextTurn(s)
-	case s.State != protocol.SiteFenced:
+	case s.State != protocol.SitePrimary && s.State != protocol.SiteFenced:
 		return s, fmt.Errorf("this group is %s, so its source takes the writes already", s.State)
 	}
+	s.State, s.Pending = protocol.SiteFenced, nextTurn(s)
 	return s, nil
 }
 

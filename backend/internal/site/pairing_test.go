@@ -1,0 +1,64 @@
+package site_test
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"holdfast/backend/internal/site"
+	"holdfast/backend/protocol"
+)
+
+// The random histories have two groups. These stories have a third.
+
+func newPair(sourceID string, seed int) (w *world, source, standby *side) {
+	source, standby = newSide(sourceID, "A"), newSide("b", "B")
+	w = &world{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), sides: [2]*side{source, standby}, seen: map[string]int{}}
+	w.write(source)
+	w.follow(standby, false)
+	w.settle()
+	return w, source, standby
+}
+
+func (w *world) admit(source, standby *side) {
+	w.execute(source, protocol.SiteRequest{Action: protocol.SiteAdmit, From: standby.report()})
+}
+
+func TestFenceForACloneDoesNotPromoteItsOriginal(t *testing.T) {
+	w, source, original := newPair("a", 0)
+	w.cloneMachines(original)
+	w.sides[1], w.clone = w.clone, nil
+	w.follow(w.sides[1], false)
+	w.settle()
+	w.promote(original, true)
+	w.promote(w.sides[1], true)
+	w.settle()
+	if !whole(w.sides[1], source) {
+		t.Fatalf("the clone has not taken over: %q", w.story)
+	}
+	for _, r := range source.log {
+		if site.Apply(original.site(), original.id, r.site, original.promotion()).State == protocol.SitePrimary {
+			t.Fatalf("the original takes over too, by %+v", r.site)
+		}
+	}
+}
+
+func TestFormerStandbyDoesNotFenceWhenItRejoins(t *testing.T) {
+	w, source, former := newPair("a", 0)
+	w.admit(source, newSide("c", "C"))
+	w.force(former)
+	w.follow(former, true)
+	w.settle()
+	if !whole(source, former) {
+		t.Fatalf("the pair is not whole: %q", w.story)
+	}
+}
+
+func TestReturningPrimaryFencesItselfAfterItWasReplaced(t *testing.T) {
+	w, lost, successor := newPair("a", 0)
+	w.force(successor)
+	w.admit(successor, newSide("c", "C"))
+	w.settle()
+	if !lost.is(protocol.SiteFenced) {
+		t.Fatalf("it is %s: %q", lost.site().State, w.story)
+	}
+}
