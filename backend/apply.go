@@ -86,13 +86,22 @@ func isReplayable(name string) bool {
 	return false
 }
 
+// replayable returns the handler of a command from a replication stream, or nil if the node cannot replay it.
+func (t *commandTable) replayable(args [][]byte) *handler {
+	h := t.lookupReplayed(args)
+	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !isReplayable(h.cmd.Full) {
+		return nil
+	}
+	return h
+}
+
 // replay executes a command from the master or the AOF. It returns an error if the command is unknown or
 // fails. Its reads do not count as keyspace hits or misses.
 func (n *Node) replay(db int, args [][]byte) error {
 	x := &n.ctx.replay
 	x.Out = x.Out[:0]
-	h := n.commands.lookupReplayed(args)
-	if h == nil || !h.cmd.ArityOK(len(args)) || h.session != nil && !isReplayable(h.cmd.Full) {
+	h := n.commands.replayable(args)
+	if h == nil {
 		return errUnknownCommand
 	}
 	if !n.Role.Managed && h.newer != nil && h.newer(args) { // only a node outside a group can follow Redis or Valkey

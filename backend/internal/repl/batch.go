@@ -49,3 +49,6 @@ func (b *Batch) EndsUnit(i int) bool {
 
 // End returns the offset just after the batch.
 func (b *Batch) End() uint64 { return b.From + uint64(len(b.Raw)) }
+
+// DB returns the database that is selected after the batch.
+func (b *Batch) DB() int { return b.db }

@@ -89,6 +89,9 @@ type Loaded struct {
 	// Incomplete means that Load did not read the whole snapshot. In that case Adopt only drops the
 	// old data, to make room for the next full resync, and Finish returns an error.
 	Incomplete bool
+	// Spool, if set, takes the stream that arrives until the Follower has caught up after Finish. After Adopt,
+	// the Link closes it.
+	Spool Spool
 }
 
 // LinkConfig says which master to follow, and how.
@@ -140,6 +143,8 @@ type LinkConfig struct {
 	// is to become its master. The first PSYNC then carries the FAILOVER option, and TakeOver is
 	// called with whether it was accepted. After that the Link behaves like any other.
 	TakeOver func(accepted bool)
+	// Standby is set if this node is the master of another group, rather than a replica.
+	Standby *StandbyConfig
 	// MaxUnit is the maximum size in bytes of one command or transaction in the stream; 0 means 16
 	// GiB. It must be generous, because all writes of a script form one transaction. It only keeps a
 	// peer that sends garbage from filling the memory.

@@ -45,12 +45,16 @@ func (u *upstream) handshake() error {
 	if ip != "" {
 		steps = append(steps, step{"REPLCONF ip-address", ignore, []string{"REPLCONF", "ip-address", ip}})
 	}
-	steps = append(steps,
-		step{"REPLCONF capa", ignore, []string{"REPLCONF", "capa", "eof", "capa", "psync2"}},
-		u.introduction())
+	steps = append(steps, step{"REPLCONF capa", ignore, []string{"REPLCONF", "capa", "eof", "capa", "psync2"}})
+	if c.Standby == nil || c.Group != "" { // to a single server, a standby is a plain replica
+		steps = append(steps, u.introduction())
+	}
 	asked := time.Now()
 	if err := u.exchange(steps); err != nil {
 		return err
+	}
+	if c.Standby != nil && c.Group != "" && !u.master.Native {
+		return errors.New("the source does not accept REPLCONF holdfast: check its address, and the permissions of source-user")
 	}
 	if u.master.Native {
 		if err := u.checkGroup(); err != nil {
@@ -77,6 +81,9 @@ func (u *upstream) introduction() step {
 		"capa", protocol.CapFieldExpiry, "capa", capClock, "capa", protocol.CapMachines, "capa", capFiller, "capa", protocol.CapPipelines, "capa", protocol.CapRelease030}
 	if c.Group != "" {
 		args = append(args, "capa", capDirect)
+	}
+	if c.Standby != nil {
+		args = append(args, "standby", c.Standby.Group)
 	}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
@@ -223,6 +230,10 @@ func (u *upstream) psync() (full bool, err error) {
 	id, offset := u.wanted()
 	u.l.cfg.Log.Info(fmt.Sprintf("Trying a partial resynchronization (request %s:%s).", id, offset))
 	request := []string{"PSYNC", id, offset}
+	standby := u.l.cfg.Standby
+	if standby != nil {
+		request[0] = standby.PSYNC()
+	}
 	answered := u.l.cfg.TakeOver
 	if answered != nil {
 		request = append(request, "FAILOVER")
@@ -248,6 +259,11 @@ func (u *upstream) psync() (full bool, err error) {
 		if err != nil || pos > maxPosition || len(words[1]) != IDLen {
 			return false, fmt.Errorf("PSYNC: %w", unexpected(reply))
 		}
+		if standby != nil {
+			if err := standby.AcceptResync(); err != nil {
+				return false, err
+			}
+		}
 		u.sync = Sync{Master: u.master, ID: words[1], Offset: pos, Size: -1}
 		u.l.cfg.Log.Info(fmt.Sprintf("Full resync from master: %s:%d", words[1], pos))
 		return true, nil
@@ -265,7 +281,7 @@ func (u *upstream) psync() (full bool, err error) {
 func (u *upstream) wanted() (id, offset string) {
 	offset = strconv.FormatUint(u.from.Offset+1, 10)
 	switch {
-	case u.from.ID != "" && !u.from.Unfit && !u.l.retries.full:
+	case u.from.ID != "" && !u.from.Unfit && (!u.l.retries.full || u.l.cfg.Standby != nil):
 		return u.from.ID, offset
 	case u.from.ID != "" && u.master.Native:
 		return "?", offset

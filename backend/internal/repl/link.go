@@ -185,14 +185,17 @@ func (l *Link) attempt() error {
 	if err != nil {
 		return err
 	}
-	if direct := sock.Take(conn); direct != nil {
-		conn = direct
+	if l.cfg.Standby == nil { // a readAhead needs the deadlines of a net.Conn
+		if direct := sock.Take(conn); direct != nil {
+			conn = direct
+		}
 	}
 	defer conn.Close()
 	stop := context.AfterFunc(l.ctx, func() { conn.Close() })
 	defer stop()
 
 	u := newUpstream(l, conn)
+	defer func() { u.ahead.close() }()
 	l.set(func(s *LinkStatus) { s.State, s.LastIO = LinkHandshake, time.Now() })
 	if err := u.handshake(); err != nil {
 		return err

@@ -64,6 +64,11 @@ func (u *upstream) load(s *snapshot) error {
 	if err == nil {
 		err = u.l.enter(loaded.Adopt)
 	}
+	if err == nil && loaded.Spool != nil {
+		u.ahead = startReadAhead(u.conn, loaded.Spool)
+		u.in = u.ahead
+		newlines.Go(func() { u.requestStream(ctx) })
+	}
 	switch {
 	case err != nil:
 		loaded.Discard()

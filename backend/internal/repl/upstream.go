@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/internal/dataclock"
@@ -28,7 +29,8 @@ const plainAckPeriod = 50 * time.Millisecond
 type upstream struct {
 	l      *Link
 	conn   net.Conn
-	in     io.Reader // reads from conn
+	in     io.Reader  // reads from conn
+	ahead  *readAhead // nil unless Loaded.Spool was set
 	master Master
 	clock  dataclock.Reading // the master's time in its reply to the handshake
 	from   ResumePoint       // the position that PSYNC asks for
@@ -38,6 +40,8 @@ type upstream struct {
 	// Link.applyLock guards the fields applied and out.
 	applied uint64
 	out     []byte
+
+	unconfirmed atomic.Bool // a standby has acknowledged less than it has applied
 }
 
 func newUpstream(l *Link, conn net.Conn) *upstream {
@@ -113,7 +117,7 @@ func (u *upstream) follow() error {
 			return err
 		}
 		period := ackPeriod
-		if !u.master.Native && u.applied != acked {
+		if !u.master.Native && (u.applied != acked || u.unconfirmed.Load()) {
 			period = plainAckPeriod
 		}
 		// The deadline of the read also serves as the timer of the periodic acknowledgement.
@@ -181,7 +185,7 @@ func (u *upstream) apply() error {
 		}
 		u.l.set(func(s *LinkStatus) { s.Offset, s.Refusal, s.Stalled = b.End(), "", false })
 		u.applied = b.End()
-		if u.master.Native || b.GetAck {
+		if u.master.Native && u.l.cfg.Standby == nil || b.GetAck {
 			return u.ack()
 		}
 		return nil
@@ -192,6 +196,10 @@ func (u *upstream) apply() error {
 // offset that it has synced to disk. A Holdfast master is also told whether this node has replicas of
 // its own. The caller holds Link.applyLock.
 func (u *upstream) ack() error {
+	if u.l.cfg.Standby != nil {
+		u.ackConfirmed()
+		return nil
+	}
 	applied := u.applied
 	durable, ok, must := u.l.cfg.Follower.Durable()
 	durable = min(durable, applied)
