@@ -282,6 +282,8 @@ func (n *Node) refreshFlags() {
 	}
 	n.Unit.Leads = leads
 	n.hub.cursors.followRole()
+	n.feeder.Refresh()
+	n.replaced.Refresh()
 	n.fastPath = leads && n.IsPrimary() && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()
 	switch {
 	case n.applying:

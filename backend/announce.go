@@ -81,9 +81,10 @@ func (g *ackGate) announceCommits() {
 
 // committedOffset returns the offset up to which a master's stream is part of every later master's. While writes
 // need no acknowledgement, nothing is certain and it returns all that is published. Unlike HighestConfirmed, it
-// does not depend on the role, so it is still right while a master resigns. The engine lock is held.
+// does not depend on the role, so it is still right while a master resigns. It needs no lock.
 func (g *ackGate) committedOffset() uint64 {
-	offset := min(max(g.Confirm.Confirmed(), g.Confirm.Reached()), g.Stream.Published())
+	published := g.Stream.Published() // first, because later writes may need acknowledgements that these did not
+	offset := min(max(g.Confirm.Confirmed(), g.Confirm.Reached()), published)
 	if g.masterDisk.Load() || g.durable.Awaited() != nil { // after a crash, this node may become the master again with only what is on its disk
 		return min(offset, g.durable.Releasable())
 	}

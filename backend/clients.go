@@ -212,7 +212,11 @@ func (f *replConn) fd() int { return -1 }
 func (n *Node) replConns() []*session {
 	now := time.Now()
 	var all []*session
-	for _, r := range n.Feeds.Replicas() {
+	replicas := n.Feeds.Replicas()
+	if standby, ok := n.Feeds.Standby(); ok {
+		replicas = append(replicas, standby)
+	}
+	for _, r := range replicas {
 		s, ok := r.Client.(*session)
 		if !ok {
 			continue

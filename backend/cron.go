@@ -119,6 +119,7 @@ func (n *Node) everySecond() {
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()
 	n.setup.CheckUsers()
+	n.feeder.ShareProgress()
 	n.hub.cursors.renew()
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()

@@ -28,6 +28,7 @@ import (
 	"holdfast/backend/internal/replicareads"
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/standbyfeed"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
 	"holdfast/conf"
@@ -73,6 +74,8 @@ type Node struct {
 	loading       persist.Loader
 	discarded     persist.Discarded
 	keeper        persist.Keeper
+	replaced      persist.Replaced
+	feeder        standbyfeed.Feeder
 	lastCopy      lastCopy
 	backup        backup.Uploader
 	watchdog      health.Watchdog

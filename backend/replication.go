@@ -55,6 +55,12 @@ func replconf(s *session, x *commands.Ctx) {
 // event loop to the replication goroutines.
 func psync(s *session, x *commands.Ctx) {
 	n := s.node
+	if group := s.replica.hello.Standby; group != "" {
+		if refusal := n.feeder.Admit(group, len(x.Args) < 3 || string(x.Args[1]) == "?"); refusal != "" {
+			x.Err(refusal)
+			return
+		}
+	}
 	if len(x.Args) > 3 && equalFold(string(x.Args[3]), "failover") {
 		switch {
 		case n.Role.Kind == role.Master:
@@ -147,6 +153,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		Stream: n.Stream, Confirm: n.Confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.Config().Dir, Log: n.Log,
 		Timeout:   func() time.Duration { return n.Config().ReplTimeout },
 		SyncDelay: func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
+		Standby:   &n.feeder,
 		Reads:     n.reportedReads.Add,
 		Resumed:   func() { n.links.assureAfterOmissions(&n.State) },
 	})

@@ -19,6 +19,7 @@ import (
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/standbyfeed"
 	"holdfast/conf"
 )
 
@@ -115,6 +116,10 @@ func (n *Node) wireGroup(state *engine.State) {
 func (n *Node) wireReplication(state *engine.State) {
 	n.upstream.Upstream = rolechange.Upstream{LinkConfig: n.linkConfig, Log: n.Log}
 	n.clock.State = state
+	n.replaced = persist.Replaced{Keeper: &n.keeper, Setup: n.setup}
+	n.feeder = standbyfeed.Feeder{
+		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.committedOffset, FreeMemory: n.backup.FreeMemory,
+	}
 	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, holdersChange: n.hub.cursors.renew}
 	n.roles.Deps = rolechange.Deps{
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,

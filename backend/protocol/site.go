@@ -37,6 +37,10 @@ type Site struct {
 
 	Promotion SitePromotion `json:"promotion,omitzero"` // how Turn began
 	Reason    string        `json:"reason,omitzero"`    // why the group is stuck
+
+	// Replacing is set once a copy may replace the data, because all that the source lacks is saved. Kept says where.
+	Replacing bool   `json:"replacing,omitzero"`
+	Kept      string `json:"kept,omitzero"`
 }
 
 // SitePeer names the other side of a pair: a Holdfast group, or a single server such as Redis.

@@ -131,6 +131,7 @@ func (g *Governor) boundRetention() {
 	limits := g.Guard.Limits()
 	fits := log.Memory() + max(g.Guard.Room(), 0) + limits.Everyday()/4
 	log.BoundRetention(uint64(min(most, limits.Budget/4, fits)))
+	g.Feeds.DropLaggingStandby()
 	if g.backlog-log.Memory() > LargeBuffer {
 		g.Guard.Dropped()
 	}
@@ -145,6 +146,7 @@ func (g *Governor) yieldRetention(bytes int64) bool {
 
 func (g *Governor) releaseRetention() bool {
 	released := g.Stream.Backlog().BoundRetention(0)
+	g.Feeds.DropLaggingStandby()
 	if released {
 		g.Guard.Dropped()
 	}

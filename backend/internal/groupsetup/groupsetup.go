@@ -22,6 +22,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strconv"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/engine"
@@ -311,6 +312,10 @@ func (g *Setup) applyChange(c Change) {
 		return
 	case siteKey:
 		g.Site, _ = SiteIn(c)
+		return
+	case neededKey:
+		g.StandbyNeeds, _ = strconv.ParseUint(c.Text, 10, 63)
+		g.RefreshFlags()
 		return
 	case followedKey:
 		g.Followed = parseFollowed(c.Text)

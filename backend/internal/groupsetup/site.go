@@ -9,12 +9,13 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// A group's place in a pair of sites, and a standby's position in its source's stream, travel as these settings.
+// A group's place in a pair of sites, and the standby's position as each side knows it, travel as these settings.
 // Unlike other changes, they are a part of the open unit. Otherwise a failover could separate a position from the
 // writes that it covers, and the next master would repeat or miss them.
 var (
 	siteKey     = Key{Kind: Setting, Name: "group.site"}
 	followedKey = Key{Kind: Setting, Name: "group.source"}
+	neededKey   = Key{Kind: Setting, Name: "group.standby"}
 )
 
 // SetSite changes and replicates engine.State.Site. The node must be the group's master.
@@ -28,6 +29,17 @@ func (g *Setup) SetSite(next protocol.Site) {
 func (g *Setup) SetFollowed(p protocol.StreamPoint) {
 	g.Followed = p
 	g.addToUnit(g.followedChange())
+}
+
+// SetStandbyNeeds changes and replicates engine.State.StandbyNeeds. The node must be the group's master.
+func (g *Setup) SetStandbyNeeds(offset uint64) {
+	g.StandbyNeeds = offset
+	g.addToUnit(g.neededChange())
+	g.RefreshFlags()
+}
+
+func (g *Setup) neededChange() Change {
+	return Change{neededKey, strconv.FormatUint(g.StandbyNeeds, 10)}
 }
 
 func (g *Setup) addToUnit(c Change) {
@@ -72,12 +84,14 @@ func parseFollowed(text string) protocol.StreamPoint {
 	return protocol.StreamPoint{ID: id, Offset: numbers[0], DB: int(numbers[1]), Epoch: numbers[2]}
 }
 
-// siteChanges returns both settings, or nothing for a group that needs neither: 0.2.0 may be among its nodes.
+// siteChanges returns these settings, or nothing for a group that needs none: 0.2.0 may be among its nodes.
 func (g *Setup) siteChanges() []Change {
 	if c := g.siteChange(); c.Text != "{}" {
-		return []Change{c, g.followedChange()}
+		return []Change{c, g.followedChange(), g.neededChange()}
 	}
 	return nil
 }
 
-func (g *Setup) forgetSite() { g.Site, g.Followed = protocol.Site{}, protocol.StreamPoint{} }
+func (g *Setup) forgetSite() {
+	g.Site, g.Followed, g.StandbyNeeds = protocol.Site{}, protocol.StreamPoint{}, 0
+}

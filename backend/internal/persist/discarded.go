@@ -94,18 +94,23 @@ func (d *Discarded) FromBacklog(m repl.Master) (*aof.DiscardedFile, error) {
 		about.Missing = fmt.Sprintf("the backlog holds them from position %d on, %d bytes too late; repl-backlog-size decides how much it holds",
 			tail.From, tail.From-about.From)
 	}
-	lost, at := d.NewFile(about, max(tail.From, about.From)), tail.From
-	err := aof.Units(tail, tail.DB, func(u *aof.Unit) error {
-		if at += u.Size(); at <= about.From {
-			return nil
-		}
-		return lost.Unit(u)
-	})
-	if err != nil {
+	lost := d.NewFile(about, max(tail.From, about.From))
+	if err := unitsAfter(tail, about.From, lost.Unit); err != nil {
 		lost.Drop()
 		return nil, fmt.Errorf("cannot save the writes that the master lacks: %w", err)
 	}
 	return lost, nil
+}
+
+// unitsAfter calls each with the units of tail that end after the given offset.
+func unitsAfter(tail *repl.Tail, offset uint64, each func(*aof.Unit) error) error {
+	at := tail.From
+	return aof.Units(tail, tail.DB, func(u *aof.Unit) error {
+		if at += u.Size(); at <= offset {
+			return nil
+		}
+		return each(u)
+	})
 }
 
 // NewFile returns a file for discarded writes. The second argument is the stream offset of the first

@@ -227,7 +227,7 @@ func (b *Backlog) grow() {
 // offset that is still needed. The caller holds b.mu. Once the first chunk's reader count (held) is 0,
 // no reader can enter that chunk: a new reader needs b.mu, and existing readers only move forward.
 func (b *Backlog) trim(end uint64) {
-	needed := min(b.retention.oldest(b.first.start, end), b.retention.forBackup(end))
+	needed := min(b.retention.oldest(b.first.start, end), b.retention.forBackup(end), b.retention.forStandby(end))
 	for b.first != b.tail && b.first.held.Load() == 0 {
 		next := b.first.next.Load()
 		if next.start+b.size > needed {

@@ -100,6 +100,9 @@ func (f *feed) timedOut() {
 // name returns the address of the replica for the log.
 func (f *feed) name() string {
 	ip, port := f.hello.announced(f.conn.RemoteAddr())
+	if f.hello.Standby != "" {
+		return ip + " (standby)"
+	}
 	return net.JoinHostPort(ip, strconv.Itoa(port))
 }
 
@@ -132,13 +135,17 @@ func (f *feed) serve(q Request) error {
 		return err
 	}
 	f.admitToFiller(&q)
+	resync, stream := f.resync, f.stream
+	if f.hello.Standby != "" {
+		resync, stream = standbyFeed{f}.resync, standbyFeed{f}.stream
+	}
 	ok, why := f.resume(q)
 	if ok {
 		f.m.partialOK.Add(1)
 		if f.m.cfg.Resumed != nil {
 			f.m.cfg.Resumed()
 		}
-		return f.stream()
+		return stream()
 	}
 	if f.ctx.Err() != nil {
 		return context.Cause(f.ctx)
@@ -148,10 +155,10 @@ func (f *feed) serve(q Request) error {
 	}
 	f.m.full.Add(1)
 	f.m.cfg.Log.Info("Partial resynchronization not possible: "+why, "replica", f.name())
-	if err := f.resync(); err != nil {
+	if err := resync(); err != nil {
 		return err
 	}
-	return f.stream()
+	return stream()
 }
 
 // resync performs a full resync: it sends a snapshot, and then the writes that were buffered on disk

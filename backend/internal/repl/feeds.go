@@ -41,7 +41,8 @@ type FeedsConfig struct {
 	Stream  *Stream
 	Confirm *Confirm
 	Source  Source
-	Names   func() Names // returns this node's identity in its group; may be nil
+	Standby StandbySource // may be nil if AllowStandby is never called
+	Names   func() Names  // returns this node's identity in its group; may be nil
 	// Timeout returns repl-timeout. It is called often.
 	Timeout func() time.Duration
 	// SyncDelay returns how long a full resync waits for more replicas to share its snapshot
@@ -107,6 +108,9 @@ type Feeds struct {
 	older   olderReplicas
 	feeds   []*feed     // one per replica; elements are never overwritten, so a copy of the slice can be read without mu
 	pending []*transfer // snapshot transfers that have not begun, at most one per Part; new replicas share them
+
+	standbyGroup string  // see AllowStandby
+	standbys     []*feed // like feeds; there are several while the standby's former master is still connected
 }
 
 // NewFeeds returns the Feeds of a node. The caller closes it.
@@ -135,15 +139,21 @@ func (m *Feeds) Serve(conn net.Conn, unread []byte, hello Hello, q Request) {
 	f := newFeed(m, conn, hello)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed {
+	if m.closed || hello.Standby != "" && hello.Standby != m.standbyGroup {
 		f.conn.Close()
 		return
 	}
 	// Register the replica before its goroutine reads the replication history. If the history changes
 	// afterward, the DropAll that follows the change then disconnects this replica too.
-	f.holder = m.cfg.Confirm.Join(hello.Incarnation)
-	f.holder.RunID, f.holder.Addr = hello.RunID, f.name()
-	m.feeds = append(m.feeds, f)
+	if hello.Standby == "" {
+		f.holder = m.cfg.Confirm.Join(hello.Incarnation)
+		f.holder.RunID, f.holder.Addr = hello.RunID, f.name()
+		m.feeds = append(m.feeds, f)
+	} else {
+		f.holder = NewConfirm(nil).Join("") // records the acknowledgements, which confirm nothing
+		f.hello.Names = Names{}             // they belong to another group
+		m.standbys = append(m.standbys, f)
+	}
 	m.group.Go(func() { f.run(unread, q) })
 }
 
@@ -153,6 +163,7 @@ func (m *Feeds) remove(f *feed) {
 	if i := slices.Index(m.feeds, f); i >= 0 {
 		m.feeds = slices.Delete(slices.Clone(m.feeds), i, i+1)
 	}
+	m.standbys = slices.DeleteFunc(m.standbys, func(other *feed) bool { return other == f })
 	m.mu.Unlock()
 }
 
@@ -161,7 +172,7 @@ func (m *Feeds) remove(f *feed) {
 func (m *Feeds) DropAll(why string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, f := range m.feeds {
+	for _, f := range slices.Concat(m.feeds, m.standbys) {
 		f.end(errors.New(why))
 	}
 }
@@ -171,7 +182,7 @@ func (m *Feeds) DropAll(why string) {
 func (m *Feeds) TimeoutChanged(limit time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, f := range m.feeds {
+	for _, f := range slices.Concat(m.feeds, m.standbys) {
 		by := time.Now().Add(limit + keepalivePeriod)
 		_ = f.conn.SetWriteDeadline(by)
 		if !f.hello.Old {
@@ -184,7 +195,7 @@ func (m *Feeds) TimeoutChanged(limit time.Duration) {
 func (m *Feeds) DropUser(user string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, f := range m.feeds {
+	for _, f := range slices.Concat(m.feeds, m.standbys) {
 		if f.hello.User == user {
 			f.end(errors.New("the replica's ACL user was deleted"))
 		}
@@ -221,11 +232,11 @@ func (m *Feeds) Acknowledged() iter.Seq2[string, uint64] {
 	}
 }
 
-// Any reports whether there are replicas.
+// Any reports whether there are replicas or a standby.
 func (m *Feeds) Any() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.feeds) > 0
+	return len(m.feeds)+len(m.standbys) > 0
 }
 
 // KnowSetup reports whether all Holdfast replicas understand the stream records that replicate

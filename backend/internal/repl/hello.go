@@ -38,6 +38,8 @@ type Hello struct {
 	Setup  Setup
 	Epoch  uint64
 
+	Standby string // the ID of the replica's group, if it is the master of a standby (see feed_standby.go)
+
 	KnowsProgress bool // the replica advertised the capability protocol.CapProgress
 	KnowsSaves    bool // the replica supports group-wide ACL SAVE and CONFIG REWRITE (protocol.CapSaves)
 	KnowsAcked    bool // the replica understands the record that announces the offset all nodes have acknowledged (protocol.CapAcked)
@@ -148,6 +150,8 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsFiller = next.KnowsFiller || value == capFiller
 			next.KnowsPipelines = next.KnowsPipelines || value == protocol.CapPipelines
 			next.Direct = next.Direct || value == capDirect
+		case is(name, "standby"):
+			next.Standby = value
 		case is(name, "setup"):
 			next.Setup = Setup(value)
 		case is(name, "data-epoch"):

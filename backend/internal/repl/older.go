@@ -2,6 +2,7 @@ package repl
 
 import (
 	"fmt"
+	"slices"
 
 	"holdfast/backend/protocol"
 )
@@ -44,7 +45,7 @@ func (m *Feeds) RequireLevel(level protocol.FeatureLevel) {
 		return
 	}
 	m.older = olderReplicas{required: level, highest: max(level, m.older.highest), safeFrom: m.cfg.Stream.Published()}
-	for _, f := range m.feeds {
+	for _, f := range slices.Concat(m.feeds, m.standbys) {
 		if f.hello.lacks(level) {
 			f.end(m.older.refusal())
 		}

@@ -15,6 +15,7 @@ import "holdfast/backend/protocol"
 //     that all members have passed it (see announceAcked).
 //  5. It keeps what the backup has not stored yet, within the same bound. A master that makes no backup
 //     cannot say so. The backlog therefore stops once a term has grown by backupGrace without a record.
+//  6. It keeps what the group's standby lacks, within the same bound.
 //
 // The mutex of the Backlog guards all fields of retention.
 type retention struct {
@@ -25,6 +26,25 @@ type retention struct {
 
 	backup      uint64 // the backup needs the stream from this offset on; 0 if it needs none
 	backupUntil uint64 // backup is ignored once the stream has passed this offset
+
+	standby uint64 // the standby needs the stream from this offset on; 0 if it needs none
+}
+
+// forStandby returns the lowest offset that the standby needs, or end.
+func (r *retention) forStandby(end uint64) uint64 {
+	if r.standby == 0 || r.standby+r.bound < end {
+		return end
+	}
+	return r.standby
+}
+
+// KeepForStandby sets the offset from which the standby needs the stream, or 0, and releases what precedes it.
+func (b *Backlog) KeepForStandby(from uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.retention.standby = from
+	b.trim(b.End())
+	b.measure()
 }
 
 // backupGrace is far more than a master that backs up appends before its first hf:backup record.

@@ -53,10 +53,12 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 		return s, errSwitching
 	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:
 		return s, errors.New("this group was promoted after the source, which will stop taking writes: run holdfast follow --replace there; to keep the source's data instead, run holdfast promote --force there, and repeat this command")
+	case s.State == protocol.SiteCopying:
+		next.Replacing, next.Kept = s.Replacing, s.Kept
 	case r.Replace:
 	case complete && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
 		next.State = protocol.SiteFollowing
-	case hasData && s.State != protocol.SiteCopying:
+	case hasData:
 		return s, errors.New("this group has data, which a new copy would replace: add --replace, which first saves it in a file")
 	}
 	return next, nil

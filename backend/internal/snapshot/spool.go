@@ -22,6 +22,8 @@ const spoolReserve = 1 << 20
 // Spool keeps a master's snapshot on disk until the replica has memory to load it. Its file has no
 // name, so a crash leaves nothing behind.
 type Spool struct {
+	Sparing bool // take at most half of the free space, because the node's own files keep growing
+
 	dir    string
 	memory int64
 	file   aof.File
@@ -61,6 +63,9 @@ func (s *Spool) Write(p []byte) (int, error) {
 }
 
 func (s *Spool) checkRoom(more int64) error {
+	if s.Sparing {
+		more += s.Size()
+	}
 	var fs unix.Statfs_t
 	switch {
 	case unix.Statfs(s.dir, &fs) != nil: // free space is unknown; the write will report any error
