@@ -23,13 +23,17 @@ const (
 	// masterSilence is the read timeout for a master, which sends keepalive newlines while it prepares a snapshot.
 	masterSilence = 60 * time.Second
 	markLen       = 40 // size of the marker that ends a snapshot of unknown length
+
+	// valkeyFormat asks Valkey for the newest snapshot format that a node reads. Without it, Valkey 9 uses an older
+	// one, and aborts at the first hash with expiring fields.
+	valkeyFormat = "REPLCONF version 9.0.0"
 )
 
 // Backup fetches a snapshot as a replica would and writes it atomically to the named file, or to c's output
 // for "-". With functionsOnly, the snapshot contains only functions. If the server is a proxy, Backup fetches
 // from one of its nodes.
 func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) error {
-	wants := []string{"REPLCONF capa eof", "REPLCONF rdb-only 1"}
+	wants := []string{valkeyFormat, "REPLCONF capa eof", "REPLCONF rdb-only 1"}
 	if functionsOnly {
 		wants = append(wants, "REPLCONF rdb-filter-only functions")
 	}
@@ -91,7 +95,7 @@ func (w *countingWriter) Write(p []byte) (int, error) {
 // Replica prints the commands that the server sends to its replicas until ctx is done.
 func (c *Client) Replica(ctx context.Context) error {
 	// The snapshot is not needed, so request an empty one. Filtering requires the eof capability.
-	m, err := c.sync(ctx, []string{"REPLCONF capa eof", "REPLCONF rdb-filter-only "})
+	m, err := c.sync(ctx, []string{valkeyFormat, "REPLCONF capa eof", "REPLCONF rdb-filter-only "})
 	if err != nil {
 		return err
 	}
@@ -164,7 +168,7 @@ func (m *master) snapshot(w io.Writer) error {
 		_ = m.SetReadDeadline(time.Now().Add(masterSilence))
 		line, err := m.in.ReadString('\n')
 		if err != nil {
-			return fmt.Errorf("no snapshot received: %w", err)
+			return fmt.Errorf("no snapshot received: %w", m.broken(err))
 		}
 		head = strings.TrimSpace(line)
 	}
@@ -177,10 +181,20 @@ func (m *master) snapshot(w io.Writer) error {
 	default:
 		return fmt.Errorf("no snapshot received: %s", strings.TrimPrefix(head, "-"))
 	}
-	if err := m.copy(w, left, []byte(mark)); err != nil {
-		return fmt.Errorf("the snapshot is incomplete: %w", err)
+	body := &countingWriter{to: w}
+	if err := m.copy(body, left, []byte(mark)); err != nil {
+		return fmt.Errorf("the snapshot is incomplete after %d bytes: %w", body.size, err)
 	}
 	return nil
+}
+
+// broken explains a failed read. A master that aborts a transfer does not tell its replica why.
+func (m *master) broken(err error) error {
+	const advice = "look for the reason in that server's log"
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%s closed the connection; %s", m.RemoteAddr(), advice)
+	}
+	return fmt.Errorf("%w; %s", err, advice)
 }
 
 // copy writes the snapshot's body to w. The parameter left is its size in bytes, or -1 if it ends with
@@ -200,10 +214,7 @@ func (m *master) copy(w io.Writer, left int64, mark []byte) error {
 		}
 		ended := len(mark) > 0 && bytes.HasSuffix(buf, mark)
 		if err != nil && !ended && left != 0 {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return err
+			return m.broken(err)
 		}
 		whole := max(len(buf)-len(mark), 0) // the remaining bytes may be the start of the marker
 		if _, err := w.Write(buf[:whole]); err != nil {

@@ -1,12 +1,17 @@
 package cli
 
 import (
+	"bufio"
 	"context"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/redistest"
 )
 
 // A backup is complete, loads, and contains the requested data.
@@ -56,6 +61,31 @@ func TestBackupKeepsTheOldFile(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(name); string(text) != "old" {
 		t.Errorf("the old file is now %q", text)
+	}
+}
+
+func TestBackupOfNewerServers(t *testing.T) {
+	for _, program := range redistest.Newer(t) {
+		c, out := with(t, Options{Addr: redistest.StartProgram(t, program, "--repl-diskless-sync-delay", "0").Addr})
+		// pcall, because Valkey 8 has no expiring fields
+		const fill = "redis.call('hset', 'h', 'token', 1); redis.pcall('hexpire', 'h', 5000, 'fields', 1, 'token')"
+		if err := c.Do(t.Context(), "EVAL", fill, "1", "h"); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Backup(t.Context(), "-", false); err != nil || !strings.Contains(out.String(), "token") {
+			t.Errorf("%s: %v, %q", program, err, out)
+		}
+	}
+}
+
+func TestBrokenTransferIsExplained(t *testing.T) {
+	conn, _ := net.Pipe()
+	defer conn.Close()
+	for _, sent := range []string{"", "\n\n", "$100\r\nREDIS", "$EOF:" + strings.Repeat("m", markLen) + "\r\nREDIS"} {
+		m := master{Conn: conn, in: bufio.NewReader(strings.NewReader(sent))}
+		if err := m.snapshot(io.Discard); err == nil || !strings.Contains(err.Error(), "closed the connection; look for the reason") {
+			t.Errorf("after %q: %v", sent, err)
+		}
 	}
 }
 
