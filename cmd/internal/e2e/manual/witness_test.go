@@ -1,0 +1,34 @@
+package manual
+
+import (
+	"strconv"
+	"testing"
+
+	"holdfast/cmd/internal/docpage"
+)
+
+// The group takes writes and keeps them while each of the three is cut off in turn: both machines as the master, and
+// then the witness.
+func TestTwoMachinesAndAWitness(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		s.startStore()
+		s.members = []int{1, 2}
+		a, b := s.newMachine(1), s.newMachine(2)
+		s.do(docpage.Procedure(t, "deploy.md", "Three machines").With(`, "10.0.0.3"`, "", " 10.0.0.3;", ";"))
+		witness := s.newMachine(3)
+		wants(t, s.do(docpage.Procedure(t, "deploy.md", "Two machines and a witness")), "10.0.0.3:26379", "whole: yes")
+
+		if s.master() == b {
+			a, b = b, a
+		}
+		for i, c := range []struct{ lost, left *machine }{{a, b}, {b, a}, {witness, b}} {
+			cable := "cable" + strconv.Itoa(c.lost.number)
+			s.script(`ip link set "$1" nomaster`, cable)
+			c.left.await("holdfast cli -p 26379 sentinel ckquorum mymaster", "OK 2 usable")
+			c.left.expect(strconv.Itoa(i+1), "incr losses")
+			s.script(`ip link set "$1" master lan`, cable)
+			s.whole()
+		}
+		a.expect("hahahahah 3", "mget abc losses")
+	})
+}
