@@ -153,6 +153,18 @@ func TestFormatsOfNewerServers(t *testing.T) {
 			old.must("REPLICAOF NO ONE")
 			testkit.Eventually(t, "Redis 7.0 has left", func() bool { return node.info("connected_slaves") == "0" })
 		}
+		disputed := strings.Repeat("v", 16378) // servers differ in how a listpack holds this size
+		source.must("XADD long 1-1 f " + disputed)
+		restore("long")
+		node.must("XRANGE long - +")
+		node.must("RPUSH list a " + disputed + " b")
+		for _, p := range []*process{source, old} {
+			doAll(t, p.data, []string{"RESTORE", "list", "0", node.must("DUMP list").Text})
+			if got := p.must("LRANGE list 0 -1").Strings(); strings.Join(got, "") != "a"+disputed+"b" {
+				t.Errorf("%s: the list has changed", program)
+			}
+		}
+
 		var hashes []string
 		if _, err := ask(t, source.data, "HTTL", "h", "FIELDS", "1", "a"); err == nil {
 			hashes = []string{"small", "large"}
@@ -166,6 +178,7 @@ func TestFormatsOfNewerServers(t *testing.T) {
 		node.must(fmt.Sprint("REPLICAOF 127.0.0.1 ", source.port))
 		node.awaitReport("master_link_status:up")
 		node.checkOnlyAExpires(hashes...)
+		node.must("XRANGE long - +")
 		if got := node.must("XPENDING x g").Elems[0].Int; got != 1 {
 			t.Errorf("%s: %d pending entries", program, got)
 		}

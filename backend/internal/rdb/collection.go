@@ -37,6 +37,10 @@ func (l *loader) collection(kind byte) (store.Type, types.Root, error) {
 		return l.packedHash()
 	case typeHashTTL, typeHashPackTTL, typeHashTTLRC, typeHashPackTTLRC:
 		return l.expiringHash(kind)
+	case typeTemplate, typeTemplateRef:
+		return l.templateHash(kind)
+	case typeTemplatePack, typeTemplatePackRef:
+		return l.packedTemplateHash(kind)
 	case typeStream, typeStream2, typeStream3, typeStream4, typeStream5:
 		return l.stream(kind)
 	}
@@ -91,7 +95,7 @@ func (l *loader) listNode(list *types.List) error {
 		list.Push(types.Tail, b)
 		return nil
 	case form == nodePacked:
-		return l.damage(b, list.LoadNode(b))
+		return l.damage(b, list.LoadNode(types.WidenListpack(b)))
 	}
 	return l.failf("unknown list node type %d", form)
 }
@@ -120,6 +124,9 @@ func (l *loader) packedSet(enc types.Encoding) (store.Type, types.Root, error) {
 	b, err := l.text()
 	if err != nil {
 		return store.None, types.Root{}, err
+	}
+	if enc == types.EncodingListpack {
+		b = types.WidenListpack(b)
 	}
 	set, err := l.into.Space().LoadSet(enc, b)
 	if err != nil {
@@ -191,7 +198,7 @@ func (l *loader) packedZSet() (store.Type, types.Root, error) {
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
-	z, err := l.into.Space().LoadZSet(b)
+	z, err := l.into.Space().LoadZSet(types.WidenListpack(b))
 	if err != nil {
 		return store.None, types.Root{}, l.damage(b, err)
 	}
@@ -204,6 +211,12 @@ func (l *loader) hash(readField func(*types.Hash) error) (store.Type, types.Root
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
+	return l.hashOf(n, readField)
+}
+
+// hashOf builds a hash by n calls of readField, each of which must add a field.
+func (l *loader) hashOf(n int, readField func(*types.Hash) error) (store.Type, types.Root, error) {
+	var err error
 	h := l.into.Space().NewHash()
 	h.Expect(min(n, step))
 	for i := 0; i < n && err == nil; i++ {
@@ -233,7 +246,7 @@ func (l *loader) packedHash() (store.Type, types.Root, error) {
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
-	h, err := l.into.Space().LoadHash(b)
+	h, err := l.into.Space().LoadHash(types.WidenListpack(b))
 	if err != nil {
 		return store.None, types.Root{}, l.damage(b, err)
 	}

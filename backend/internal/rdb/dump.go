@@ -45,7 +45,10 @@ func unseal(payload []byte, sum bool) ([]byte, error) {
 	if body < 0 {
 		return nil, ErrDumpVersion
 	}
-	if !knownVersion(payloadVersion(payload)) || sum && binary.LittleEndian.Uint64(payload[body+2:]) != crc64(0, payload[:body+2]) {
+	version, stored := payloadVersion(payload), binary.LittleEndian.Uint64(payload[body+2:])
+	// Redis 8.10 replicates HIMPORT as a RESTORE without a checksum. Portable adds one to payloads of these versions.
+	omitted := stored == 0 && version > fieldExpiryVersion && version <= readVersion
+	if !knownVersion(version) || sum && !omitted && stored != crc64(0, payload[:body+2]) {
 		return nil, ErrDumpVersion
 	}
 	return payload[:body], nil

@@ -4,6 +4,7 @@ import "holdfast/backend/internal/store"
 
 // The opcodes that start each record of a snapshot (rdb.h).
 const (
+	opTemplate   = 242 // Redis 8.10
 	opKeyMeta    = 243 // Redis 8.6
 	opSlotImport = 243 // Valkey 9
 	opSlotInfo   = 244
@@ -45,7 +46,7 @@ const (
 	typeStream3    = 21 // a stream that also records when each consumer was last active
 )
 
-// The types that only Redis has. fieldexpiry.go describes the hashes.
+// The types that only Redis has. fieldexpiry.go and template.go describe the hashes.
 const (
 	typeHashTTLRC     = 22 // written by release candidates of Redis 7.4
 	typeHashPackTTLRC = 23 // written by release candidates of Redis 7.4
@@ -54,6 +55,11 @@ const (
 	typeStream4       = 26 // a stream that also records the producers of XADD IDMP
 	typeStream5       = 27 // a stream that also records the entries that XNACK has released
 	typeArray         = 28
+
+	typeTemplatePack    = 29
+	typeTemplatePackRef = 30
+	typeTemplate        = 31
+	typeTemplateRef     = 32
 )
 
 // typeValkeyHashTTL is Valkey's type for a hash with expiring fields.

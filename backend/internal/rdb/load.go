@@ -65,7 +65,7 @@ func (l *loader) atEnd() error {
 
 func newLoader(in io.Reader, into *store.Store) *loader {
 	return &loader{reader: newReader(in, readAhead), into: into, db: into.DB(0), expire: store.NoExpire,
-		stored: func(int64, int64) {}}
+		stored: func(int64, int64) {}, templates: map[uint64]template{}}
 }
 
 func (l *loader) load() error {
@@ -95,6 +95,8 @@ type loader struct {
 	name   []byte                    // name of the current key
 	field  []byte                    // name of the hash field that was read last
 	stored func(began, expire int64) // called after a key is stored, with its start offset in the file and its expiry
+
+	templates map[uint64]template // the hash templates that the snapshot has defined, by ID
 
 	verifying bool // only validate the keys, without storing them
 	strict    bool // reject values with a corrupt listpack instead of preserving their raw bytes
@@ -180,6 +182,8 @@ func (l *loader) keyOrNewer(op byte) error {
 	switch {
 	case op == opSlotImport && l.fromValkey():
 		return l.skipSlotImport()
+	case op == opTemplate && !l.fromValkey():
+		return l.defineTemplate()
 	case op == opKeyMeta:
 		return l.skipKeyMeta()
 	case op >= leastOpcode && !knownVersion(l.info.Version):

@@ -201,7 +201,7 @@ func TestUnsupportedTypesAreNamed(t *testing.T) {
 	for want, f := range map[string]foreign{
 		"of type ReJSON-RL":           {11, 7, encode(jsonType, 5, "{}", 0)},
 		"an array":                    {14, 28, encode(0)},
-		"(type 30) of RDB version 15": {15, 30, encode(0)},
+		"(type 34) of RDB version 17": {17, 34, encode(0)},
 		"(type 24) of RDB version 81": {81, 24, encode(0)},
 	} {
 		_, err := Load(bytes.NewReader(f.snapshot([]byte{opSelectDB, 3})), newStore(t))
@@ -226,6 +226,44 @@ func TestCorruptExpiringFields(t *testing.T) {
 	} {
 		if _, err := Undump(newStore(t), f.payload(), Undumping{}); !errors.Is(err, ErrDumpData) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// Every type that is made of listpacks loads alike from both forms of their length fields.
+func TestNarrowLengthFields(t *testing.T) {
+	narrow := func(elements ...any) string {
+		b := []byte(strings.ReplaceAll(listpackOf(elements...), "v\x00\xff", "v\x7f"))
+		binary.LittleEndian.PutUint32(b, uint32(len(b)))
+		return string(b)
+	}
+	for _, size := range []int{16377, 16378, 16379, 2097146} {
+		long := strings.Repeat("v", size)
+		values := func(pack func(...any) string) map[byte][]byte {
+			node := pack(1, 0, 1, long, 0, 2, 0, 1, long, 4)
+			return map[byte][]byte{
+				typeQuicklist2:   encode(1, nodePacked, pack("a", long, long, "b")),
+				typeSetPack:      encode(pack(long)),
+				typeZSetPack:     encode(pack(long, 1)),
+				typeHashPack:     encode(pack(long, long)),
+				typeHashPackTTL:  encode(int64(farAway), pack("a", long, int64(farAway))),
+				typeTemplatePack: encode(0, pack(long), pack(0, long)),
+				typeStream3:      encode(1, string(make([]byte, 16)), node, 1, 0, 1, 0, 1, 0, 0, 1, 0),
+			}
+		}
+		dump := func(kind byte, value []byte) []byte {
+			b, _ := AppendDump(nil, entries(restored(t, foreign{15, kind, value}.payload()), 0)["k"])
+			return b
+		}
+		wide := values(listpackOf)
+		for kind, value := range values(narrow) {
+			if !bytes.Equal(dump(kind, value), dump(kind, wide[kind])) {
+				t.Errorf("type %d differs with an element of %d bytes", kind, size)
+			}
+		}
+		plain := dump(typeList, encode(1, long))[2] == nodePlain
+		if disputed := narrow(long) != listpackOf(long); plain != disputed {
+			t.Errorf("a list element of %d bytes: plain node: %v, want %v", size, plain, disputed)
 		}
 	}
 }

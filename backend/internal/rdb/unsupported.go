@@ -20,7 +20,7 @@ func (l *loader) unsupportedType(kind byte) error {
 			return err
 		}
 		what = "a module's value of type " + moduleType(id)
-	case kind == typeArray && l.info.Version >= readVersion && !l.fromValkey():
+	case kind == typeArray && l.info.Version >= arrayVersion && !l.fromValkey():
 		what = "an array"
 	case knownVersion(l.info.Version):
 		return l.failf("a value of an unknown type (type %d)", kind)

@@ -11,7 +11,8 @@ const (
 	writeVersion       = 10 // Redis 7.0; written while no hash field expires
 	sharedVersion      = 11 // Redis 7.2 and Valkey 8
 	fieldExpiryVersion = 12 // Redis 7.4; written for hashes with expiring fields
-	readVersion        = 14 // Redis 8.8
+	arrayVersion       = 14 // Redis 8.8
+	readVersion        = 15 // Redis 8.10
 	valkeyVersion      = 80 // Valkey 9.0 and 9.1
 )
 

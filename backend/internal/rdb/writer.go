@@ -243,6 +243,11 @@ func (w *Writer) list(l types.List) {
 }
 
 func (w *Writer) listNode(lp types.Listpack) {
+	if element := lp.SoleDisputed(); element != nil { // every server reads a plain node
+		w.length(nodePlain)
+		w.blob(element)
+		return
+	}
 	w.length(nodePacked)
 	w.blob(lp)
 }

@@ -50,6 +50,9 @@ func (r *Report) assessVersion() {
 		r.Notes.add("this is a development build, and Holdfast knows %s up to %s: run holdfast check-rdb on a snapshot", name, newest)
 	case isAfter(version, newest):
 		r.Unchecked.add("formats: Holdfast knows %s up to %s: run holdfast check-rdb on a snapshot, and try a node as a replica", name, newest)
+		if name == "Redis" && isAfter(version, "8.10") {
+			r.Unchecked.add("keys: a node refuses sets with expiring members and keys marked by BLESS, which TYPE does not show")
+		}
 	}
 }
 

@@ -33,6 +33,8 @@ func TestVerdicts(t *testing.T) {
 		{info("valkey_version", "9.1.4"), can, "Valkey 9.1.4"},
 		{info("valkey_version", "9.2.0"), incomplete, "Valkey up to 9.1"},
 		{info("redis_version", "8.10.0"), incomplete, "Redis up to 8.8"},
+		{info("redis_version", "8.12.0"), incomplete, "sets with expiring members"},
+		{info("cmdstat_himport|set", "calls=1"), cannot, "HIMPORT SET is not supported"},
 		{info("garnet_version", "1.0"), incomplete, "Garnet"},
 		{info("server_mode", "cluster"), cannot, "--cluster"},
 		{info("role", "slave"), can, "check the master"},
