@@ -139,6 +139,9 @@ func settingsReport(n *Node) []byte {
 	if !n.users.Default().Enabled() {
 		settings[protocol.DefaultUserField] = "off"
 	}
+	if !n.IsPrimary() {
+		settings[protocol.SiteField] = string(n.Site.State)
+	}
 	n.pause.report().AddTo(settings)
 	for m := range n.clients.monitors {
 		if m.native {

@@ -27,9 +27,10 @@ func (p *Proxy) startAdmin() error {
 	p.tasks.Go(page.Record)
 	server := admin.Serve(ln, admin.Options{
 		Part: "proxy", Metrics: page.WithVerdicts(p), Health: func() error { return cmp.Or(p.monitor.Stranded(), p.report.Conditions().Err()) }, Log: p.log,
-		Ready: func() error { return p.readiness.check(p) },
-		Live:  p.monitor.Stranded,
-		Pages: page.Routes(),
+		Ready:   func() error { return p.readiness.check(p) },
+		Primary: func() error { return p.readiness.checkPrimary(p) },
+		Live:    p.monitor.Stranded,
+		Pages:   page.Routes(),
 	})
 	p.tasks.Go(func(ctx context.Context) {
 		<-ctx.Done()

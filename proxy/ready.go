@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"holdfast/proxy/internal/settings"
 )
 
 // readiness decides whether a load balancer should send new clients to the proxy (/readyz).
@@ -41,6 +43,21 @@ func (r *readiness) check(p *Proxy) error {
 	}
 	r.proven.Store(true)
 	return nil
+}
+
+// checkPrimary returns nil if p is ready, and its group is known to be the primary (/primary). It waits briefly for the
+// master's report, which is on its way after a reload.
+func (r *readiness) checkPrimary(p *Proxy) error {
+	const patience = 500 * time.Millisecond
+	if err := r.check(p); err != nil {
+		return err
+	}
+	for began := time.Now(); ; time.Sleep(patience / 20) {
+		err := p.settings.Site.CheckPrimary(p.monitor.Health())
+		if !errors.Is(err, settings.ErrSiteUnknown) || time.Since(began) > patience {
+			return err
+		}
+	}
 }
 
 // linger fails /readyz and keeps serving for shutdown-delay, so that a load balancer stops sending

@@ -16,6 +16,9 @@ const CapSettings = "settings"
 // proxy. The values apply to all proxies of the group, and override their configuration files.
 type EndpointSettings map[string]string
 
+// SiteField is the field of a reply to SETTINGS that has the group's SiteState. A primary leaves it out.
+const SiteField = "site"
+
 const outputLimits = "client-output-buffer-limit"
 
 // IsEndpointSetting reports whether proxies enforce a directive themselves and take it from CONFIG SET.

@@ -17,20 +17,21 @@ const proxyFile = "/etc/holdfast/proxy.toml"
 
 func statusCommand() *cobra.Command {
 	var wait time.Duration
-	var history bool
+	var history, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status [ADDR]",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
 		Long: `Status shows the roles, epochs and offsets of a group, what each component is waiting for,
 and how to resolve it. It gives four verdicts, each with its reason:
 
-  serving            a write through each proxy that it queries succeeds
+  serving            a write through each proxy that it queries succeeds; at a standby, a read
   quorum             the sentinels have a leader, and enough of them can vote
   failover possible  the group would serve again if the master's machine were lost now
   whole              nothing is missing, so any one machine may be restarted
 
-It exits 0 if the group is whole, or if it is serving, a failover is possible and no problem
-is reported. With --wait it waits until the group is whole, and exits 0 only then.
+It exits 0 if no problem is reported, and the group is whole or else serves and could fail
+over. With --wait it waits until the group is whole, and exits 0 only then.
+At a standby and at its source, it shows the state and the lag.
 It also shows the state and the age of the backup, each component's version, and whether an
 upgrade is complete: all nodes, all sentinels and all proxies that are connected to the
 sentinels run the same version, and this program is not newer. None of these changes the
@@ -57,8 +58,10 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 	f := cmd.Flags()
 	f.DurationVar(&wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	f.BoolVar(&history, "history", false, "list the group's last events")
+	f.BoolVar(&asJSON, "json", false, "print only the verdicts and states, as JSON")
+	cmd.MarkFlagsMutuallyExclusive("history", "json")
 	runOnGroup(cmd, true, func(o status.Options, _ []string) error {
-		switch o.Wait = wait; {
+		switch o.Wait, o.JSON = wait, asJSON; {
 		case history && wait > 0:
 			return seeHelp(cmd, errors.New("--wait does not work with --history"))
 		case history:

@@ -32,6 +32,7 @@ func (g *group) findings() (all []Finding) {
 	for _, n := range g.nodes() {
 		add("node "+n.Addr, g.conditionsOf(&n))
 	}
+	add("node "+g.master.Addr, g.siteConditions)
 	for _, p := range g.Proxies {
 		add(p.name(), p.Conditions)
 	}

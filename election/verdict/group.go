@@ -21,6 +21,9 @@ type group struct {
 	master   node
 	replicas []node
 	outside  []node // nodes that the caller expects in the group, and that the sentinels do not know
+
+	site           Site
+	siteConditions protocol.Conditions
 }
 
 // node is a node's reply, together with what the sentinels have committed about it.
@@ -50,6 +53,7 @@ func readGroup(f Facts) *group {
 		g.replicas = append(g.replicas, take(r))
 	}
 	g.dropRepeats()
+	g.site, g.siteConditions = readSite(&g.master)
 	for _, n := range unlisted {
 		g.outside = append(g.outside, node{Node: n})
 	}

@@ -7,10 +7,10 @@ import (
 )
 
 // stopping lists the kinds of problems during which no write succeeds, whoever reports them.
-var stopping = []string{"no-master", "master-busy", "master-stuck", "replica-reading", "writes-unconfirmed"}
+var stopping = []string{"no-master", "master-busy", "master-stuck", "replica-reading", "site-fenced", "writes-unconfirmed"}
 
 // serving tells whether a write succeeds: each proxy must reach the master, the master must accept the write,
-// and enough holders must acknowledge it.
+// and enough holders must acknowledge it. A standby needs the same for its source's writes, but refuses the clients'.
 func (g *group) serving(findings []Finding) Verdict {
 	t, m := g.Topology, &g.master
 	if !t.Serves() {
@@ -21,17 +21,21 @@ func (g *group) serving(findings []Finding) Verdict {
 			return No.because("%s: %s", f.From, f.Text)
 		}
 	}
-	through := "the master " + m.Addr + " accepts writes; no proxy was asked"
+	serves := "accepts writes"
+	if g.site.isStandby() {
+		serves = "serves only reads"
+	}
+	through := "the master " + m.Addr + " " + serves + "; no proxy was asked"
 	var proxies []string
 	for _, p := range g.Proxies {
 		if p.Err != nil {
 			return No.because("%s does not answer: %v", p.name(), p.Err)
 		}
-		if p.Refusal != "" {
+		if p.Refusal != "" && !(g.site.isStandby() && strings.HasPrefix(p.Refusal, "READONLY ")) {
 			return No.because("a write through %s fails: %s", p.name(), p.Refusal)
 		}
 		proxies = append(proxies, p.name())
-		through = "the master accepts writes through " + strings.Join(proxies, ", ")
+		through = "the master " + serves + " through " + strings.Join(proxies, ", ")
 	}
 	if m.Err != nil {
 		return Unknown.because("the master %s does not answer: %v", m.Addr, m.Err)

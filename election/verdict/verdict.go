@@ -32,15 +32,16 @@ func (a Answer) because(format string, args ...any) Verdict {
 
 // Verdicts is the result of Judge. The status page depends on the JSON names.
 type Verdicts struct {
-	Serving  Verdict `json:"serving"`  // a write through each of the proxies succeeds
+	Serving  Verdict `json:"serving"`  // a write through each of the proxies succeeds; at a standby, a read
 	Quorum   Verdict `json:"quorum"`   // the sentinels have a leader, and enough of them can vote
 	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
 	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
 	Backup   Backup  `json:"backup"`
 	Upgrade  Upgrade `json:"upgrade"`
+	Site     Site    `json:"site,omitzero"`
 
-	// Healthy is set if the group needs no attention: it is whole, or else it serves, would survive the loss of its
-	// master's machine, and has no problem.
+	// Healthy is set if the group needs no attention: it has no problem, and is whole or else serves and would survive
+	// the loss of its master's machine.
 	Healthy bool `json:"-"`
 	// Leaderless says why the sentinels have no leader, or is "".
 	Leaderless string `json:"-"`
@@ -61,12 +62,12 @@ func Judge(f Facts) Verdicts {
 	g := readGroup(f)
 	v := g.judge()
 	v.Upgrade = g.upgrade()
-	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f)
+	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
 	return v
 }
 
 func (g *group) judge() Verdicts {
-	v := Verdicts{Findings: g.findings(), Leaderless: g.leaderless, Absent: g.absent()}
+	v := Verdicts{Findings: g.findings(), Leaderless: g.leaderless, Absent: g.absent(), Site: g.site}
 	v.Serving = g.serving(v.Findings)
 	v.Quorum = g.quorum()
 	v.Failover = g.failover(v.Quorum)

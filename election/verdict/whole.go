@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"holdfast/backend/protocol"
 )
 
 // whole tells whether any one machine may be restarted now:
 //
-//  1. Every component runs in its role, the group serves, and nobody reports a problem.
+//  1. Every component runs in its role, the group serves, and nobody reports a problem of this group.
 //  2. Every sentinel and every replica could take part in a failover, and each replica that may be promoted is a
 //     holder, unless only its zone prevents that. A replica is connected before it is one.
 //  3. The group would serve without any one of its machines. This is not asked of a group that is too small for
@@ -20,10 +22,13 @@ func (g *group) whole(v *Verdicts) Verdict {
 	if !v.Serving.Holds() {
 		return v.Serving
 	}
-	if why := cmp.Or(problemText(v.Findings), g.unreliableSentinel(), g.unreliableNode()); why != "" {
+	own := slices.DeleteFunc(slices.Clone(v.Findings), concernsStandby)
+	if why := cmp.Or(problemText(own), g.unreliableSentinel(), g.unreliableNode()); why != "" {
 		return No.because("%s", why)
 	}
 	switch {
+	case g.site.is(protocol.SiteCopying):
+		return No.because("the copy of the source is incomplete, and a new master would begin it again")
 	case !v.Quorum.Holds():
 		return v.Quorum
 	case len(g.replicas) == 0 || len(g.voters) < 3 || g.master.isPlain():

@@ -42,7 +42,7 @@ var gauges = []struct {
 	desc  *prometheus.Desc
 	value func(f *shown) float64
 }{
-	{node("serving", "1 if the node is a master that accepts writes."), func(f *shown) float64 { return flag(f.Serving) }},
+	{node("serving", "1 if the node is a master that accepts writes, or the serving master of a standby."), func(f *shown) float64 { return flag(f.Serving) }},
 	{node("waiting", "1 if the node is waiting to join its group; the INFO field holdfast_waits_for gives the reason."), func(f *shown) float64 { return flag(f.WaitsFor != "") }},
 	{node("loading", "1 while the node is loading its data files."), func(f *shown) float64 { return flag(f.Loading) }},
 	{node("promised_epoch", "Newest epoch that the node has promised."), func(f *shown) float64 { return float64(f.PromisedEpoch) }},
@@ -101,6 +101,7 @@ func WriteMetrics(m admin.Metrics, s Source, x Measured) {
 	}
 	x.Totals.write(m)
 	f.Backup.write(m)
+	f.Site.write(m)
 	m.Counter(lostDesc, float64(f.Discarded.Writes))
 	m.Counter(lostAnsweredDesc, float64(f.Discarded.Answered))
 }

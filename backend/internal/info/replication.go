@@ -3,7 +3,6 @@ package info
 import (
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"holdfast/backend/internal/ackgate"
@@ -39,6 +38,7 @@ type Replication struct {
 	WriteAcks                      int
 	LeaseLeft                      int64 // ms left of the master's lease; -1 if it needs none
 
+	Site           Site
 	Discarded      Discarded
 	Waits          ackgate.Waits
 	WaitingClients int64 // number of clients whose replies are waiting for replica acknowledgements
@@ -92,7 +92,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_feature_level_usable", r.UsableLevel)
 	b.field("holdfast_promised_epoch", r.PromisedEpoch)
 	if r.WaitsFor != "" {
-		b.field("holdfast_waits_for", strings.Join(strings.Fields(r.WaitsFor), " "))
+		b.field("holdfast_waits_for", oneLine(r.WaitsFor))
 	}
 	b.field("holdfast_data_epoch", h.DataEpoch())
 	b.field("holdfast_lineage", r.Lineage)
@@ -113,6 +113,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_usec", r.Waits.Usec)
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
+	r.Site.print(b)
 	r.printObstacles(b)
 	b.WriteString(r.Conditions)
 }
@@ -120,10 +121,10 @@ func (r *Replication) print(b *text) {
 // printObstacles prints what keeps the node from serving writes, now or after a failover.
 func (r *Replication) printObstacles(b *text) {
 	if r.Refusal != "" {
-		b.field("holdfast_refuses_writes", strings.Join(strings.Fields(r.Refusal), " "))
+		b.field("holdfast_refuses_writes", oneLine(r.Refusal))
 	}
 	if r.DiskError != "" {
-		b.field("holdfast_disk_fault", strings.Join(strings.Fields(r.DiskError), " "))
+		b.field("holdfast_disk_fault", oneLine(r.DiskError))
 	}
 	if r.GoodReplicas >= 0 && r.Config.MinReplicasToWrite > 0 {
 		b.field("holdfast_min_replicas", r.Config.MinReplicasToWrite)

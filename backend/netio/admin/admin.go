@@ -31,6 +31,7 @@ type Options struct {
 	Health  func() error                // returns nil if the component is healthy
 	Ready   func() error                // returns nil if a rolling update may continue with the next process; default: Health
 	Live    func() error                // returns an error if only a restart helps; default: never
+	Primary func() error                // returns nil if clients may send writes here; default: no /primary
 	Pages   map[string]http.HandlerFunc // further pages, by pattern
 	Log     *slog.Logger
 }
@@ -86,6 +87,9 @@ func handler(o *Options) http.Handler {
 		o.Live = func() error { return nil }
 	}
 	mux.Handle("/livez", probe(o.Live))
+	if o.Primary != nil {
+		mux.Handle("/primary", probe(o.Primary))
+	}
 	for pattern, page := range o.Pages {
 		mux.HandleFunc(pattern, page)
 	}

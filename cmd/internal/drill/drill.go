@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -167,6 +168,9 @@ func (d *run) startLoad(ctx context.Context, number int) error {
 			return cmp.Or(err, fmt.Errorf("%s is no endpoint of the group in %s, the only one that this drill can strike", d.Endpoint, d.Dir))
 		}
 		proxies = []string{d.Endpoint}
+	}
+	if strings.HasPrefix(view.TryWrite(ctx, proxies[0]), "READONLY ") {
+		return errors.New("a drill verifies its own writes, and this group is a standby or fenced: run it at the primary")
 	}
 	a := d.Access.For(proxies[0])
 	d.load, err = load.StartVerified(ctx, load.VerifiedOptions{

@@ -108,6 +108,9 @@ func printGroup(w io.Writer, p *groupStatus) {
 		printSummary(w, p)
 	}
 	v := &p.verdicts
+	if v.Site.Summary != "" {
+		fmt.Fprintf(w, "  %s\n", v.Site.Summary)
+	}
 	printVerdict(w, "serving", v.Serving)
 	printVerdict(w, "quorum", v.Quorum)
 	printVerdict(w, "failover possible", v.Failover)

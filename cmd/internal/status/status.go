@@ -7,6 +7,7 @@ package status
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +37,7 @@ type Options struct {
 	Proxies     []string      // addresses of additional proxies to query
 	OnlyProxies bool          // leave out whatever runs on this machine
 	Wait        time.Duration // how long to wait for the group to be whole
+	JSON        bool          // print only the verdicts, as in the status page's live.json
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
 	// the settings found in the proxy's configuration file, if that file was read.
@@ -53,6 +55,9 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		return err
 	}
 	if ctx := view.WithAccess(ctx, t.proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
+		if o.JSON {
+			return errors.New("--json needs a group with Holdfast's sentinels: read /live.json at the proxy's admin address instead")
+		}
 		return reportEndpoint(ctx, t.proxies, o.Wait, w)
 	}
 	var p *groupStatus
@@ -72,11 +77,15 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	if p.verdicts.Serving.Holds() {
 		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
 	}
-	report(w, p, t.state)
+	if !o.JSON {
+		report(w, p, t.state)
+	} else if err := json.NewEncoder(w).Encode(p.verdicts); err != nil {
+		return err
+	}
 	switch {
 	case o.Wait > 0 && !p.verdicts.Whole.Holds():
 		return fmt.Errorf("after %v the group is not fully available: %s", o.Wait, p.verdicts.Whole.Reason)
-	case !p.verdicts.Healthy:
+	case o.Wait <= 0 && !p.verdicts.Healthy:
 		return ErrUnhealthy
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -110,6 +111,9 @@ func serves(ctx context.Context, addr string) error {
 	defer c.Close()
 	for _, command := range [][]string{{"SET", probeKey, addr, "PX", "60000"}, {"GET", probeKey}, {"DEL", probeKey}} {
 		v, err := c.Do(ctx, command...)
+		if strings.HasPrefix(v.Text, "READONLY ") { // from a standby's master: a proxy passes on no replica's refusal
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ const (
 	// withoutNewValues leaves the values that --reuse-values takes from the previous chart.
 	withoutNewValues = "backup.url=null,backup.existingSecret=null,backup.useRole=null,backup.serviceAccountName=null,backup.caSecret=null," +
 		"backup.interval=null,backup.snapshotInterval=null,backup.retention=null,backup.verify=null,backup.resources=null,backup.restore=null," +
-		"backup.recipients=null,backup.identitySecret=null," +
+		"backup.recipients=null,backup.identitySecret=null,source=null,networkPolicy.otherSite=null," +
 		"global=null,extraObjects=null,serviceAccount=null,upgrade=null,auth.users=null,tls.groupCASecret=null,tls.optional=null,tls.extraNames=null," +
 		"service.tlsPort=null,service.labels=null,node.updateStrategy=null,node.readinessProbe=null,node.extraContainers=null"
 )

@@ -45,10 +45,12 @@ groups:
           manual: docs/operations.md#alerts
 
       - alert: HoldfastPossibleLoss
-        expr: time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
+        expr: >-
+          time() - max by (group) (holdfast_sentinel_last_possible_loss_timestamp_seconds) < 3600
+          or time() - max(holdfast_node_site_forced_timestamp_seconds > 0) < 3600
         labels: {severity: critical}
         annotations:
-          summary: A failover of group {{ $labels.group }} may have lost acknowledged writes.
+          summary: A {{ with $labels.group }}failover of group {{ . }}{{ else }}forced promotion{{ end }} may have lost acknowledged writes.
           manual: docs/recovery.md#discarded-writes
 
       # ---- Redundancy or capacity is reduced ----
@@ -234,6 +236,39 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has found a gap in the backup; some times cannot be restored.
           manual: docs/backup.md#list-and-verify
+
+      # ---- A standby and its source, after holdfast follow ----
+      - alert: HoldfastTwoPrimaries
+        expr: holdfast_node_site_conflict == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: Both the master {{ $labels.instance }} and the other site take writes.
+          manual: docs/operations.md#standby
+
+      - alert: HoldfastSiteStopped
+        expr: holdfast_node_site_state{state=~"stuck|fenced"} == 1 and on (instance) holdfast_node_serving == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: The group of the master {{ $labels.instance }} is {{ $labels.state }}; it neither takes writes nor follows the other site.
+          manual: docs/operations.md#standby
+
+      - alert: HoldfastSiteDisconnected
+        expr: holdfast_node_site_disconnected == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: No stream flows between the master {{ $labels.instance }} and the other site.
+          manual: docs/operations.md#standby
+
+      - alert: HoldfastStandbyLags
+        expr: holdfast_node_site_lag_seconds > 30
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The master {{ $labels.instance }} reports that the standby is {{ $value | humanizeDuration }} behind.
+          manual: docs/operations.md#standby
 
       # ---- Behind a cluster or Redis Sentinel, only the proxies report on the nodes ----
       - alert: HoldfastShardDown

@@ -192,6 +192,21 @@ networkPolicy:
   monitoring: []
   # Pods with a proxy that joins with a token. They may connect to the data and sentinel ports. Empty: none.
   sidecars: []
+  # The other site's nodes and tools, or the Redis that follows this group. They may connect to the data port. Empty: none.
+  otherSite: []
+
+# How the nodes connect to the source of "holdfast follow", or to their standby. Images before 0.3.0 refuse these.
+source:
+  # source-user, source-tls ("auto", "yes" or "no") and source-psync-command. Empty: their defaults.
+  user: ""
+  tls: ""
+  psyncCommand: ""
+  # A Secret with the other side's passwords, one per line.
+  existingSecret: ""
+  existingSecretKey: password
+  # A Secret with a server's CA certificates, or with the other group's ca.pem.
+  caSecret: ""
+  caSecretKey: ca.crt
 
 # Objects for the Prometheus Operator.
 metrics:

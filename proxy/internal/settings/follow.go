@@ -31,12 +31,14 @@ func (s *Settings) subscribe(ctx context.Context, master *nodeconn.Conn) (capabl
 		return false
 	}
 	defer s.OnUnsubscribed()
+	defer s.Site.loseReports()
 	for report, err := master.Do(ctx, protocol.SettingsArgs()...); err == nil; report, err = master.Receive(ctx) {
 		s.mu.Lock()
 		if ctx.Err() == nil { // skip settings that may predate a client's CONFIG SET; Add cancels ctx in that case
 			s.apply(protocol.ParseEndpointSettings(report))
 			s.OnPause(protocol.ParsePause(report))
 			s.DefaultUserOff.Store(report.Pairs()[protocol.DefaultUserField].Text == "off")
+			s.Site.report(protocol.SiteState(report.Pairs()[protocol.SiteField].Text))
 			s.OnMonitor(report.Pairs()[protocol.MonitoredField].Text != "")
 		}
 		s.mu.Unlock()

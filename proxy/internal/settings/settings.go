@@ -49,6 +49,7 @@ type Settings struct {
 	Loaded *conf.Settings[conf.ProxyConfig] // knows where the startup values came from
 
 	DefaultUserOff atomic.Bool // as the master last reported
+	Site           Site
 
 	startup   *conf.ProxyConfig
 	log       *slog.Logger

@@ -37,6 +37,7 @@ networkPolicy:
   sidecars: [{podSelector: {matchLabels: {app: cart}}}]
   monitoring: [{namespaceSelector: {}}]
 metrics: {podMonitor: true, rules: true, labels: {prometheus: main}}
+source: {user: mover, tls: "yes", psyncCommand: xpsync, existingSecret: old, caSecret: old-ca}
 backup:
   url: s3://backups/shop
   existingSecret: keys

@@ -101,11 +101,28 @@ tls-group-optional: {{ eq (include "holdfast.tls" (first .)) "optional" }}
 {{- mulf $number $unit | int64 }}
 {{- end }}
 
+{{/* The directives for the other site, as YAML. Those without a value are left out, because 0.2.0 refuses them. */}}
+{{- define "holdfast.sourceDirectives" -}}
+{{- $source := .Values.source | default dict }}
+{{- range $value, $directive := dict "user" "source-user" "tls" "source-tls" "psyncCommand" "source-psync-command" }}
+{{- with get $source $value }}
+{{ $directive }}: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- if $source.existingSecret }}
+source-password-file: /etc/holdfast/source/passwords
+{{- end }}
+{{- if $source.caSecret }}
+source-ca: /etc/holdfast/source/ca.pem
+{{- end }}
+{{- end }}
+
 {{- define "holdfast.config.node" -}}
 {{- $node := .Values.node }}
 {{- $service := printf "%s-join.%s:6379" (include "holdfast.fullname" .) (include "holdfast.domain" .) }}
 {{- $fixed := include "holdfast.listeners" (list . 6379) | fromYaml }}
 {{- $fixed = merge $fixed (dict "dir" "/data" "managed" "yes" "control-port" 16379 "replicaof" $service) (include "holdfast.backupDirectives" . | fromYaml) }}
+{{- $fixed = merge $fixed (include "holdfast.sourceDirectives" . | fromYaml) }}
 {{- $config := dict "appendonly" true "aof-timestamp-enabled" true }}
 {{- with (($node.resources).limits).memory }}
 {{- $_ := set $config "maxmemory" (div (mul (include "holdfast.bytes" .) $node.maxmemoryPercent) 100) }}

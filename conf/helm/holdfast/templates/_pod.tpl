@@ -68,6 +68,20 @@ volumes:
               - {key: ca.pem, path: tls/ca.pem}
         {{- end }}
         {{- end }}
+        {{- with and (eq .component "node") .Values.source }}
+        {{- if .existingSecret }}
+        - secret:
+            name: {{ quote .existingSecret }}
+            items:
+              - {key: {{ .existingSecretKey | default "password" | quote }}, path: source/passwords}
+        {{- end }}
+        {{- if .caSecret }}
+        - secret:
+            name: {{ quote .caSecret }}
+            items:
+              - {key: {{ .caSecretKey | default "ca.crt" | quote }}, path: source/ca.pem}
+        {{- end }}
+        {{- end }}
         {{- if and $store (ne .component "node") .Values.backup.identitySecret }}
         - secret:
             name: {{ quote .Values.backup.identitySecret }}

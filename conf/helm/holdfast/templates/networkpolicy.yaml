@@ -21,4 +21,8 @@ spec:
     - ports: [{port: 6379}, {port: 26379}]
       from: {{ toJson . }}
     {{- end }}
+    {{- with .Values.networkPolicy.otherSite }}
+    - ports: [{port: 6379}]
+      from: {{ toJson . }}
+    {{- end }}
 {{- end }}

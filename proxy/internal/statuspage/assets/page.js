@@ -20,6 +20,11 @@ const backups = {
 };
 const upgrades = { complete: ["good", "Complete"], incomplete: ["warn", "Incomplete"], unknown: ["plain", "Unknown"] };
 
+const sites = {
+  primary: ["good", "Primary"], following: ["good", "Standby"], copying: ["warn", "Copying"], stuck: ["bad", "Stuck"], fenced: ["bad", "Fenced"],
+};
+
+const shownSite = v => [v.problem ? "bad" : sites[v.state][0], sites[v.state][1], sentence(v.summary)];
 const shown = (answers, v) => [...answers[v.answer], sentence(v.reason)];
 
 // service returns the tone, the headline and the explanation of the endpoint's state. Only a Holdfast group has verdicts.
@@ -50,6 +55,7 @@ function summary(s) {
     tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
     ...s.verdicts ? [tile("Backup", ...backups[s.verdicts.backup.state], sentence(s.verdicts.backup.reason))] : [],
     ...s.verdicts ? [tile("Upgrade", ...upgrades[s.verdicts.upgrade.state], sentence(s.verdicts.upgrade.reason))] : [],
+    ...s.verdicts?.site ? [tile("Site", ...shownSite(s.verdicts.site))] : [],
   ];
 }
 
