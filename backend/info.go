@@ -28,6 +28,7 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
+	site        info.Site   // without its Contact
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -57,6 +58,9 @@ func (n *Node) collectStats() {
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
+	}
+	if n.Role.Managed { // a node without a group ignores the state in its files
+		f.site.Site = n.Site
 	}
 	for i := range n.Store.Databases() {
 		if db := n.Store.DB(i); db.Len() > 0 {
@@ -204,7 +208,7 @@ func (s infoSource) Replication() info.Replication {
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
 		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
-		Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
+		Site: s.f.site, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
 	if stamps := n.Stream.Stamps(); !n.Loading.Load() { // the loader changes them without the lock
