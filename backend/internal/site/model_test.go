@@ -87,8 +87,8 @@ var (
 	}}}), planned.reaches}
 	kinds = []kind{
 		planned, server, cloned,
-		{"replaced", "a", repairEvents, []string{"follow: stuck to following", "follow: fenced to copying"}},
-		{"forced", "a", slices.Concat(repairEvents, []event{{2, (*world).force}}), []string{"force: fenced to primary", "force: stuck to primary"}},
+		{"replaced", "a", repairEvents, []string{"follow: stuck to following", "follow: following to copying"}},
+		{"forced", "a", slices.Concat(repairEvents, []event{{2, (*world).force}}), []string{"force: fenced to primary", "force: stuck to primary", "follow: fenced to copying"}},
 		{"stopped", "a", slices.Concat(repairEvents, []event{{1, (*world).force}, {1, (*world).leave}}), []string{"leave: copying to primary"}},
 	}
 )
