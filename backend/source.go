@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"context"
 	"slices"
 
 	"holdfast/backend/acl"
@@ -17,7 +16,7 @@ func sourceDeps(n *Node) sourcelink.Deps {
 	return sourcelink.Deps{
 		State: &n.State, Setup: n.setup, Memory: &n.memory, Disk: &n.disk, AOF: &n.aof, Limits: limits(n.Config()),
 		InUnit: w.inUnit, Check: w.check, Execute: w.execute, Confirmed: n.gate.confirmed,
-		Keep:     func(context.Context) (string, error) { return "", nil },
+		Keep:     n.replaced.Keep,
 		LocksOut: func(change func(*acl.Users) error) error { return n.locksOut(false, change) },
 	}
 }

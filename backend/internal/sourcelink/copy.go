@@ -56,7 +56,11 @@ func (f follower) Load(_ context.Context, sync repl.Sync, in io.Reader) (_ repl.
 }
 
 func (c *copier) newSpool() (*snapshot.Spool, error) {
-	return snapshot.NewSpool(c.Disk.FS, c.Config().Dir, c.Memory.Guard.Room()/2)
+	spool, err := snapshot.NewSpool(c.Disk.FS, c.Config().Dir, c.Memory.Guard.Room())
+	if err == nil {
+		spool.Sparing = true
+	}
+	return spool, err
 }
 
 func (c *copier) report() {
@@ -202,7 +206,7 @@ func (c *copier) complete() error {
 		}
 		c.record(c.lastWrite)
 		c.site = c.Site
-		c.site.State = protocol.SiteFollowing
+		c.site.State, c.site.Replacing = protocol.SiteFollowing, false
 		c.Setup.SetSite(c.site)
 	})
 	c.noteApplied()

@@ -48,7 +48,7 @@ func (f follower) acceptResync() error {
 	switch {
 	case f.copying():
 		return nil
-	case f.wanted() != f.lastWrite:
+	case f.site.Peer.IsServer() && f.wanted() != f.lastWrite:
 		f.rewound = true
 		return errors.New("the source cannot continue after the last heartbeat; trying the last write")
 	}

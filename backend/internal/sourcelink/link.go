@@ -80,6 +80,7 @@ type Link struct {
 // Start begins to follow the source of a group that is copying or following. The engine lock is held.
 func Start(deps Deps, source Source) *Link {
 	l := &Link{Deps: deps, epoch: deps.Role.ActedEpoch, site: deps.Site, at: deps.Followed, lastWrite: deps.Followed}
+	l.contact.Copy.Kept = l.site.Kept
 	l.ctx, l.cancel = context.WithCancel(deps.Tasks.Context())
 	l.link = repl.StartLink(repl.LinkConfig{
 		Addr: strings.Join(l.site.Peer.Addrs, ","), Group: l.site.Peer.Group, RunID: l.RunID, Follower: follower{l},
