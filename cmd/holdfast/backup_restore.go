@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/backups"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
@@ -147,7 +148,7 @@ func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, 
 // have been lost with its terminal.
 func withKeptFiles(err error) error {
 	for _, name := range restore.LeftTempFiles() {
-		err = fmt.Errorf("%w\nAn interrupted restore has left its snapshot. To finish it, give its flags to: holdfast cli --restore %s", err, shellWord(name))
+		err = fmt.Errorf("%w\nAn interrupted restore has left its snapshot. To finish it, give its flags to: holdfast cli --restore %s", err, argv.Quote(name))
 	}
 	return err
 }

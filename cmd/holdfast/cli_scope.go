@@ -4,13 +4,13 @@ import (
 	"errors"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
 )
@@ -79,7 +79,7 @@ func resumeCommand(flags *pflag.FlagSet, words []string, omitted ...string) stri
 		words = append(words, "--keep-existing") // the scope was empty, so whatever it holds by then is restored or newer
 	}
 	for i, word := range words {
-		words[i] = shellWord(word)
+		words[i] = argv.Quote(word)
 	}
 	return strings.Join(words, " ")
 }
@@ -115,14 +115,4 @@ func uriWords(flag, uri string) (words []string) {
 	}
 	u.User, u.RawQuery, u.Fragment = nil, "", ""
 	return append(words, flag, u.String())
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// shellWord quotes a word for a POSIX shell, if necessary.
-func shellWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -1,4 +1,4 @@
-// Package argv removes passwords from the command line that ps shows.
+// Package argv removes passwords from the command line that ps shows, and quotes the words of printed commands.
 //
 // A password given as an argument is still visible from exec until Hide runs. Files and environment variables have no
 // such gap.

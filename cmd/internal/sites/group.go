@@ -54,14 +54,18 @@ func (g *Group) Close() {
 
 // Do sends a command to the master. It repeats the command during a failover, so that must be harmless.
 func (g *Group) Do(ctx context.Context, args ...string) (resp.Value, error) {
+	var cause error
 	for began := time.Now(); ; {
 		v, err := g.try(ctx, args)
 		if err == nil || isFinal(err) {
 			return v, err
 		}
 		g.Close()
+		if cause == nil || ctx.Err() == nil { // an attempt that was cut short says less
+			cause = err
+		}
 		if time.Since(began) > failoverTime || !poll.Sleep(ctx, 5*pollPause) {
-			return v, fmt.Errorf("no master takes the request: %w; see holdfast status", err)
+			return v, fmt.Errorf("the request failed: %w", cause)
 		}
 	}
 }

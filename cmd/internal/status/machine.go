@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 
 	"holdfast/cmd/internal/reach"
@@ -74,4 +75,24 @@ func (o *Options) FindGroup() (group string, sentinels []string, access view.Acc
 	}
 	access, err = o.Access(t.access)
 	return t.group, up.Addrs(t.state.Sentinels), access, err
+}
+
+// NodeConfig returns the settings of this machine's node, or the defaults if it has none. The packages and the
+// chart keep the node's file beside the proxy's.
+func (o *Options) NodeConfig() (*conf.NodeConfig, error) {
+	file := filepath.Join(filepath.Dir(o.File), "node.toml")
+	if _, err := os.Stat(file); err != nil {
+		file = ""
+	}
+	if nodes, _ := up.Configs[conf.NodeConfig](o.Dir, conf.Node); len(nodes) > 0 && !o.FileGiven {
+		return nodes[0], nil
+	}
+	if dir := o.MachineDir(); dir != "" && !o.FileGiven {
+		file = serve.File(dir, conf.Node)
+	}
+	settings, err := conf.Load[conf.NodeConfig](file, nil)
+	if err != nil {
+		return nil, err
+	}
+	return settings.Config(), nil
 }

@@ -1,0 +1,135 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/restore"
+)
+
+// progressInterval is the least time between two lines of progress.
+const progressInterval = time.Second
+
+// FollowOptions are the argument and the flags of `holdfast follow`.
+type FollowOptions struct {
+	Source     string   // a list of addresses
+	MasterName string   // at Redis Sentinel
+	Replace    bool     // a new copy may replace the group's data
+	CLI        []string // the command that reaches the group, for the commands that Follow prints
+}
+
+// Follow makes the group a standby, and waits for its copy. It changes neither side before all checks have passed.
+func Follow(ctx context.Context, p *Pair, o FollowOptions) error {
+	own, err := p.Own.Report(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := openSource(ctx, p, o)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	// A repeated command must not replace the copy that the first one has made.
+	underway := own.State == protocol.SiteCopying || own.State == protocol.SiteFollowing && own.Followed.ID != ""
+	repeated := underway && s.isPeerOf(own)
+	if err := checkFollow(ctx, p, own, s, o.Replace, repeated); err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	if err := begin(ctx, p, own, s, o.Replace && !repeated); err != nil {
+		return err
+	}
+	if err := awaitCopy(ctx, p); err != nil {
+		return err
+	}
+	p.say("This group is following %s. It serves reads, and holdfast promote moves the writes here.", nameOf(s.name))
+	sayDifferences(ctx, p, s, o.CLI)
+	return nil
+}
+
+// begin tells both sides of each other.
+func begin(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, replace bool) (err error) {
+	r := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: s.name, Replace: replace}
+	if !s.name.IsServer() {
+		if r.From, err = s.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAdmit, From: own}); err != nil {
+			return fmt.Errorf("the source does not admit this group: %w", err)
+		}
+		if former := s.report.Peer; former.Exists() && former.Group != own.Group {
+			p.say("This group takes the place of the source's standby %s, which was not connected.", nameOf(former))
+		}
+	}
+	if own, err = p.Own.Send(ctx, r); own.State == protocol.SiteCopying {
+		p.say("Copying %s. The copy continues if you interrupt this command.", restore.Count(s.info.KeyCount(), "key"))
+	}
+	return err
+}
+
+// awaitCopy shows the progress until the group follows. It gives up after an error has outlasted a failover.
+func awaitCopy(ctx context.Context, p *Pair) error {
+	var shown, kept string
+	shownAt, wellAt := time.Now(), time.Now()
+	own, err := p.Own.Await(ctx, func(r protocol.SiteReport) bool {
+		if text := cmp.Or(r.Kept, r.Contact.Copy.Kept, kept); text != kept {
+			kept = text
+			p.say("Before the copy: %s.", kept)
+		}
+		if text := progress(r.Contact); text != shown && time.Since(shownAt) >= progressInterval {
+			shown, shownAt = text, time.Now()
+			p.say("  %s", text)
+		}
+		if r.Contact.Error == "" || r.Contact.Connected {
+			wellAt = time.Now()
+		}
+		busy := r.State == protocol.SiteCopying || r.State == protocol.SiteFollowing && !r.Contact.Connected
+		return !busy || time.Since(wellAt) > failoverTime
+	})
+	const continues = "the group keeps trying: repeat the command to watch it, or end it with holdfast follow --stop"
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), err), continues)
+	case own.State == protocol.SiteStuck:
+		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s", own.Reason)
+	case own.State == protocol.SitePrimary || own.State == protocol.SiteFenced:
+		return fmt.Errorf("another command has made this group %s", own.State)
+	case !own.Contact.Connected:
+		return fmt.Errorf("the master %s cannot follow: %s; %s", own.Master, own.Contact.Error, continues)
+	}
+	return nil
+}
+
+func progress(c protocol.SiteContact) string {
+	switch {
+	case c.Error != "" && !c.Connected:
+		return "trying again: " + c.Error
+	case c.Copy.Keys > 0:
+		return fmt.Sprintf("loaded %d of %d keys (%d%%)", c.Copy.Restored, c.Copy.Keys, c.Copy.Restored*100/c.Copy.Keys)
+	case c.Copy.Received > 0:
+		return "received " + restore.Bytes(c.Copy.Received)
+	}
+	return "waiting for the source"
+}
+
+// Stop ends the pair at this group, which keeps its data and takes writes.
+func Stop(ctx context.Context, p *Pair) error {
+	own, err := p.Own.Report(ctx)
+	if err != nil {
+		return err
+	}
+	if !own.Peer.Exists() {
+		p.say("This group has neither a source nor a standby.")
+		return nil
+	}
+	if _, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave}); err != nil {
+		return err
+	}
+	p.say("This group takes writes independently of %s.", nameOf(own.Peer))
+	if own.State == protocol.SiteCopying {
+		p.say("Warning: the copy was not complete, so this group may have only a part of the data.")
+	}
+	if !own.Peer.IsServer() {
+		p.say("The other group waits for this one until holdfast follow --stop has run there too.")
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package sites
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/restore"
+	"holdfast/cmd/internal/servercheck"
+	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+)
+
+// checkFollow returns why the group cannot follow s, and warns of what may stop it later. It only reads.
+func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, replace, repeated bool) error {
+	v, err := p.Own.Do(ctx, "INFO")
+	if err != nil {
+		return err
+	}
+	info := resp.ParseInfo(v.Text)
+	if err := checkRoles(own, info, s, replace); err != nil {
+		return err
+	}
+	if !repeated {
+		if err := checkData(ctx, p, info, s); err != nil {
+			return err
+		}
+	}
+	warnOfMachines(ctx, p, own.Nodes)
+	if s.name.IsServer() {
+		warnOfBacklog(p, s.info)
+	}
+	return nil
+}
+
+// checkRoles also anticipates the refusals of the group's master, which would come after the source has changed.
+func checkRoles(own protocol.SiteReport, info resp.Info, s *source, replace bool) error {
+	complete := own.State == protocol.SiteFollowing || own.State == protocol.SiteStuck
+	continues := own.State == protocol.SiteCopying || complete && own.Followed.ID != "" && s.isPeerOf(own)
+	switch keys := info.KeyCount(); {
+	case s.name.Group == own.Group:
+		return errors.New("the source is this group, or a copy of its directories: run the command at the group that is to be the standby")
+	case s.report.State != protocol.SitePrimary:
+		return fmt.Errorf("the source is not a primary, but %s, and its own source or successor is %s", s.report.State, nameOf(s.report.Peer))
+	case own.State == protocol.SitePrimary && own.Contact.Connected && !s.isPeerOf(own):
+		return fmt.Errorf("%s follows this group, and a standby cannot have a standby: run holdfast follow --stop first", nameOf(own.Peer))
+	case complete && own.Pending != 0:
+		return errors.New("a planned switch is in progress: finish it with holdfast promote")
+	case !replace && !continues && (complete || keys+info.Int("number_of_libraries") > 0):
+		return fmt.Errorf("a copy of the source's %s would replace this group's data (%s): add --replace, which first saves it in a file",
+			restore.Count(s.info.KeyCount(), "key"), restore.Count(keys, "key"))
+	}
+	return nil
+}
+
+// checkData checks that the group can hold the source's data. What a server does not let it check is only printed.
+func checkData(ctx context.Context, p *Pair, own resp.Info, s *source) error {
+	if s.name.IsServer() {
+		p.say("Checking %s, as holdfast check-server does.", s.conn.Addr())
+		facts, err := servercheck.Read(ctx, s.conn, 0)
+		if err != nil {
+			return fmt.Errorf("cannot check the source: %w", err)
+		}
+		report := servercheck.Assess(facts)
+		if report.Print(p.Out); len(report.Obstacles) > 0 {
+			return errors.New("remove what is in the way, and repeat the command")
+		}
+	}
+	v, err := p.Own.Do(ctx, "CONFIG", "GET", "databases")
+	if err != nil {
+		return err
+	}
+	databases, _ := strconv.Atoi(v.Pairs()["databases"].Text)
+	return checkRoom(s.info, own, databases)
+}
+
+func checkRoom(source, own resp.Info, databases int) error {
+	needed := databases
+	for field := range source {
+		if db, err := strconv.Atoi(strings.TrimPrefix(field, "db")); err == nil {
+			needed = max(needed, db+1)
+		}
+	}
+	const tooLarge = "the source's data takes %s, and this group's %s is %s: raise it"
+	switch size, maxMemory, limit := source.Int("used_memory_dataset"), own.Int("maxmemory"), own.Int("holdfast_memory_limit"); {
+	case needed > databases:
+		return fmt.Errorf("the source has keys in database %d: set databases to at least %d on every machine, and restart it", needed-1, needed)
+	case maxMemory > 0 && size > maxMemory && maxMemory != source.Int("maxmemory"): // a source may exceed its own
+		return fmt.Errorf(tooLarge, restore.Bytes(size), "maxmemory", restore.Bytes(maxMemory))
+	case limit > 0 && size > limit:
+		return fmt.Errorf(tooLarge, restore.Bytes(size), "memory limit", restore.Bytes(limit))
+	}
+	return nil
+}
+
+// warnOfMachines names the nodes that lack a source-* setting which another has.
+func warnOfMachines(ctx context.Context, p *Pair, addrs []string) {
+	nodes := view.All(addrs, func(addr string) view.Node { return view.AskNode(ctx, addr) })
+	for _, n := range nodes {
+		var lacks []string
+		for _, d := range conf.Directives(conf.Node) {
+			has := func(n view.Node) bool { return n.Outline().Values[d.Name] != "" }
+			if strings.HasPrefix(d.Name, "source-") && !has(n) && slices.ContainsFunc(nodes, has) {
+				lacks = append(lacks, d.Name)
+			}
+		}
+		if n.Err != nil {
+			p.say("Warning: the source settings of %s are unknown: %v", n.Addr, n.Err)
+		} else if len(lacks) > 0 {
+			p.say("Warning: %s lacks %s, so it may be unable to follow as the master. Add that to its settings, and reload them.", n.Addr, strings.Join(lacks, " and "))
+		}
+	}
+}
+
+// warnOfBacklog asks for a backlog that holds half a minute of a server's input, and some room for bursts.
+func warnOfBacklog(p *Pair, server resp.Info) {
+	const seconds, leastMB = 30, 32
+	kbps, _ := strconv.ParseFloat(server["instantaneous_input_kbps"], 64)
+	if size, neededMB := server.Int("repl_backlog_size"), max(int64(kbps)*seconds>>10, leastMB); size < neededMB<<20 {
+		p.say("Warning: the source's backlog of %s may not outlast a failover, after which this group would need a new copy. At the source and its replicas, run: CONFIG SET repl-backlog-size %dmb",
+			restore.Bytes(size), 2*neededMB)
+	}
+}

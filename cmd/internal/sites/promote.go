@@ -1,0 +1,127 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
+)
+
+// peerTime is the time limit for the other side to answer, and for an obstacle to pass. Masters meet once a second.
+const peerTime = 3 * time.Second
+
+// Promote makes the group the primary, or finishes a switch that has begun.
+func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
+	own, err := p.Own.Report(ctx)
+	switch {
+	case err != nil:
+		return err
+	case o.Back:
+		return promoteBack(ctx, p, own)
+	case !own.Peer.Exists():
+		p.say("This group is the primary already: it follows no source.")
+		return nil
+	case o.Force:
+		return force(ctx, p, own)
+	case own.Peer.IsServer():
+		return promoteFromServer(ctx, p, own, o)
+	case o.WritersStopped:
+		return errors.New("the source is a group, which fences itself: leave out --writers-stopped")
+	case own.State == protocol.SitePrimary:
+		p.say("This group is the primary already.")
+	default:
+		if own, err = switchGroups(ctx, p, own, o); err != nil {
+			return err
+		}
+		p.say("This group is the primary now, and has every write of %s. Send the clients here.", nameOf(own.Peer))
+	}
+	if !o.NoWayBack {
+		awaitWayBack(ctx, p)
+	}
+	return nil
+}
+
+// switchGroups asks for a switch. The two masters then finish or cancel it, with or without this command.
+func switchGroups(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) (_ protocol.SiteReport, err error) {
+	if own.State != protocol.SiteFollowing {
+		return own, fmt.Errorf("this group is %s, and only one that is following can take over without a loss; see holdfast status", own.State)
+	}
+	var refusal error
+	if own.Pending == 0 {
+		if err := awaitReady(ctx, p, own, o); err != nil {
+			return own, fmt.Errorf("%w; nothing was changed", err)
+		}
+		_, refusal = p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAsk}) // repeated after the switch, it fails
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*failoverTime)
+	defer cancel()
+	switch own, err = p.Own.Await(ctx, func(r protocol.SiteReport) bool { return r.Pending == 0 }); {
+	case err != nil:
+		return own, fmt.Errorf("the outcome of the switch is not known (%w): repeat the command", cmp.Or(context.Cause(ctx), err))
+	case own.State != protocol.SitePrimary:
+		return own, cmp.Or(refusal, fmt.Errorf("the switch is canceled, and the source takes the writes again once it hears of that: %s",
+			cmp.Or(own.Reason, own.Contact.Error, own.Obstacle, "its fence did not arrive in time")))
+	case own.Promotion.Forced:
+		return own, errors.New("another command has forced the promotion: see holdfast status")
+	}
+	return own, nil
+}
+
+// awaitReady returns what stands in the way of a planned switch, unless it passes soon.
+func awaitReady(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) error {
+	soon, cancel := context.WithTimeout(ctx, peerTime)
+	defer cancel()
+	return poll.Until(soon, 5*pollPause, func() error {
+		source, err := askPeer(ctx, p, own)
+		if err != nil {
+			return fmt.Errorf("cannot ask the source: %w; if it is lost, holdfast promote --force lets this group take writes", err)
+		}
+		switch now, err := p.Own.Report(ctx); {
+		case err != nil:
+			return err
+		case now.Obstacle != "":
+			return fmt.Errorf("this group cannot take over now: %s", now.Obstacle)
+		case source.Obstacle != "":
+			return fmt.Errorf("the source cannot hand over now: %s", source.Obstacle)
+		case source.Contact.Error != "" && !o.NoWayBack:
+			return fmt.Errorf("the source could not follow this group afterwards: %s; correct that at the source, or add --no-way-back", source.Contact.Error)
+		}
+		return nil
+	})
+}
+
+// askPeer returns the report of the other side, if that answers soon. A server counts as a primary if it is a master.
+func askPeer(ctx context.Context, p *Pair, own protocol.SiteReport) (r protocol.SiteReport, err error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTime)
+	defer cancel()
+	other := p.other(own.Peer)
+	defer other.Close()
+	if own.Peer.IsServer() {
+		v, err := other.Do(ctx, "INFO", "replication")
+		if resp.ParseInfo(v.Text)["role"] != "master" {
+			r.State = protocol.SiteFenced
+		}
+		return r, err
+	}
+	if r, err = other.Report(ctx); err == nil && r.Peer.Group != own.Group {
+		err = errors.New("it no longer has this group as its standby: repeat holdfast follow")
+	}
+	return r, err
+}
+
+// awaitWayBack only warns of a failure, because the exit status tells a script where to send the clients.
+func awaitWayBack(ctx context.Context, p *Pair) {
+	ctx, cancel := context.WithTimeout(ctx, failoverTime/2)
+	defer cancel()
+	own, _ := p.Own.Await(ctx, func(r protocol.SiteReport) bool { return r.Contact.Connected || r.Promotion.Forced })
+	if own.Contact.Connected {
+		p.say("The other group follows this one. To go back, run holdfast promote there.")
+	} else {
+		p.say("Warning: the other group does not follow this one yet: see holdfast status there.")
+	}
+}
