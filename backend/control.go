@@ -46,7 +46,7 @@ func (n *Node) listenControl() (*controlport.Server, error) {
 // silent for too long, or an error occurs. It waits for the engine lock only for commands that change
 // something, so a node that is busy with a long command still answers the sentinels' health probes.
 func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
-	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), user: n.users.Default(), authed: n.users.Open()}
+	s := controlSession{node: n, slot: slot, addr: conn.RemoteAddr().String(), local: conn.LocalAddr().String(), user: n.users.Default(), authed: n.users.Open()}
 	defer n.logins.forget(&s)
 	defer s.declare(false)
 	defer n.roles.SoleSentinel.Closed(&s)
@@ -85,6 +85,7 @@ type controlSession struct {
 	slot    *admission.Slot
 	parser  resp.Requests
 	addr    string
+	local   string // the address at which the peer has reached this node
 	user    *acl.User
 	authed  bool
 	login   acl.Login // credentials with which the peer has authenticated
@@ -291,7 +292,7 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		learnTokens(n, member.TokenList{Founding: order.Founding, Version: r.TokensVersion, IDs: r.Tokens})
 		return s.ok(nil)
 	case protocol.Nodes:
-		n.joiner.SetNodes(r.Addrs)
+		n.joiner.SetNodes(r.Addrs, s.local)
 		return s.ok(nil)
 	case protocol.Resyncs:
 		n.Feeds.LimitResyncs(r.Limit)

@@ -31,6 +31,7 @@ var nativeRows = []row{
 	{"holdfast|resume", nativeResume},
 	{"holdfast|replay", nativeReplay},
 	{"holdfast|dropdata", notForTokens(nativeDropData)},
+	{"holdfast|site", notForTokens(nativeSite)},
 	{"holdfast|watch", nativeWatch},
 }
 

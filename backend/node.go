@@ -28,6 +28,7 @@ import (
 	"holdfast/backend/internal/replicareads"
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/standby"
 	"holdfast/backend/internal/standbyfeed"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
@@ -78,6 +79,7 @@ type Node struct {
 	feeder        standbyfeed.Feeder
 	lastCopy      lastCopy
 	backup        backup.Uploader
+	standby       standby.Coordinator
 	watchdog      health.Watchdog
 	reportedReads replicareads.Inbox
 	observer      observer

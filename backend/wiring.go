@@ -19,6 +19,8 @@ import (
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/internal/standby"
 	"holdfast/backend/internal/standbyfeed"
 	"holdfast/conf"
 )
@@ -107,8 +109,14 @@ func (n *Node) wireGroup(state *engine.State) {
 		SiteChanged: func() {
 			n.refreshFlags()
 			n.clients.refuseBlockedWriters()
+			n.standby.Refresh()
 		},
 	})
+	n.standby.Deps = standby.Deps{
+		State: state, Setup: n.setup, Addrs: n.joiner.NodeAddrs, Confirmed: n.gate.confirmed, Allow: n.features.AllowRequest,
+		HasData:   func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },
+		StartLink: func(source sourcelink.Source) *sourcelink.Link { return sourcelink.Start(sourceDeps(n), source) },
+	}
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }
 }
@@ -125,7 +133,7 @@ func (n *Node) wireReplication(state *engine.State) {
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
-		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
+		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{

@@ -38,6 +38,7 @@ var nativeCommands = []*Command{
 		native("login", 3, Fast|AllowBusy),
 		native("tokens", -4, 0),
 		native("config", -2, 0),
+		native("site", 3, 0),
 	}},
 }
 

@@ -38,6 +38,8 @@ type Site struct {
 	Promotion SitePromotion `json:"promotion,omitzero"` // how Turn began
 	Reason    string        `json:"reason,omitzero"`    // why the group is stuck
 
+	SilentSince time.Time `json:"silent_since,omitzero"` // the last contact with the peer, while there is none
+
 	// Replacing is set once a copy may replace the data, because all that the source lacks is saved. Kept says where.
 	Replacing bool   `json:"replacing,omitzero"`
 	Kept      string `json:"kept,omitzero"`

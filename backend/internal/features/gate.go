@@ -16,6 +16,8 @@ const commitWait = 2 * time.Second
 
 const olderLeader = "the leading sentinel runs an earlier release of Holdfast; upgrade all sentinels"
 
+const needsLeader = "this needs a leading sentinel of Holdfast 0.3.0 or later: upgrade and start all sentinels"
+
 var errWaiting = errors.New("TRYAGAIN a command is waiting for the feature level")
 
 // Replicas is the part of repl.Feeds that a Gate uses.
@@ -37,6 +39,7 @@ type Gate struct {
 	waiting  bool                  // a command waits in Allow
 	orders   int                   // number of sentinel requests that hold the engine lock or wait for it
 	standing protocol.FeatureLevel // the level that a directive wants; unlike state.Wanted, it outlasts a refusal
+	asked    time.Time             // when AllowRequest last wanted level 2
 }
 
 // New returns the gate of a node.
@@ -108,7 +111,22 @@ func (g *Gate) AllowDirective(name string) error {
 	if !g.inGroup() || g.level() >= g.standing {
 		return nil
 	}
-	return errors.New(name + ": " + cmp.Or(g.state.Group.Obstacle, "this needs a leading sentinel of Holdfast 0.3.0 or later: upgrade and start all sentinels"))
+	return errors.New(name + ": " + cmp.Or(g.state.Group.Obstacle, needsLeader))
+}
+
+// AllowRequest is like AllowDirective for a request that its sender repeats after TRYAGAIN. The level is wanted only for
+// commitWait, or an upgrade long after a refusal would raise it.
+func (g *Gate) AllowRequest() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.level() >= protocol.Release030Level {
+		return nil
+	}
+	g.asked = time.Now()
+	if why := g.state.Group.Obstacle; why != "" {
+		return errors.New("ERR " + why)
+	}
+	return errors.New("TRYAGAIN the sentinels have not raised the feature level yet; " + needsLeader)
 }
 
 // NoteUse records that the node is about to replay a command that earlier releases do not know.
@@ -185,6 +203,9 @@ func (g *Gate) Report() protocol.NodeFeatures {
 	defer g.mu.Unlock()
 	state := g.state
 	state.Wanted = max(state.Wanted, g.standing)
+	if time.Since(g.asked) < commitWait {
+		state.Wanted = protocol.Release030Level
+	}
 	return state
 }
 

@@ -52,6 +52,7 @@ type Joiner struct {
 
 	sentinels atomic.Pointer[member.Sentinels]
 	nodes     atomic.Pointer[[]string] // host:port of each node, as last reported by the sentinels
+	reachedAt atomic.Pointer[string]   // the IP address at which they reached this node; set before nodes
 
 	heard  atomic.Int64           // time of the last accepted command from the leader, Unix nanoseconds
 	waits  atomic.Pointer[string] // why the node is waiting for its group, as text for the operator; empty if it is not waiting

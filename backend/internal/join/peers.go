@@ -1,10 +1,12 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"reflect"
+	"slices"
 	"strconv"
 
 	"holdfast/backend/client"
@@ -35,8 +37,10 @@ func (j *Joiner) SetSentinels(group, name string, addrs []string) {
 func (j *Joiner) Sentinels() *member.Sentinels { return j.sentinels.Load() }
 
 // SetNodes implements HOLDFAST NODES: it records the addresses of the group's nodes, and the redirects among
-// them.
-func (j *Joiner) SetNodes(args []string) {
+// them. The request has arrived at the address local.
+func (j *Joiner) SetNodes(args []string, local string) {
+	ip, _, _ := net.SplitHostPort(local)
+	j.reachedAt.Store(&ip)
 	var addrs []string
 	for _, arg := range args {
 		if r, ok := protocol.ParseRedirect(arg); ok {
@@ -47,6 +51,24 @@ func (j *Joiner) SetNodes(args []string) {
 	}
 	j.nodes.Store(&addrs)
 	j.prefetchPeers()
+}
+
+// NodeAddrs returns the addresses of the group's nodes, and which of them is this node's. It returns nothing until the
+// sentinels have sent them. If none is recognizably its own, the node adds the one that it announces.
+func (j *Joiner) NodeAddrs() (own string, all []string) {
+	nodes := j.nodes.Load()
+	if nodes == nil {
+		return "", nil
+	}
+	ownHost, ownPort := cmp.Or(j.Config().ReplicaAnnounceIP, *j.reachedAt.Load()), strconv.Itoa(j.AnnouncedPort())
+	resolved := resolver.Default.Known()
+	for _, addr := range *nodes {
+		if host, port, _ := net.SplitHostPort(addr); port == ownPort && (host == ownHost || slices.Contains(resolved[host], ownHost)) {
+			return addr, *nodes
+		}
+	}
+	own = net.JoinHostPort(ownHost, ownPort)
+	return own, append(slices.Clone(*nodes), own)
 }
 
 // prefetchPeers keeps the host names of the sentinels and nodes in the DNS cache.

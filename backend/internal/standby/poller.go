@@ -1,0 +1,143 @@
+package standby
+
+import (
+	"fmt"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/site"
+	"holdfast/backend/peer"
+	"holdfast/backend/protocol"
+)
+
+// minPollPause keeps two masters that prompt each other from polling without rest.
+const minPollPause = 10 * time.Millisecond
+
+// poller asks the peer for its state every second, and after each change of the group's own. Its goroutine owns its
+// fields, and holds the engine lock only in calls of locked.
+type poller struct {
+	*term
+	conn *client.Conn // to the peer's master, or nil
+	addr string
+}
+
+func (p *poller) run() {
+	defer p.disconnect()
+	for engine.Sleep(p.ctx, minPollPause) == nil {
+		wasConnected, err := p.conn != nil, p.poll()
+		if wasConnected && p.conn == nil { // the peer may have another master already
+			err = p.poll()
+		}
+		p.locked(func() { p.noteResult(err) })
+		p.pollNow.wait(p.ctx, pollInterval)
+	}
+}
+
+func (p *poller) poll() error {
+	if p.conn == nil {
+		if err := p.connect(); err != nil {
+			return err
+		}
+	}
+	own, err := p.confirmedReport()
+	if err != nil {
+		return err
+	}
+	if p.peer.IsServer() {
+		err = p.pollServer(own)
+	} else {
+		err = p.pollGroup(own)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.addr, err)
+	}
+	return nil
+}
+
+func (p *poller) connect() (err error) {
+	target := p.peer
+	p.locked(func() {
+		if target = p.Site.Peer; !asksSentinels(p.Site) && target.MasterName != "" && len(target.Nodes) > 0 {
+			target = protocol.SitePeer{Addrs: target.Nodes}
+		}
+	})
+	if p.addr, err = peer.Find(p.ctx, p.Config(), target); err == nil {
+		p.conn, err = peer.Connect(p.ctx, p.Config(), p.addr)
+	}
+	return err
+}
+
+func (p *poller) disconnect() {
+	if p.conn != nil {
+		p.conn.Close()
+		p.conn = nil
+	}
+}
+
+// confirmedReport returns the group's report once it is confirmed, or an error when the term ends.
+func (p *poller) confirmedReport() (own protocol.SiteReport, err error) {
+	for pause := time.Millisecond; err == nil; pause = min(2*pause, lagInterval) {
+		confirmed := false
+		p.locked(func() {
+			if len(own.Nodes) == 0 {
+				own = p.report()
+			}
+			confirmed = len(own.Nodes) > 0 && p.Confirmed() >= own.End.Offset
+		})
+		if confirmed {
+			break
+		}
+		err = engine.Sleep(p.ctx, pause)
+	}
+	return own, err
+}
+
+func (p *poller) pollGroup(own protocol.SiteReport) error {
+	asked := time.Now()
+	from, err := peer.Ask(p.ctx, p.conn, protocol.SiteRequest{Action: protocol.SiteMeet, From: own})
+	if err != nil {
+		p.disconnect()
+		return err
+	}
+	known := site.IsPeer(from.Site, own)
+	p.locked(func() {
+		p.meet(from)
+		if p.seen.stream, p.seen.addr = from.End.ID, ""; known {
+			p.found(from.Master)
+			p.noteSource(sample{asked, from.End.Offset})
+		}
+	})
+	if !known {
+		return fmt.Errorf("that group has not admitted, or no longer has, a peer at %s: run holdfast follow at the standby, or holdfast follow --stop here", own.Master)
+	}
+	return nil
+}
+
+// found directs the link to the master that has answered. The link's connection to a dead machine, or one from before a
+// cut, could stay silent for a minute. The engine lock is held.
+func (p *poller) found(master string) {
+	afterCut := p.seen.err != "" && p.Site.State == protocol.SiteFollowing && !p.contact().Connected
+	if conn := p.linkConn; conn != nil && (master != p.seen.master || afterCut) {
+		p.Tasks.Go(func() { conn.Close() }) // with TLS it may block
+		p.linkConn = nil
+	}
+	p.seen.addr, p.seen.master = p.addr, master
+}
+
+// noteResult records how a poll has ended. The engine lock is held.
+func (p *poller) noteResult(err error) {
+	if p.conn == nil {
+		p.seen.stream, p.seen.wayBack = "", false
+		p.seen.conflict = p.seen.conflict && time.Since(p.seen.last) < silenceLimit
+	}
+	switch failed := p.seen.err != ""; {
+	case err != nil:
+		if p.seen.err = err.Error(); !failed {
+			p.Log.Warn("No contact with the other site", "err", err)
+		}
+	case failed:
+		p.seen.err = ""
+		p.Log.Info("In contact with the other site", "addr", p.addr)
+	}
+}

@@ -1,0 +1,122 @@
+package standby
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"holdfast/backend/internal/site"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// Limits of a request, parts of which the group stores and dials.
+const (
+	maxRequest = 64 << 10
+	maxAddrs   = 128
+)
+
+// Answer executes HOLDFAST SITE. The caller must hold the reply, even an error, until the stream is confirmed up to its
+// end. An error begins with its code, which is ERR unless the request may succeed later or at another node.
+func (c *Coordinator) Answer(request []byte) ([]byte, error) {
+	r, err := parseRequest(request)
+	switch _, nodes := c.Addrs(); {
+	case err != nil:
+		return nil, fmt.Errorf("ERR invalid request: %w", err)
+	case !c.Role.Managed:
+		return nil, errors.New("ERR this node belongs to no group, so it can neither have nor be a standby")
+	case !c.leads() || c.Loading.Load():
+		return nil, errors.New("NOTMASTER this node is not its group's serving master")
+	case len(nodes) == 0:
+		return nil, errors.New("TRYAGAIN the sentinels have not named the group's nodes yet")
+	}
+	if r.Action == protocol.SiteMeet && c.term != nil {
+		c.term.meetCaller(r.From)
+	}
+	next, err := c.decide(r)
+	if err != nil {
+		return nil, fmt.Errorf("ERR %w", err)
+	}
+	if next.Peer.Exists() && !c.Site.Peer.Exists() {
+		if err := c.Allow(); err != nil {
+			return nil, err
+		}
+	}
+	c.change(next)
+	return json.Marshal(c.report())
+}
+
+// decide returns the group's state after a request.
+func (c *Coordinator) decide(r protocol.SiteRequest) (protocol.Site, error) {
+	own := c.report()
+	promotion := protocol.SitePromotion{Old: own.Followed, New: own.End, Time: time.Now(), LastContact: own.Contact.Last}
+	switch r.Action {
+	case protocol.SiteGet, protocol.SiteMeet:
+		return own.Site, nil
+	case protocol.SiteAdmit:
+		return site.Admit(own, r.From, rand.Text())
+	case protocol.SiteFollow:
+		return site.Follow(own, r, c.HasData())
+	case protocol.SiteLeave:
+		return site.Leave(own.Site)
+	case protocol.SiteAsk:
+		// A fenced server refuses the link, and the interrupted switch must still be able to finish.
+		if own.State == protocol.SiteFollowing && own.Pending == 0 && own.Obstacle != "" && !own.Peer.IsServer() {
+			return own.Site, errors.New("a planned switch is not possible now: " + own.Obstacle + "; see holdfast status")
+		}
+		return site.Ask(own.Site)
+	case protocol.SiteCancel:
+		return site.Cancel(own.Site, r.Turn), nil
+	case protocol.SiteForce:
+		return site.Force(own.Site, promotion)
+	case protocol.SiteTake:
+		return site.Take(own.Site, r.Turn, r.Point, promotion)
+	case protocol.SiteYield:
+		return site.Yield(own.Site)
+	case protocol.SiteResume:
+		return site.Resume(own.Site, r.Turn, r.Point)
+	}
+	return own.Site, fmt.Errorf("invalid request: there is no action %.40q", r.Action)
+}
+
+func parseRequest(text []byte) (r protocol.SiteRequest, _ error) {
+	if len(text) > maxRequest {
+		return r, fmt.Errorf("it is longer than %d bytes", maxRequest)
+	}
+	if err := json.Unmarshal(text, &r); err != nil {
+		return r, err
+	}
+	switch {
+	case r.Action == protocol.SiteAdmit && (r.From.Group == "" || len(r.From.Nodes) == 0):
+		return r, errors.New("it lacks the standby's report")
+	case r.Action == protocol.SiteFollow && !r.Peer.Exists():
+		return r, errors.New("it lacks the source's address")
+	case r.Action == protocol.SiteFollow && r.Peer.Group != "" && (r.From.Group != r.Peer.Group || r.From.Pair == ""):
+		return r, errors.New("it lacks the source's reply to admit")
+	case (r.Action == protocol.SiteTake || r.Action == protocol.SiteResume) && r.Point.ID == "":
+		return r, errors.New("it lacks the server's position")
+	case strings.ContainsFunc(r.From.Group+r.From.Pair+r.Peer.MasterName+r.Point.ID, unicode.IsControl):
+		return r, errors.New("a name has a control character")
+	}
+	return r, checkAddrs(slices.Concat(r.Peer.Addrs, r.Peer.Nodes, r.From.Nodes))
+}
+
+func checkAddrs(addrs []string) error {
+	if len(addrs) > maxAddrs {
+		return fmt.Errorf("it has more than %d addresses", maxAddrs)
+	}
+	for _, addr := range addrs {
+		host, port, _ := net.SplitHostPort(addr)
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || !conf.IsHost(host) {
+			return fmt.Errorf("%.80q is not host:port", conf.HideURLPasswords(addr))
+		}
+	}
+	return nil
+}

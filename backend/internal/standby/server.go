@@ -1,0 +1,82 @@
+package standby
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+)
+
+// wayBackName names the connection that may send REPLICAOF. holdfast promote --back closes it as it promotes the
+// server, so that a late REPLICAOF cannot make the new primary a replica again.
+const wayBackName = "holdfast-way-back"
+
+// asksSentinels reports whether Redis Sentinel chooses the server. From a switch on, the server stays the same.
+func asksSentinels(s protocol.Site) bool {
+	return s.Peer.MasterName != "" && isStandby(s) && s.Pending == 0
+}
+
+func (p *poller) pollServer(own protocol.SiteReport) error {
+	var unnamed error
+	if own.State == protocol.SitePrimary {
+		_, unnamed = p.conn.Do(p.ctx, "CLIENT", "SETNAME", wayBackName)
+	}
+	asked := time.Now()
+	reply, err := p.conn.Do(p.ctx, "INFO", "replication")
+	if err != nil {
+		p.disconnect()
+		return err
+	}
+	info := resp.ParseInfo(reply.Text)
+	p.locked(func() {
+		if p.Site.State == own.State {
+			p.noteServer(own, info, asked)
+		}
+	})
+	switch {
+	case info["role"] == "master":
+	case asksSentinels(own.Site):
+		p.disconnect() // they may have promoted another
+	case unnamed != nil:
+		return fmt.Errorf("the server cannot be kept as the way back: %w", unnamed)
+	case own.State == protocol.SitePrimary:
+		return p.keepWayBack(own, info)
+	}
+	return nil
+}
+
+// noteServer takes a server's INFO. The engine lock is held.
+func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.Time) {
+	p.found(p.addr)
+	if next := p.Site; asksSentinels(next) {
+		next.Peer.Nodes = []string{p.addr}
+		p.change(next)
+	}
+	offset := uint64(info.Int("master_repl_offset"))
+	p.seen.wayBack = info["master_link_status"] == "up" && info["master_replid"] == own.End.ID
+	p.seen.conflict = own.State == protocol.SitePrimary && info["role"] == "master"
+	if isStandby(own.Site) {
+		p.noteSource(sample{asked, offset})
+	} else if p.seen.last = time.Now(); p.seen.wayBack {
+		p.seen.lag.add(sample{asked, own.End.Offset})
+		p.seen.lag.reach(offset, time.Now())
+	}
+}
+
+// keepWayBack points the server at this master if it replicates another node of the group. Any other server may have
+// data that the group lacks, and is left alone.
+func (p *poller) keepWayBack(own protocol.SiteReport, info resp.Info) (err error) {
+	switch upstream := net.JoinHostPort(info["master_host"], info["master_port"]); {
+	case upstream != own.Master && slices.Contains(own.Nodes, upstream):
+		p.Log.Info("Pointing the server that is the way back at this master", "server", p.addr, "was", upstream)
+		host, port, _ := net.SplitHostPort(own.Master)
+		_, err = p.conn.Do(p.ctx, "REPLICAOF", host, port)
+	case upstream != own.Master && info["master_replid"] != own.End.ID:
+		err = errors.New("the server does not replicate this group: repeat holdfast promote, or give up the way back with holdfast follow --stop")
+	}
+	return err
+}

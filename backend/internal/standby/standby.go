@@ -1,0 +1,125 @@
+// Package standby carries out the decisions of package site at a group's serving master, on both sides of a pair. It
+// answers HOLDFAST SITE, exchanges reports with the peer, and runs a standby's link to its source.
+//
+//  1. No report leaves the node before the group's holders have confirmed all that it says. Otherwise the peer could
+//     act on a step that a failover undoes.
+//  2. A report counts only if it comes from one of the peer's addresses. A clone of the peer has its ID and its state.
+//  3. A group without a peer runs no goroutine and no timer.
+//
+// Unless a comment says otherwise, callers hold the engine lock, which guards all fields.
+package standby
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/protocol"
+)
+
+// maxSwitchLag is how far a standby may be behind when a planned switch begins. Writes pause until it has caught up.
+const maxSwitchLag = 5 * time.Second
+
+// Deps is what a Coordinator needs from its node.
+type Deps struct {
+	*engine.State
+	Setup     *groupsetup.Setup
+	Addrs     func() (own string, all []string) // of the group's nodes; all is empty until the sentinels have sent them
+	Confirmed func() uint64                     // the offset up to which the master may reveal its stream
+	Allow     func() error                      // the gate of release 0.3.0
+	HasData   func() bool
+	StartLink func(sourcelink.Source) *sourcelink.Link
+}
+
+// Coordinator is a node's part in its group's pair.
+type Coordinator struct {
+	Deps
+
+	term    *term      // nil unless the node is the serving master of a group with a peer
+	linking sync.Mutex // held by the term that may run a link, without the engine lock
+
+	informed   bool      // the node is the master or a replica, so it knows the group's current state
+	informedAt time.Time // when that was last so
+}
+
+// Refresh is called after the node's role or the group's state has changed. It does not block.
+func (c *Coordinator) Refresh() {
+	if c.informed {
+		c.informedAt = time.Now()
+	}
+	c.informed = c.leads() || c.Role.Kind == role.Replica
+	paired := c.leads() && c.Site.Peer.Exists()
+	if c.term != nil && (!paired || !samePeer(c.term.peer, c.Site.Peer)) {
+		c.term.end()
+		c.term = nil
+	}
+	if c.term != nil {
+		c.term.stateChanged()
+	} else if paired {
+		c.term = beginTerm(c)
+	}
+}
+
+func (c *Coordinator) leads() bool {
+	return c.Role.Managed && c.Role.Serving && !c.Stopped && !c.Tasks.Canceled()
+}
+
+func samePeer(a, b protocol.SitePeer) bool {
+	return a.Group == b.Group && a.MasterName == b.MasterName && slices.Equal(a.Addrs, b.Addrs)
+}
+
+// Contact returns what the node observes of the peer. It is zero except at the serving master.
+func (c *Coordinator) Contact() protocol.SiteContact {
+	if c.term == nil {
+		return protocol.SiteContact{}
+	}
+	return c.term.contact()
+}
+
+// report describes the group. By rule 1, the caller must wait until End is confirmed.
+func (c *Coordinator) report() protocol.SiteReport {
+	end := c.Stream.ResumePoint()
+	r := protocol.SiteReport{
+		Site: c.Site, Group: c.Role.Group, Followed: c.Followed, Contact: c.Contact(),
+		End: protocol.StreamPoint{ID: end.ID, Offset: end.Offset, DB: end.DB, Epoch: end.Epoch},
+	}
+	r.Master, r.Nodes = c.Addrs()
+	switch {
+	case c.Confirm.AloneVersion() != 0 && len(r.Nodes) > 1:
+		r.Obstacle = "no replica acknowledges the writes of the master " + r.Master
+	case !r.Contact.Connected:
+		r.Obstacle = "the standby is not connected to its source"
+	case r.Contact.Lag > maxSwitchLag:
+		r.Obstacle = "the standby is " + r.Contact.Lag.Round(time.Second).String() + " behind"
+	}
+	return r
+}
+
+// change replicates the group's next state, if it is new.
+func (c *Coordinator) change(next protocol.Site) {
+	if reflect.DeepEqual(next, c.Site) {
+		return
+	}
+	if next.State != c.Site.State {
+		c.Log.Warn("The group is now "+next.State.String(), "was", c.Site.State.String(), "turn", next.Turn, "peer", slices.Concat(next.Peer.Addrs, next.Peer.Nodes))
+	}
+	c.Unit.Begin()
+	if c.Site.State == protocol.SiteFenced && next.State == protocol.SiteFollowing {
+		c.Setup.SetFollowed(next.Promotion.New)
+	}
+	c.Setup.SetSite(next)
+	c.Unit.End()
+}
+
+// follows reports whether a group in this state receives its source's stream.
+func follows(s protocol.Site) bool {
+	return s.State == protocol.SiteCopying || s.State == protocol.SiteFollowing
+}
+
+// isStandby reports whether the peer of a group in this state is its source.
+func isStandby(s protocol.Site) bool { return follows(s) || s.State == protocol.SiteStuck }

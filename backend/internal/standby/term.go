@@ -1,0 +1,136 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/peer"
+	"holdfast/backend/protocol"
+)
+
+const (
+	pollInterval = time.Second
+	lagInterval  = 50 * time.Millisecond // how often a standby that is behind looks at its offset
+	askTimeout   = 10 * time.Second      // after this time a standby gives up a switch, so that its source takes writes again
+	silenceLimit = 5 * time.Second       // a source that sends nothing for this long counts as lost
+)
+
+// term is the time for which a node is the serving master, and its group has the same peer. It has two goroutines, so
+// that an unreachable peer delays no local step: supervise, and that of a poller.
+type term struct {
+	*Coordinator
+	peer protocol.SitePeer
+	ctx  context.Context
+	end  context.CancelFunc
+
+	superviseNow, pollNow signal
+
+	state   protocol.Site // as of the last stateChanged
+	askedAt time.Time     // when state.Pending was set
+
+	link     *sourcelink.Link // only supervise changes it
+	linkConn net.Conn         // the link's latest connection
+	seen     observation
+}
+
+func beginTerm(c *Coordinator) *term {
+	t := &term{Coordinator: c, peer: c.Site.Peer, superviseNow: make(signal, 1), pollNow: make(signal, 1), state: c.Site, askedAt: time.Now()}
+	t.ctx, t.end = context.WithCancel(c.Tasks.Context())
+	t.seen.last = cmp.Or(c.Site.SilentSince, c.informedAt) // the previous master would have recorded a silence
+	t.seen.lag.current = cmp.Or(t.seen.last, c.Started)
+	c.Tasks.Go(t.supervise)
+	c.Tasks.Go((&poller{term: t}).run)
+	return t
+}
+
+func (t *term) stateChanged() {
+	if t.Site.Pending != t.state.Pending {
+		t.askedAt = time.Now()
+	}
+	if t.Site.State != t.state.State {
+		t.seen.lag.ahead, t.seen.conflict = nil, false // the offsets may be those of another stream
+	}
+	t.state = t.Site
+	t.superviseNow.send()
+	t.pollNow.send()
+}
+
+// locked takes the engine lock, and calls f unless the term has ended.
+func (t *term) locked(f func()) {
+	t.Mu.Lock()
+	defer t.PublishAndUnlock()
+	if t.ctx.Err() == nil && t.leads() && !t.Loading.Load() {
+		f()
+	}
+}
+
+// supervise keeps the link in line with the group's state, and takes the steps that time calls for.
+func (t *term) supervise() {
+	t.linking.Lock()
+	defer t.linking.Unlock()
+	for t.ctx.Err() == nil {
+		var outdated *sourcelink.Link
+		pause := pollInterval
+		t.locked(func() {
+			t.expireAsk()
+			if behind := t.observeLink(); behind {
+				pause = lagInterval
+			}
+			t.recordSilence()
+			if t.link != nil && !t.link.Current() {
+				outdated, t.link = t.link, nil
+			} else if t.link == nil && follows(t.Site) && t.seen.addr != "" {
+				t.link = t.StartLink(sourcelink.Source{Dial: t.dialSource, PSYNC: func() string { return t.Config().SourcePSYNCCommand }})
+			}
+		})
+		if outdated != nil {
+			outdated.Stop()
+			pause = time.Millisecond
+		}
+		t.superviseNow.wait(t.ctx, pause)
+	}
+	if t.link != nil {
+		t.link.Stop()
+	}
+}
+
+func (t *term) expireAsk() {
+	if isStandby(t.Site) && t.Site.Pending != 0 && time.Since(t.askedAt) > askTimeout {
+		t.Log.Warn("Canceling the planned switch, because the source has not handed over in time", "timeout", askTimeout)
+		t.change(site.Cancel(t.Site, t.Site.Pending))
+	}
+}
+
+// dialSource connects the link to the master that the poller has found. The engine lock is not held.
+func (t *term) dialSource(ctx context.Context) (net.Conn, error) {
+	var addr string
+	if t.locked(func() { addr = t.seen.addr }); addr == "" {
+		return nil, errors.New("the source's master is not known")
+	}
+	conn, err := peer.Dial(ctx, t.Config(), addr)
+	t.locked(func() { t.linkConn = conn })
+	return conn, err
+}
+
+// signal wakes one goroutine. It needs no lock.
+type signal chan struct{}
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+func (s signal) wait(ctx context.Context, limit time.Duration) {
+	select {
+	case <-s:
+	case <-ctx.Done():
+	case <-time.After(limit):
+	}
+}
