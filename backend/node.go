@@ -75,7 +75,7 @@ type Node struct {
 	loading       persist.Loader
 	discarded     persist.Discarded
 	keeper        persist.Keeper
-	replaced      persist.Replaced
+	replaced      standbyfeed.Replaced
 	feeder        standbyfeed.Feeder
 	lastCopy      lastCopy
 	backup        backup.Uploader

@@ -124,7 +124,7 @@ func (n *Node) wireGroup(state *engine.State) {
 func (n *Node) wireReplication(state *engine.State) {
 	n.upstream.Upstream = rolechange.Upstream{LinkConfig: n.linkConfig, Log: n.Log}
 	n.clock.State = state
-	n.replaced = persist.Replaced{Keeper: &n.keeper, Setup: n.setup}
+	n.replaced = standbyfeed.Replaced{Keeper: &n.keeper, Setup: n.setup}
 	n.feeder = standbyfeed.Feeder{
 		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.committedOffset, FreeMemory: n.backup.FreeMemory,
 	}

@@ -81,7 +81,7 @@ func (g *Governor) Watch() {
 	system := memory.OpenSystem("/")
 	system.Mapped = types.Mapped
 	g.Guard = memory.NewGuard(system, types.Occupied)
-	if g.Role.Managed || g.Config().BackupURL != "" { // the append-only file may be replayed before the first Tick
+	if g.Config().BackupURL != "" { // the append-only file may be replayed before the first Tick
 		g.boundRetention()
 	}
 }

@@ -95,15 +95,15 @@ func (d *Discarded) FromBacklog(m repl.Master) (*aof.DiscardedFile, error) {
 			tail.From, tail.From-about.From)
 	}
 	lost := d.NewFile(about, max(tail.From, about.From))
-	if err := unitsAfter(tail, about.From, lost.Unit); err != nil {
+	if err := UnitsAfter(tail, about.From, lost.Unit); err != nil {
 		lost.Drop()
 		return nil, fmt.Errorf("cannot save the writes that the master lacks: %w", err)
 	}
 	return lost, nil
 }
 
-// unitsAfter calls each with the units of tail that end after the given offset.
-func unitsAfter(tail *repl.Tail, offset uint64, each func(*aof.Unit) error) error {
+// UnitsAfter calls each with the units of tail that end after the given offset.
+func UnitsAfter(tail *repl.Tail, offset uint64, each func(*aof.Unit) error) error {
 	at := tail.From
 	return aof.Units(tail, tail.DB, func(u *aof.Unit) error {
 		if at += u.Size(); at <= offset {

@@ -1,5 +1,6 @@
 // Package standbyfeed is a group's part as the source of a standby. It decides when the master sends its stream, and
-// how much of it every node retains. Package repl does the sending.
+// how much of it every node retains. Package repl does the sending. When the group takes a copy itself, Replaced
+// saves what the other side has not received.
 //
 // The retained stream is in memory. A node that restarts has again what follows the base of its append-only file.
 package standbyfeed
@@ -60,7 +61,7 @@ func retainFrom(s *protocol.Site, standbyNeeds uint64) uint64 {
 		return p.New.Offset
 	case feeds, s.Peer.Group == "":
 	case s.State == protocol.SiteFenced, s.State == protocol.SiteCopying && !s.Replacing:
-		return p.Old.Offset // for persist.Replaced
+		return p.Old.Offset // for Replaced
 	}
 	return 0
 }

@@ -1,4 +1,4 @@
-package persist
+package standbyfeed
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
 )
@@ -23,7 +24,7 @@ var (
 // Replaced saves what a group would lose by a copy of its source. It records that in the group's state before the
 // copy's flush, so a master that has a part of the copy also knows that it need not save it.
 type Replaced struct {
-	*Keeper
+	*persist.Keeper
 	Setup *groupsetup.Setup
 
 	undisturbed bool // the node has been the master of a copying group since Keep began; guarded by the engine lock
@@ -82,7 +83,7 @@ func (r *Replaced) saveWrites(fork protocol.StreamPoint) (string, error) {
 	about := aof.DiscardedRange{ID: fork.ID, Epoch: fork.Epoch, From: fork.Offset, To: end, Master: "the promoted standby"}
 	lost := aof.NewDiscardedFile(r.Disk.FS, r.Config().Dir, about, fork.Offset)
 	defer lost.Drop()
-	err := unitsAfter(tail, fork.Offset, func(u *aof.Unit) error {
+	err := persist.UnitsAfter(tail, fork.Offset, func(u *aof.Unit) error {
 		if takesFromSource(u) { // what follows is not the group's own, and the source may have lost more since
 			return errNoFork
 		}
@@ -131,7 +132,7 @@ func takesFromSource(u *aof.Unit) bool {
 func (r *Replaced) saveData(ctx context.Context) (string, error) {
 	r.Mu.Lock()
 	keys, libraries := r.Store.Len(), len(r.Setup.Scripts.Codes())
-	dir := ReplacedDir(r.Config().Dir, r.Stream.History().ID, r.Stream.Stamps().WriteEnd())
+	dir := persist.ReplacedDir(r.Config().Dir, r.Stream.History().ID, r.Stream.Stamps().WriteEnd())
 	r.Mu.Unlock()
 	if keys+libraries == 0 {
 		return "", nil
