@@ -185,6 +185,11 @@ func (m *servedMachine) restart(flags ...string) {
 	m.awaitWhole()
 }
 
+// run executes a subcommand for the machine's group.
+func (m *servedMachine) run(args ...string) {
+	harness.MustRun(m.t, harness.Program(), append(args, "--dir", filepath.Join(m.dir, "data"))...)
+}
+
 // pid returns the ID of a component's process, or 0 if none runs in the machine's directory.
 func (m *servedMachine) pid(component string) int {
 	text, _ := os.ReadFile(filepath.Join(m.dir, component+".pid"))

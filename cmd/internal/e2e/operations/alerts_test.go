@@ -118,6 +118,18 @@ var alertStories = []alertStory{
 			harness.Pipelined(s.t, s.machines[0].addr("node"), []string{"SET", "key", "value"})
 		}},
 	}},
+	{"standby", func(s *scene) {
+		s.redis = redistest.Start(s.t, "--repl-diskless-sync-delay", "0")
+		s.serve(1)
+		s.machines[0].run("follow", s.redis.Addr)
+		s.machines[0].restart()
+		s.past = append(s.past, "Failover") // the restart of an only node counts as one
+	}, []alertStep{
+		{"a reload", "", "", func(s *scene) { s.machines[0].reloadWhileScraped() }},
+		{"the source is dead", "SiteDisconnected StandbyLags NotWhole", "NoFailover", func(s *scene) { s.redis.Kill() }},
+		{"it returns empty", "SiteStopped SiteDisconnected NotWhole", "StandbyLags NoFailover", func(s *scene) { s.redis.Restart(s.t) }},
+		{"a forced promotion", "PossibleLoss TwoPrimaries SiteDisconnected NotWhole", "StandbyLags NoFailover", func(s *scene) { s.machines[0].run("promote", "--force") }},
+	}},
 	{"cluster", func(s *scene) {
 		s.cluster = clustertest.Start(s.t, 2, 1, "--cluster-require-full-coverage", "no")
 		s.proxy("cluster " + s.cluster.Seeds())
