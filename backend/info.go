@@ -28,7 +28,7 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
-	site        info.Site   // without its Contact
+	site        info.Site
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
 }
@@ -61,6 +61,9 @@ func (n *Node) collectStats() {
 	}
 	if n.Role.Managed { // a node without a group ignores the state in its files
 		f.site.Site = n.Site
+	}
+	if n.Role.Serving && f.site.Peer.Exists() {
+		f.site.Contact = new(n.standby.Contact())
 	}
 	for i := range n.Store.Databases() {
 		if db := n.Store.DB(i); db.Len() > 0 {

@@ -110,6 +110,7 @@ func (n *Node) wireGroup(state *engine.State) {
 			n.refreshFlags()
 			n.clients.refuseBlockedWriters()
 			n.standby.Refresh()
+			reportSettings(n)
 		},
 	})
 	n.standby.Deps = standby.Deps{
