@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
@@ -136,7 +137,10 @@ func (c *copier) replaceData() (err error) {
 
 func (c *copier) writeUnit(f func() error) error {
 	return c.write(func() (err error) {
-		c.InUnit(func() { err = f() })
+		c.InUnit(func() {
+			c.Mu.Begin(enginelock.Upkeep) // or a huge key would exceed busy-command-limit at one master after another
+			err = f()
+		})
 		return err
 	})
 }

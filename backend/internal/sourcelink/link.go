@@ -10,7 +10,6 @@
 package sourcelink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +73,7 @@ type Link struct {
 	rewound   bool                 // PSYNC asks for lastWrite
 
 	mu      sync.Mutex
-	contact protocol.SiteContact // has Last and Copy
+	contact protocol.SiteContact
 }
 
 // Start begins to follow the source of a group that is copying or following. The engine lock is held.
@@ -117,13 +116,12 @@ func (l *Link) Status() protocol.SiteContact {
 	s := l.link.Status()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	connected := s.State == repl.LinkConnected || s.State == repl.LinkSync
-	if connected {
-		l.contact.Last, s.LastError = s.LastIO, ""
+	c := &l.contact
+	c.Connected, c.Error = s.State == repl.LinkConnected || s.State == repl.LinkSync, s.LastError
+	if c.Connected && !s.Stalled {
+		c.Last, c.Error = s.LastIO, ""
 	}
-	c := l.contact
-	c.Connected, c.Error = connected, cmp.Or(s.LastError, s.Refusal)
-	return c
+	return *c
 }
 
 const (
