@@ -1,0 +1,294 @@
+package standby
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+func TestPairSwitchesAfterFailovers(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 2, 2)
+	for _, want := range []string{"1x", "1xx"} {
+		if _, err := a.do("APPEND", "k", "x"); err != nil {
+			t.Fatal(err)
+		}
+		a.switchMaster()
+		b.switchMaster()
+		b.takeOverFrom(a)
+		a.awaitReply("READONLY", "SET", "k", "lost")
+		b.awaitReply("OK", "SET", "after", want)
+		a.awaitReply(want, "GET", "after")
+		for _, g := range []*bareGroup{a, b} {
+			if got, err := g.do("GET", "k"); got != want {
+				t.Fatalf("k is %q, %v; want %q", got, err, want)
+			}
+		}
+		a, b = b, a
+	}
+	a.act(protocol.SiteLeave)
+	b.awaitError("no longer has")
+	if r := b.act(protocol.SiteLeave); r.Contact != (protocol.SiteContact{}) {
+		t.Errorf("a group without a peer still watches it: %+v", r)
+	}
+}
+
+func TestPairFenceEndsWaitingWriters(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 1, 1)
+	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+harness.Local(a.sentinel.Port), `admin ""`)
+	proxy.Start(t)
+	harness.AwaitKey(t, harness.Local(proxy.Port), "k", "1")
+	if _, err := harness.Do(t, time.Minute, harness.Local(proxy.Port), siteCommand(protocol.SiteRequest{Action: protocol.SiteGet})...); err == nil {
+		t.Error("the proxy passes HOLDFAST SITE on")
+	}
+	a.awaitReply("OK", "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+	var blocked, queued []*testkit.Raw
+	for _, addr := range []string{a.addrs[0], harness.Local(proxy.Port)} {
+		list, stream, multi := testkit.DialRaw(t, addr), testkit.DialRaw(t, addr), testkit.DialRaw(t, addr)
+		list.Inline("BLPOP l 0")
+		stream.Inline("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+		multi.Inline("MULTI", "SET k lost")
+		multi.Expect("+OK\r\n+QUEUED\r\n")
+		blocked, queued = append(blocked, list, stream), append(queued, multi)
+	}
+	a.awaitReply("blocked_clients:4", "INFO", "clients")
+	b.takeOverFrom(a)
+	for _, c := range queued {
+		c.Inline("EXEC")
+	}
+	for i, c := range slices.Concat(blocked, queued) {
+		if got := c.Reply(); !strings.Contains(got, "READONLY") {
+			t.Errorf("client %d got %q", i, got)
+		}
+	}
+	a.awaitReply("1", "GET", "k")
+}
+
+func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 1, 2)
+	master, replica := b.roles()
+	replica.Freeze(t)
+	force := testkit.DialRaw(t, harness.Local(master.Port))
+	force.Request(siteCommand(protocol.SiteRequest{Action: protocol.SiteForce})...)
+	master.AwaitLog(t, "The group is now primary")
+	time.Sleep(1500 * time.Millisecond) // for a poll in each direction
+	force.ExpectSilence()
+	if r := a.act(protocol.SiteGet); r.State != protocol.SitePrimary {
+		t.Errorf("an unconfirmed promotion has made the source %v", r.State)
+	}
+	replica.Thaw()
+	a.await("the fence", func(r protocol.SiteReport) bool { return r.State == protocol.SiteFenced })
+}
+
+func TestPairOutlastsASilentSource(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	a, b := startBarePair(t, 1, 2)
+	before := b.act(protocol.SiteGet).Contact.Last
+	a.sentinel.Freeze(t)
+	a.nodes[0].Freeze(t)
+	turn := b.act(protocol.SiteAsk).Pending
+	silent := b.await("the end of the switch", func(r protocol.SiteReport) bool { return r.Refused == turn && !r.SilentSince.IsZero() })
+	b.switchMaster()
+	if c := b.act(protocol.SiteGet).Contact; c.Connected || c.Lag < 10*time.Second || c.Last.Before(before) || !c.Last.Equal(silent.Contact.Last) {
+		t.Errorf("the new master reports %+v, after %+v", c, silent.Contact)
+	}
+	b.awaitReply("not connected", siteCommand(protocol.SiteRequest{Action: protocol.SiteAsk})...)
+	a.nodes[0].Thaw() // it now reads the request for the canceled turn
+	a.sentinel.Thaw()
+	b.awaitReady(protocol.SiteFollowing)
+	a.awaitReply("OK", "SET", "k", "later")
+	b.awaitReply("later", "GET", "k")
+}
+
+func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 1, 1)
+	b.takeOverFrom(a) // now each master has reached the other
+	for real, cloned := range map[*bareGroup]*bareGroup{a: b, b: a} {
+		was := real.act(protocol.SiteGet)
+		for kind, differ := range map[string]func(*protocol.SiteReport){
+			"at another address":  func(r *protocol.SiteReport) { r.Master = freeport.Addr(t); r.Nodes = []string{r.Master} },
+			"at the same address": func(r *protocol.SiteReport) { r.End.ID = strings.Repeat("c", 40) },
+			"with another ID":     func(r *protocol.SiteReport) { r.Group = "restored" },
+		} {
+			asking := cloned.act(protocol.SiteGet)
+			differ(&asking)
+			forced := asking
+			asking.Pending, forced.State, forced.Turn = 9, protocol.SitePrimary, 9
+			for _, from := range []protocol.SiteReport{asking, forced} {
+				r := real.send(protocol.SiteRequest{Action: protocol.SiteMeet, From: from})
+				if r.State != was.State || r.Turn != was.Turn || !slices.Equal(r.Peer.Nodes, was.Peer.Nodes) {
+					t.Fatalf("a clone %s has changed %+v to %+v", kind, was.Site, r.Site)
+				}
+			}
+		}
+
+		cloned.awaitReply("OK", "SAVE")
+		restored := newBareGroup(t, 1)
+		harness.MustRun(t, "install", "-D", "-t", restored.nodes[0].Dir(), filepath.Join(cloned.nodes[0].Dir(), "dump.rdb"))
+		if r := restored.start().act(protocol.SiteGet); r.Peer.Exists() || r.State != protocol.SitePrimary {
+			t.Errorf("a group that began with a snapshot is %+v", r.Site)
+		}
+		if got, err := restored.do("GET", "k"); got != "1" {
+			t.Errorf("the restored key is %q, %v", got, err)
+		}
+	}
+}
+
+func TestPairRefusesBadRequests(t *testing.T) {
+	t.Parallel()
+	g := newBareGroup(t, 1).start()
+	follow := func(addrs ...string) string {
+		return siteCommand(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: addrs}})[2]
+	}
+	addr := freeport.Addr(t)
+	for _, request := range []string{
+		"", "{", "null", "[]", "{}", `{"action":1}`, `{"action":"x\r\n+OK"}`, `{"action":"cancel","turn":-1}`, `{"action":"get"} x`,
+		`{"action":"admit"}`, `{"action":"admit","from":{"group":"g","nodes":[""]}}`, `{"action":"take"}`, `{"action":"resume"}`,
+		`{"action":"follow","peer":{"group":"g","addrs":["` + addr + `"]}}`, `{"action":"follow","peer":{"master_name":"a\n","addrs":["` + addr + `"]}}`,
+		follow(), follow("127.0.0.1"), follow("127.0.0.1:0"), follow("127.0.0.1:65536"), follow(addr + "\r\n"), follow(slices.Repeat([]string{addr}, 200)...),
+		strings.Repeat("[", 60000), `{"action":"get"}` + strings.Repeat(" ", 1<<20),
+	} {
+		g.awaitReply("ERR invalid request", "HOLDFAST", "SITE", request)
+	}
+	if r := g.act(protocol.SiteMeet); r.Peer.Exists() || r.State != protocol.SitePrimary {
+		t.Errorf("the group has become %+v", r.Site)
+	}
+	g.awaitReply("holdfast_feature_level:0", "INFO")
+	g.awaitReply("OK", "ACL", "SETUSER", "app", "on", ">p", "+@all", "-@admin")
+	g.awaitReply("OK", "ACL", "SETUSER", "proxy", "on", ">p", "+@all", "-@holdfast")
+	for first, want := range map[string]string{"AUTH app p": "NOPERM", "AUTH proxy p": "NOPERM", "HOLDFAST HELLO 1 PROXY": "NOPERM", "MULTI": "not allowed"} {
+		c := testkit.DialRaw(t, g.addrs[0])
+		c.Inline(first, `HOLDFAST SITE '{"action":"get"}'`)
+		c.Through(want)
+	}
+	g.awaitReply("not allowed", "EVAL", `return redis.call("HOLDFAST", "SITE", "{}")`, "0")
+	g.awaitReply("immutable", "CONFIG", "SET", "source-password-file", "other")
+}
+
+func TestPairNeedsTheReleaseOnEveryComponent(t *testing.T) {
+	t.Parallel()
+	released := harness.NewestWithout(t, harness.ReleaseGate)
+	oldMaster, oldReplica, oldSentinel := newBareGroup(t, 1), newBareGroup(t, 2), newBareGroup(t, 1)
+	oldMaster.nodes[0].Program, oldReplica.nodes[1].Program, oldSentinel.sentinel.Program = released, released, released
+	other := []string{freeport.Addr(t)}
+	for g, want := range map[*bareGroup]string{
+		oldMaster.start(): "does not run Holdfast 0.3.0", oldReplica.start(): oldReplica.addrs[1] + " (", oldSentinel.start(): "leading sentinel of Holdfast 0.3.0",
+	} {
+		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteAdmit, From: protocol.SiteReport{Group: "g", Nodes: other}})...)
+		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: other}})...)
+		testkit.AwaitReply(t, g.addrs[0], "+OK\r\n", "SET k 1")
+	}
+}
+
+func passwordFile(t *testing.T, text string) string {
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func TestPairWithTLS(t *testing.T) {
+	t.Parallel()
+	newCA := func() string {
+		file := filepath.Join(t.TempDir(), "ca.pem")
+		harness.MustRun(t, harness.Program(), "ca", "create", file)
+		return file
+	}
+	start := func(ca, password string) *bareGroup {
+		g := newBareGroup(t, 1, "tls-group-ca "+ca, "password "+password)
+		g.login.SourceCA, g.login.SourcePasswordFile = ca, passwordFile(t, password)
+		return g.start()
+	}
+	reload := func(g *bareGroup, line string) {
+		harness.MustRun(t, "sed", "-i", "$a"+line, g.nodes[0].File)
+		if err := harness.Signal(g.nodes[0].Process.PID, syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ca := newCA()
+	a, same, other := start(ca, "one"), start(ca, "one"), start(newCA(), "two")
+	same.follow(a)
+	same.takeOverFrom(a)
+
+	a.act(protocol.SiteLeave)
+	other.follow(a)
+	other.awaitError("source-ca")
+	reload(other, "source-ca "+ca)
+	other.awaitError("source-password-file")
+	reload(other, "source-password-file "+a.login.SourcePasswordFile)
+	other.awaitReady(protocol.SiteFollowing)
+	other.act(protocol.SiteAsk) // one direction is enough for a switch, but not for the way back
+	other.awaitReply("OK", "SET", "k", "moved")
+	a.awaitError("source-ca")
+	reload(a, "source-ca "+other.login.SourceCA+`\n`+"source-password-file "+other.login.SourcePasswordFile)
+	a.awaitReply("moved", "GET", "k")
+}
+
+func TestPairLogsInAtAServer(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, strings.Fields("--repl-diskless-sync-delay 0 --rename-command PSYNC xsync --requirepass other --user copier on >secret +@all")...)
+	g := newBareGroup(t, 1, "source-user copier", "source-password-file "+passwordFile(t, "secret"), "source-psync-command xsync",
+		"source-tls no", "source-ca unused.pem").start()
+	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}})
+	g.awaitReady(protocol.SiteFollowing)
+}
+
+func TestPairKeepsTheWayBack(t *testing.T) {
+	t.Parallel()
+	server, g := redistest.Start(t, "--repl-diskless-sync-delay", "0"), newBareGroup(t, 2).start()
+	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}})
+	g.awaitReady(protocol.SiteFollowing)
+	g.act(protocol.SiteForce)
+	r := g.await("two masters", func(r protocol.SiteReport) bool { return r.Contact.Conflict })
+	upstream := func() string { return resp.ParseInfo(harness.MustDo(t, server.Addr, "INFO"))["master_port"] }
+
+	harness.MustDo(t, server.Addr, "REPLICAOF", "127.0.0.1", "0")
+	if g.awaitError("does not replicate this group"); upstream() != "0" {
+		t.Fatal("the group has taken a server that did not follow it")
+	}
+	host, port, _ := net.SplitHostPort(r.Master)
+	harness.MustDo(t, server.Addr, "REPLICAOF", host, port)
+	g.awaitReady(protocol.SitePrimary)
+	master, replica := g.roles()
+	master.Kill()
+	testkit.Eventually(t, "the server follows the new master", func() bool { return upstream() == strconv.Itoa(replica.Port) })
+	g.await("the way back", func(r protocol.SiteReport) bool { return r.Contact.Connected && !r.Contact.Conflict })
+}
+
+func TestPairFollowsRedisSentinel(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	first := redistest.Start(t, "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600")
+	second := redistest.Start(t, "--replicaof", first.Host, first.Port)
+	harness.MustDo(t, first.Addr, "SET", "k", "1")
+	harness.AwaitKey(t, second.Addr, "k", "1")
+	config := passwordFile(t, fmt.Sprintf("requirepass watch\nsentinel monitor m %s %s 1\nsentinel down-after-milliseconds m 2000\n", first.Host, first.Port))
+	sentinel := harness.StartServer(t, exec.Command(redistest.Path(t), config, "--sentinel"))
+	g := newBareGroup(t, 1, "source-password-file "+passwordFile(t, "data\nwatch")).start()
+	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{freeport.Addr(t), sentinel}, MasterName: "m"}})
+	g.awaitReady(protocol.SiteFollowing)
+	first.Kill()
+	g.await("the new master", func(r protocol.SiteReport) bool { return slices.Equal(r.Peer.Nodes, []string{second.Addr}) })
+	harness.MustDo(t, second.Addr, "SET", "k", "later")
+	g.awaitReply("later", "GET", "k")
+}
