@@ -113,7 +113,7 @@ var nodeTable = []Directive{
 	// A standby's source. CONFIG SET must not change these, or a client could have any file sent to a server as a password.
 	{Name: "source-user", Type: String, In: Node, Doc: "user for logging in to the source. Empty: the default user, or a group's own"},
 	{Name: "source-password-file", Type: String, In: Node, Doc: "file with the source's password. Empty: the group's password if the source proves tls-group-ca, otherwise none"},
-	{Name: "source-tls", Type: Enum, Default: "auto", Enum: []string{"auto", "yes", "no"}, In: Node, Doc: "whether the source uses TLS. auto: if source-ca, tls-group-ca or tls-replication is set"},
+	{Name: "source-tls", Type: Enum, Default: "auto", Enum: []string{"auto", "yes", "no"}, In: Node, Doc: "whether the source uses TLS: yes, no, or auto (if source-ca, tls-group-ca or tls-replication is set)"},
 	{Name: "source-ca", Type: String, In: Node, Doc: "the source's CA: a server's CA certificates, or another group's tls-group-ca file"},
 	{Name: "source-psync-command", Type: String, Default: "PSYNC", In: Node, Doc: "the name of PSYNC at the source"},
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -58,6 +59,14 @@ func (g *bareGroup) start() *bareGroup {
 		}
 	})
 	return g
+}
+
+// reload adds a line to the first node's file, and applies it.
+func (g *bareGroup) reload(line string) {
+	harness.MustRun(g.t, "sed", "-i", "$a"+line, g.nodes[0].File)
+	if err := harness.Signal(g.nodes[0].Process.PID, syscall.SIGHUP); err != nil {
+		g.t.Fatal(err)
+	}
 }
 
 // do sends a command to the current master.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -51,7 +50,7 @@ func TestPairSwitchesAfterFailovers(t *testing.T) {
 func TestPairFenceEndsWaitingWriters(t *testing.T) {
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
-	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+harness.Local(a.sentinel.Port), `admin ""`)
+	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+harness.Local(a.sentinel.Port), "group mymaster")
 	proxy.Start(t)
 	harness.AwaitKey(t, harness.Local(proxy.Port), "k", "1")
 	if _, err := harness.Do(t, time.Minute, harness.Local(proxy.Port), siteCommand(protocol.SiteRequest{Action: protocol.SiteGet})...); err == nil {
@@ -195,11 +194,11 @@ func TestPairNeedsTheReleaseOnEveryComponent(t *testing.T) {
 	} {
 		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteAdmit, From: protocol.SiteReport{Group: "g", Nodes: other}})...)
 		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: other}})...)
-		testkit.AwaitReply(t, g.addrs[0], "+OK\r\n", "SET k 1")
+		testkit.AwaitReply(t, g.addrs[0], "OK ", "SET k 1")
 	}
 }
 
-func passwordFile(t *testing.T, text string) string {
+func secretFile(t *testing.T, text string) string {
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -216,14 +215,8 @@ func TestPairWithTLS(t *testing.T) {
 	}
 	start := func(ca, password string) *bareGroup {
 		g := newBareGroup(t, 1, "tls-group-ca "+ca, "password "+password)
-		g.login.SourceCA, g.login.SourcePasswordFile = ca, passwordFile(t, password)
+		g.login.SourceCA, g.login.SourcePasswordFile = ca, secretFile(t, password)
 		return g.start()
-	}
-	reload := func(g *bareGroup, line string) {
-		harness.MustRun(t, "sed", "-i", "$a"+line, g.nodes[0].File)
-		if err := harness.Signal(g.nodes[0].Process.PID, syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
 	}
 	ca := newCA()
 	a, same, other := start(ca, "one"), start(ca, "one"), start(newCA(), "two")
@@ -233,23 +226,25 @@ func TestPairWithTLS(t *testing.T) {
 	a.act(protocol.SiteLeave)
 	other.follow(a)
 	other.awaitError("source-ca")
-	reload(other, "source-ca "+ca)
+	other.reload("source-ca "+ca)
 	other.awaitError("source-password-file")
-	reload(other, "source-password-file "+a.login.SourcePasswordFile)
+	other.reload("source-password-file "+a.login.SourcePasswordFile)
 	other.awaitReady(protocol.SiteFollowing)
 	other.act(protocol.SiteAsk) // one direction is enough for a switch, but not for the way back
 	other.awaitReply("OK", "SET", "k", "moved")
 	a.awaitError("source-ca")
-	reload(a, "source-ca "+other.login.SourceCA+`\n`+"source-password-file "+other.login.SourcePasswordFile)
+	a.reload("source-ca "+other.login.SourceCA+`\n`+"source-password-file "+other.login.SourcePasswordFile)
 	a.awaitReply("moved", "GET", "k")
 }
 
 func TestPairLogsInAtAServer(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, strings.Fields("--repl-diskless-sync-delay 0 --rename-command PSYNC xsync --requirepass other --user copier on >secret +@all")...)
-	g := newBareGroup(t, 1, "source-user copier", "source-password-file "+passwordFile(t, "secret"), "source-psync-command xsync",
+	server := redistest.Start(t, strings.Fields("--repl-diskless-sync-delay 0 --requirepass other --user copier on >secret +@all")...)
+	g := newBareGroup(t, 1, "source-user copier", "source-password-file "+secretFile(t, "secret"), "source-psync-command xsync",
 		"source-tls no", "source-ca unused.pem").start()
 	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}})
+	g.awaitError("unknown command 'xsync'") // rename-command would not do: Redis then treats it as SYNC
+	g.reload("source-psync-command psync")
 	g.awaitReady(protocol.SiteFollowing)
 }
 
@@ -282,9 +277,9 @@ func TestPairFollowsRedisSentinel(t *testing.T) {
 	second := redistest.Start(t, "--replicaof", first.Host, first.Port)
 	harness.MustDo(t, first.Addr, "SET", "k", "1")
 	harness.AwaitKey(t, second.Addr, "k", "1")
-	config := passwordFile(t, fmt.Sprintf("requirepass watch\nsentinel monitor m %s %s 1\nsentinel down-after-milliseconds m 2000\n", first.Host, first.Port))
+	config := secretFile(t, fmt.Sprintf("requirepass watch\nsentinel monitor m %s %s 1\nsentinel down-after-milliseconds m 2000\n", first.Host, first.Port))
 	sentinel := harness.StartServer(t, exec.Command(redistest.Path(t), config, "--sentinel"))
-	g := newBareGroup(t, 1, "source-password-file "+passwordFile(t, "data\nwatch")).start()
+	g := newBareGroup(t, 1, "source-password-file "+secretFile(t, "data\nwatch")).start()
 	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{freeport.Addr(t), sentinel}, MasterName: "m"}})
 	g.awaitReady(protocol.SiteFollowing)
 	first.Kill()
