@@ -46,6 +46,8 @@ var walk = map[string]string{
 	"report --sentinel ADDR --output report.tar.gz":     "auth-user auth-pass",
 	"top -p PORT -i 100ms":                              "bytes json",
 	"remove h --sentinel ADDR":                          "",
+	"follow ADDR --sentinel ADDR":                       "auth-user auth-pass replace master-name stop proxy",
+	"promote --sentinel ADDR":                           "auth-user auth-pass force back no-way-back writers-stopped proxy",
 	"token create t --sentinel ADDR":                    "",
 	"token list --sentinel ADDR":                        "",
 	"token revoke t --sentinel ADDR":                    "",
