@@ -75,6 +75,7 @@ func runOnPair(cmd *cobra.Command, run func(context.Context, *sites.Pair, []stri
 			return err
 		}
 		defer p.Own.Close()
+		p.Survey = func() view.Group { return view.AskGroup(ctx, name, nil, sentinels) }
 		return run(ctx, p, args)
 	})
 	cmd.Flag("proxy").Hidden = true

@@ -26,12 +26,17 @@ func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *sourc
 	if err := checkRoles(own, info, s, replace); err != nil {
 		return err
 	}
+	// The source raises its feature level permanently before this group's gate is asked.
+	components, gated := p.Survey(), info.Int("holdfast_feature_level") < int64(protocol.Release030Level)
+	if u := components.Judge().Upgrade; gated && !s.name.IsServer() && u.State == "incomplete" {
+		return fmt.Errorf("finish the upgrade of this group first: %s", u.Reason)
+	}
 	if !repeated {
 		if err := checkData(ctx, p, info, s); err != nil {
 			return err
 		}
 	}
-	warnOfMachines(ctx, p, own.Nodes)
+	warnOfMachines(p, components.Nodes)
 	if s.name.IsServer() {
 		warnOfBacklog(p, s.info)
 	}
@@ -99,8 +104,7 @@ func checkRoom(source, own resp.Info, databases int) error {
 }
 
 // warnOfMachines names the nodes that lack a source-* setting which another has.
-func warnOfMachines(ctx context.Context, p *Pair, addrs []string) {
-	nodes := view.All(addrs, func(addr string) view.Node { return view.AskNode(ctx, addr) })
+func warnOfMachines(p *Pair, nodes []view.Node) {
 	for _, n := range nodes {
 		var lacks []string
 		for _, d := range conf.Directives(conf.Node) {

@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -22,6 +23,8 @@ type Pair struct {
 	Own  *Group
 	Node *conf.NodeConfig // of this machine, for its source-* settings
 	Out  io.Writer
+
+	Survey func() view.Group // asks all nodes and sentinels of the own group
 }
 
 // Dial connects to the other side as this machine's node would, and logs in.

@@ -71,7 +71,7 @@ func TestFollowChecksItsSource(t *testing.T) {
 		a, b, old := s.newMachine(1), s.newMachine(2), s.newMachine(9)
 		for m, flags := range map[*machine]string{a: "--source-password-file others", b: ""} {
 			m.run("echo NEW >password; printf 'OLD\nNEW\n' >others")
-			m.foreground(docpage.Commands("holdfast serve --peers 10.0.0.1,10.0.0.2 --password-file password " + flags))
+			m.foreground(docpage.Commands("holdfast serve --peers 10.0.0.1,10.0.0.2 --password-file password " + flags + "\n"))
 		}
 		old.startRedis(6379, "--requirepass OLD --repl-diskless-sync-delay 0 --databases 32 --notify-keyspace-events 'E$'")
 		old.startRedis(7000, "--cluster-enabled yes")
