@@ -90,7 +90,7 @@ func awaitCopy(ctx context.Context, p *Pair) error {
 	case err != nil:
 		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), err), continues)
 	case own.State == protocol.SiteStuck:
-		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s", own.Reason)
+		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s; holdfast follow --replace now makes a new one", own.Reason)
 	case own.State == protocol.SitePrimary || own.State == protocol.SiteFenced:
 		return fmt.Errorf("another command has made this group %s", own.State)
 	case !own.Contact.Connected:
@@ -129,7 +129,7 @@ func Stop(ctx context.Context, p *Pair) error {
 		p.say("Warning: the copy was not complete, so this group may have only a part of the data.")
 	}
 	if !own.Peer.IsServer() {
-		p.say("The other group waits for this one until holdfast follow --stop has run there too.")
+		p.say("Run holdfast follow --stop at the other group too, if you have not yet.")
 	}
 	return nil
 }

@@ -23,6 +23,8 @@ func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 		return err
 	case o.Back:
 		return promoteBack(ctx, p, own)
+	case !own.Peer.Exists() && own.Turn == 0: // success would tell a script to send the clients here
+		return errors.New("this group is not a standby: run holdfast follow first")
 	case !own.Peer.Exists():
 		p.say("This group is the primary already: it follows no source.")
 		return nil

@@ -34,7 +34,9 @@ func openSource(ctx context.Context, p *Pair, o FollowOptions) (*source, error) 
 	}
 	answers := view.All(addrs, func(addr string) answer { return probe(ctx, p, addr) })
 	i := slices.IndexFunc(answers, func(a answer) bool { return a.err == nil })
-	if i < 0 {
+	if i < 0 && view.IsRefusal(answers[0].err) {
+		return nil, fmt.Errorf("the source %s: %w", addrs[0], answers[0].err)
+	} else if i < 0 {
 		return nil, fmt.Errorf("cannot reach the source at %s: %w; name a group's machines (port 6379, not the endpoint), a master, or Redis Sentinels", addrs[0], answers[0].err)
 	}
 	s := new(source)

@@ -105,6 +105,7 @@ func TestFollowChecksItsSource(t *testing.T) {
 		} {
 			a.refuses("holdfast follow "+source, saying)
 		}
+		a.refuses("holdfast promote", "not a standby")
 		old.run(redis + "swapdb 0 20")
 		a.expect("OK", "set mine 1")
 		a.refuses("holdfast follow 10.0.0.9", "add --replace")
