@@ -50,7 +50,7 @@ func TestPairIsVisible(t *testing.T) {
 	says(b, 0, "", "health")
 	says(b, 1, "this group is a standby", "drill", "kill-master")
 	file := filepath.Join(t.TempDir(), "dump.rdb")
-	says(b, 0, "", "cli", "--rdb", file)
+	awaitOutput(b, 0, "", "cli", "-u", "redis://"+b.Master().Addr, "--rdb", file)
 	says(b, 1, "This group is a standby", "cli", "--restore", file)
 
 	says(b, 0, "", "promote")
