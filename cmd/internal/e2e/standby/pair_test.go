@@ -266,6 +266,7 @@ func TestPairKeepsTheWayBack(t *testing.T) {
 	g.awaitReady(protocol.SitePrimary)
 	master, replica := g.roles()
 	master.Kill()
+	harness.MustDo(t, harness.Local(g.sentinel.Port), "SENTINEL", "SET", "mymaster", "down-after-milliseconds", "2000")
 	testkit.Eventually(t, "the server follows the new master", func() bool { return upstream() == strconv.Itoa(replica.Port) })
 	g.await("the way back", func(r protocol.SiteReport) bool { return r.Contact.Connected && !r.Contact.Conflict })
 }
