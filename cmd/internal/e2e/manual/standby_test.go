@@ -52,8 +52,10 @@ func TestStandbyTakesOverFromALostSite(t *testing.T) {
 		if kept == nil {
 			t.Fatal("the command names no file with the one missing write")
 		}
-		s.machineIn(kept[2]).run("grep -q unsent " + kept[1])
 		a.expect("forced", "mget abc unsent")
+		d.run("scp -p " + s.machineIn(kept[2]).ip + ":" + strings.TrimPrefix(kept[1], "/var") + " lost.aof") // a machine's /var/lib is its lib
+		s.do(docpage.Section(t, "recovery.md", "Discarded writes").With(nodeDir+"/lost-6.aof", "lost.aof"))
+		a.await("holdfast cli mget abc unsent", "forced\n1\n")
 		if again := s.do(lost[1:]); strings.Contains(again, "Copying") {
 			t.Error("the repeated command has made another copy")
 		}
