@@ -1,0 +1,155 @@
+package standby
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hdt3213/rdb/parser"
+
+	"holdfast/backend/netio/testkit"
+)
+
+func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
+	betweenSites(t, func(t *testing.T, old, successor *site, line *wan) {
+		serveSites(old, successor, 3)
+		successor.follow(old)
+		atOld := startLedger(t, old)
+		atOld.awaitWrites(old)
+		successor.awaitStream(old)
+		line.cut()
+		atOld.awaitWrites(old)
+		successor.run("promote", "--force")
+		prefix := successor.journal()
+		atSuccessor := startLedger(t, successor)
+		atSuccessor.awaitWrites(successor)
+
+		// The old site crashes, and takes more writes before it hears of its successor.
+		old.each((*machine).kill)
+		old.each((*machine).start)
+		atOld.awaitWrites(old)
+		line.heal()
+		old.awaitState("fenced")
+		atOld.audit(old)
+		history := old.journal()
+		if len(prefix) >= len(history) || !slices.Equal(prefix, history[:len(prefix)]) {
+			t.Fatalf("the successor began with %q, which is not a proper prefix of %q", prefix, history)
+		}
+
+		old.refuses("--replace", "follow", successor.hosts(3))
+		said := old.follow(successor, "--replace")
+		file := regexp.MustCompile(`/\S+/lost-\S+\.aof`).FindString(said)
+		saved, err := os.ReadFile(file)
+		old.must(err)
+		rest := history[len(prefix):]
+		if got := regexp.MustCompile(`site-.:\d+`).FindAllString(string(saved), -1); !slices.Equal(got, rest) {
+			t.Errorf("%s has %q, want %q", file, got, rest)
+		}
+		atSuccessor.audit(successor)
+		old.awaitData(successor.digest())
+
+		before := successor.journal()
+		replay := successor.tool(t.Context(), "cli", "--pipe")
+		replay.Stdin = strings.NewReader(strings.SplitN(string(saved), "\n", 5)[4]) // as recovery.md says
+		if out, err := replay.CombinedOutput(); err != nil || !slices.Equal(successor.journal(), append(before, rest...)) {
+			t.Errorf("replaying %s does not add exactly the rest: %v\n%s", file, err, out)
+		}
+	})
+}
+
+func TestGroupThatRestartsEmptyDestroysNothing(t *testing.T) {
+	betweenSites(t, func(t *testing.T, source, standby *site, _ *wan) {
+		serveSites(source, standby, sized(1, 3))
+		survivesEmptySource(t, source, standby, "belongs to the group")
+	})
+}
+
+func TestRedisThatRestartsEmptyDestroysNothing(t *testing.T) {
+	betweenSites(t, func(t *testing.T, source, standby *site, _ *wan) {
+		source.addMachine(testkit.RequireProgram(t, "redis-server"), "--requirepass", source.password(), "--repl-diskless-sync-delay", "0", "--bind")
+		standby.serve(sized(1, 3), source)
+		standby.awaitWhole()
+		survivesEmptySource(t, source, standby, "stuck")
+	})
+}
+
+// survivesEmptySource empties the source. The standby's status must name the problem, and its copy stay usable.
+func survivesEmptySource(t *testing.T, source, standby *site, problem string) {
+	const keys = 1000
+	source.fill("key:", keys)
+	standby.follow(source)
+	copied := standby.digest()
+	source.each((*machine).kill)
+	source.each(func(m *machine) { source.must(os.RemoveAll(m.dir)) })
+	source.each((*machine).start)
+	source.awaitWhole()
+	source.do("SET", "key:1", "new")
+	standby.await("status names the problem", func() error {
+		if out, err := standby.try("status"); err == nil || !strings.Contains(out, problem) {
+			return fmt.Errorf("it says:\n%s", out)
+		}
+		return nil
+	})
+	standby.refuses("--replace", "follow", source.hosts(1))
+	standby.run("promote", "--force")
+	standby.awaitData(copied)
+	if n := standby.do("DBSIZE").Int; n != keys {
+		t.Errorf("the standby has %d keys, want %d", n, keys)
+	}
+	standby.do("SET", "key:1", "writable")
+}
+
+func TestKillsDuringTheCopyDestroyNothing(t *testing.T) {
+	betweenSites(t, func(t *testing.T, source, standby *site, line *wan) {
+		const ownKeys = 100
+		serveSites(source, standby, 3)
+		source.fill("key:", sized(60_000, 300_000))
+		standby.fill("own:", ownKeys)
+		own, l := standby.digest(), startLedger(t, source)
+
+		// The source's master dies while it sends the snapshot.
+		defer standby.begin("follow", source.hosts(3), "--replace")()
+		testkit.Eventually(t, "the copy begins", func() bool { return line.copies.Load() > 0 })
+		line.cutAfter(100 << 10)
+		testkit.Eventually(t, "a part of the snapshot arrives", line.isCut)
+		source.failOver()
+		standby.awaitData(own)
+		line.heal()
+
+		// The standby's master dies while it restores the keys.
+		master := standby.master()
+		testkit.Eventually(t, "the first keys are restored", func() bool {
+			v, _ := master.ask("DBSIZE")
+			return v.Int > ownKeys
+		})
+		master.kill()
+		t.Logf("the next master begins as %s with %d keys", standby.master().info()["holdfast_site_state"], standby.do("DBSIZE").Int)
+		master.start()
+
+		standby.awaitState("following")
+		l.audit(source)
+		standby.awaitData(source.digest())
+		if saved := standby.savedKeys(); saved["own"] != ownKeys || len(saved) != 1 {
+			t.Errorf("the saved keys are %v, want the standby's own %d", saved, ownKeys)
+		}
+	})
+}
+
+// savedKeys counts the keys that copies have replaced, by their prefix.
+func (s *site) savedKeys() map[string]int {
+	count := map[string]int{}
+	for _, name := range s.files("unused-data-*/*.rdb") {
+		file, err := os.Open(name)
+		s.must(err)
+		defer file.Close()
+		s.must(parser.NewDecoder(file).Parse(func(o parser.RedisObject) bool {
+			prefix, _, _ := strings.Cut(o.GetKey(), ":")
+			count[prefix]++
+			return true
+		}))
+	}
+	return count
+}
