@@ -68,7 +68,7 @@ func FindGroup(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (
 	return first(ctx, cfg, p.Addrs, reported, func(ctx context.Context, conn *client.Conn, addr string) (string, error) {
 		report, err := Ask(ctx, conn, protocol.SiteRequest{Action: protocol.SiteGet})
 		if err == nil && p.Group != "" && report.Group != p.Group {
-			err = fmt.Errorf("it belongs to the group %s instead of %s: run holdfast follow again at the standby", report.Group, p.Group)
+			err = fmt.Errorf("it belongs to the group %s instead of %s; if it has lost its data, holdfast promote --force keeps this side's; then run holdfast follow at the side that is to be the standby", report.Group, p.Group)
 		}
 		return addr, err
 	})
