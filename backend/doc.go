@@ -40,6 +40,7 @@
 //   - Persistence: internal/persist.
 //   - Replication: internal/rolechange, ackGate and internal/failovercmd.
 //   - Group membership: internal/identity, internal/join, internal/groupsetup and internal/features.
+//   - A pair of sites: internal/standby and internal/standbyfeed.
 //   - Self-monitoring: internal/health.
 //
 // Data commands are in internal/commands. Session and server commands are registered in a table of rows in

@@ -32,12 +32,12 @@ const bufferPool = "backend/netio/bufpool"
 // engineState lists the packages that a node's shared state consists of. None of them is a subsystem.
 var engineState = []string{
 	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency",
-	"backend/internal/repl", "backend/internal/role", "backend/internal/store", "backend/internal/unit", "conf",
+	"backend/internal/repl", "backend/internal/role", "backend/internal/store", "backend/internal/unit", "backend/protocol", "conf",
 }
 
 // subsystem returns what every subsystem of a node may import, and the given packages.
 func subsystem(more ...string) []string {
-	return slices.Concat(engineState, []string{"backend/internal/engine", "backend/protocol"}, more)
+	return slices.Concat(engineState, []string{"backend/internal/engine"}, more)
 }
 
 // directions lists the packages of this module that a package and its tests may import. The first
@@ -69,6 +69,10 @@ var directions = []struct {
 	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
 	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
 	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
+	{"backend/internal/site", []string{"backend/protocol"}},
+	{"backend/internal/standby", subsystem("backend/client", "backend/internal/groupsetup", "backend/internal/site", "backend/internal/sourcelink", "backend/peer", "backend/resp")},
+	{"backend/internal/sourcelink", subsystem("backend/acl", "backend/internal/governor", "backend/internal/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/site", "backend/internal/snapshot", "backend/internal/types", "backend/resp")},
+	{"backend/internal/standbyfeed", subsystem("backend/internal/aof", "backend/internal/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/site", "backend/internal/snapshot")},
 	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
@@ -80,7 +84,7 @@ var directions = []struct {
 	{"backend/internal/encryption", []string{"conf"}},
 	{"backend/internal/objectstore", []string{"conf"}},
 	{"backend/internal/member", []string{"conf"}},
-	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "conf"}},
+	{"backend/internal/info", []string{"backend/acl", "backend/internal/ackgate", "backend/internal/commands", "backend/internal/latency", "backend/internal/memory", "backend/internal/repl", "backend/internal/script", "backend/internal/snapshot", "backend/internal/store", "backend/internal/tracking", "backend/internal/types", "backend/netio/admin", "backend/protocol", "conf"}},
 	{"backend/internal/controlport", []string{"backend/netio", "backend/netio/admission", "backend/netio/resolver"}},
 	{"backend/internal/deadproxy", []string{"backend/netio/pace"}},
 	{"backend/internal/redact", []string{"backend/command", "conf"}},
