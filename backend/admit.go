@@ -40,6 +40,9 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 		}
 		n.makeRoomFor(s, x)
 		text := n.unavailable(c)
+		if text == notPrimaryText && c.Name == "publish" && len(args) == 3 && string(args[1]) == "__sentinel__:hello" {
+			text = n.impaired(c) // sentinels without a member list find each other on this channel
+		}
 		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.memory.Short && n.memory.StaysShort() {
 			text = governor.ShortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
 		}

@@ -56,7 +56,7 @@ func (s Site) summary(m *node) string {
 	progress := fmt.Sprintf("%.1f s behind", s.LagSeconds)
 	switch last, keys := m.Info.Int("holdfast_site_last_contact_time"), m.Info.Int("holdfast_site_copy_keys"); {
 	case s.is(protocol.SiteFenced):
-		return "former primary of " + s.Peer + ": fenced"
+		return "former primary, paired with " + s.Peer + ": fenced"
 	case !s.Connected && last == 0:
 		progress = "disconnected"
 	case !s.Connected:

@@ -48,6 +48,7 @@ func TestPairIsVisible(t *testing.T) {
 		awaitPage(b, path, words)
 	}
 	says(b, 0, "", "health")
+	harness.MustDo(t, b.Master().Addr, "PUBLISH", "__sentinel__:hello", "from a new sentinel")
 	says(b, 1, "this group is a standby", "drill", "kill-master")
 	file := filepath.Join(t.TempDir(), "dump.rdb")
 	awaitOutput(b, 0, "", "cli", "-u", "redis://"+b.Master().Addr, "--rdb", file)
