@@ -285,7 +285,7 @@ func (qc *queueConn) deliverSpecial(frame []byte) {
 	case frame[0] == '-' && nq.dedicated && nq.loop.cluster != nil && qc.takeDetour(frame):
 	case qc.resend != nil && nq.fifo.peek().extra != nil && nq.fifo.peek().extra.refused:
 		qc.refuseHead()
-	case frame[0] == '-' && !qc.native && (isRefusal(frame) || qc.isRecall(frame)) && qc.takeRefusal(frame):
+	case frame[0] == '-' && (!qc.native || qc.recalled) && (isRefusal(frame) || qc.isRecall(frame)) && qc.takeRefusal(frame):
 	case frame[0] == '*' && !qc.native && qc.refusesScriptInExec(frame) && qc.takeRefusal(frame):
 	case qc.holdBackReply(frame):
 	default:

@@ -9,10 +9,11 @@ import (
 
 // recallBlocked asks a replaced master to end the command that is blocked on the connection, so that it can
 // be sent to the new master. The old master may be demoted only many seconds later. If the proxy
-// just closed the connection, it could not tell whether the command had taken an element.
+// just closed the connection, it could not tell whether the command had taken an element. A Holdfast node
+// needs this only if a reload has left its group.
 func (qc *queueConn) recallBlocked() {
 	sh := qc.shard
-	if sh.term == 0 || sh.retired || qc.native || qc.clientID == 0 || !qc.nodeQueue.fifo.hasBlocking() {
+	if sh.term == 0 || sh.retired || qc.native && !sh.loop.engine.reload.otherData || qc.clientID == 0 || !qc.nodeQueue.fifo.hasBlocking() {
 		return
 	}
 	if sh.toRecall == nil {
@@ -41,9 +42,9 @@ func (sh *shard) sendRecalls() {
 	sh.toRecall = nil
 }
 
-// awaitsRecall reports whether a recalled command is likely to return, because the topology shows its node as up.
+// awaitsRecall reports whether a recalled command is likely to return, because its node has not failed.
 func (qc *queueConn) awaitsRecall() bool {
-	return qc.recalled && hasWorkingReplica(qc.shard.topology, qc.addr)
+	return qc.recalled && (qc.native || hasWorkingReplica(qc.shard.topology, qc.addr))
 }
 
 // isRecall reports whether a reply is the error that recallBlocked has caused.

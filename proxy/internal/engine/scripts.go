@@ -62,9 +62,9 @@ func (nq *nodeQueue) prepareScripts(cmd *command.Command, frame []byte) {
 }
 
 // hasAllScripts reports whether the connected node has received every script by replication. A Holdfast
-// master lacks the scripts of the Redis master that it has replaced.
+// master lacks the scripts of the Redis master that it has replaced, by a failover or by a reload.
 func (nq *nodeQueue) hasAllScripts() bool {
-	return nq.conn.native && !(nq.leadsToMaster() && nq.shard.hadPlainMaster)
+	return nq.conn.native && !(nq.leadsToMaster() && (nq.shard.hadPlainMaster || nq.loop.engine.reload.otherData))
 }
 
 // prepareHeldScripts inserts SCRIPT LOAD among the requests that have waited for nq's new connection.
