@@ -2,6 +2,8 @@ package manual
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 	"testing"
 
 	"holdfast/backend/netio/testkit"
@@ -40,6 +42,60 @@ func TestProxyInFrontOfRedis(t *testing.T) {
 	})
 }
 
+// One connection of an application counts while the data moves in, back out, and in again.
+func TestMoveWithoutStopping(t *testing.T) {
+	story(t, func(t *testing.T, s *site) {
+		s.startStore()
+		old := s.newMachine(9)
+		old.write("redis.conf", "requirepass OLD\nrepl-diskless-sync-delay 0\n")
+		old.startRedis(6379, "./redis.conf")
+		const cli = "REDISCLI_AUTH=OLD redis-cli "
+		old.run(cli + "-e set order:1 a")
+		a, b, _ := s.deploy()
+		steps, back := docpage.Procedure(t, "migration.md", "Move without stopping"), docpage.Procedure(t, "migration.md", "The way back")
+		said := s.do(steps[:3].With("optional = true", "optional = false"))
+		a.run(strings.Join(regexp.MustCompile(`(?m)^ +holdfast cli .*`).FindAllString(said, -1), "\n"))
+		a.refuses(steps[3].Text, "set tls-group-optional = true")
+		s.each("sed -i 's/optional = false/optional = true/' /etc/holdfast/holdfast.toml; systemctl reload holdfast")
+
+		old.await(cli+"-h 10.0.0.1 -p 6390 ping", "PONG")
+		_, counted := old.start(old.shell(t.Context(), cli+"-h 10.0.0.1 -p 6390 -r -1 -i 0.01 incr counter"))
+		counts := func() {
+			t.Helper()
+			before := len(counted.String())
+			testkit.Eventually(t, "the application continues", func() bool { return len(counted.String()) > before+20 })
+			lines := strings.Split(counted.String(), "\n")
+			for i, line := range lines[:len(lines)-1] {
+				if line != fmt.Sprint(i+1) {
+					t.Fatalf("reply %d is %q", i+1, line)
+				}
+			}
+		}
+		counts()
+		wants(t, s.do(steps[3:4]), "made the fence durable")
+		counts()
+		b.expect("a", "getset order:1 b")
+		a.await("holdfast status", "10.0.0.9:6379: connected", "whole: yes")
+
+		old.run(cli + "-e config set replica-read-only no")
+		wants(t, s.do(back), "cannot take over")
+		counts()
+		old.run(cli + "-e config set replica-read-only yes")
+		wants(t, s.do(back), "takes the writes now")
+		counts()
+		wants(t, old.run(cli+"-e getset order:1 c"), "b")
+
+		a.await("holdfast status", "following", "whole: yes")
+		s.do(steps[3:4])
+		counts()
+		s.do(steps[4:])
+		b.expect("c", "getset order:1 d")
+		old.refuses(cli+"-e set order:1 e", "READONLY")
+		old.run("! grep way-back redis.conf")
+		a.await("holdfast status && echo fine", "fine")
+	})
+}
+
 // The data of a Redis server moves to a new group. Later the group's proxies move on to a Redis Cluster.
 func TestFromRedisToCluster(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
@@ -54,7 +110,7 @@ func TestFromRedisToCluster(t *testing.T) {
 
 		a, b, _ := s.deploy()
 		wants(t, s.do(docpage.Procedure(t, "migration.md", "Check the server")), "can move to Holdfast")
-		move := docpage.Procedure(t, "migration.md", "Move to three machines")
+		move := docpage.Procedure(t, "migration.md", "Move a snapshot")
 		wants(t, s.do(move), "Restored 2 keys")
 		b.expect("OK", "set order:1 later")
 		a.refuses("set +e\n"+move.With("=OLD", "=WRONG")[0].Text, "WRONGPASS") // an operator's shell continues after a failure

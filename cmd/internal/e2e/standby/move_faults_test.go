@@ -1,0 +1,199 @@
+package standby
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A switch meets a fault before each request that changes the server, and is then repeated. At every such step both
+// sides are offered a write.
+func TestMoveMeetsFaults(t *testing.T) {
+	t.Parallel()
+	for _, fault := range sized([]string{"kill"}, []string{"kill", "second", "failover", "restart", "kill,failover", "kill,restart"}) {
+		t.Run(fault, func(t *testing.T) {
+			m := &steppedMove{move: startMove(t, "appendonly yes"), steps: make(chan chan bool)}
+			m.startRelay()
+			m.run("follow "+m.relay, 0, "is following")
+			for step, more := 1, true; more; step++ {
+				more = m.interrupt("promote", step, fault)
+				m.finish("promote", m.group.Proxy(), m.server.Addr)
+				more = m.interrupt("promote --back", step, fault) || more
+				m.finish("promote --back", m.server.Addr, m.group.Proxy())
+			}
+		})
+	}
+}
+
+// A deposed master has seen the server follow the group, and sends its REPLICAOF only after the switch.
+func TestMoveBackOutlivesALateMaster(t *testing.T) {
+	m := startMove(t, "")
+	m.run("follow "+m.server.Addr, 0, "is following")
+	m.run("promote", 0, "is the primary now")
+	m.awaitCopy(m.group.Proxy(), m.server.Addr)
+	late := m.send(m.server.Addr, "CLIENT", "SETNAME", "holdfast-way-back")
+	m.receive(late, "OK")
+	m.run("promote --back", 0, "takes the writes now")
+	host, port, _ := net.SplitHostPort(m.group.Master().Addr)
+	if _, err := late.Do(t.Context(), "REPLICAOF", host, port); err == nil {
+		t.Error("the promotion was undone")
+	}
+}
+
+// steppedMove reaches the server through a relay that can hold requests.
+type steppedMove struct {
+	*move
+	relay    string
+	stepping atomic.Bool
+	steps    chan chan bool // a request waits to hear whether it may pass
+	written  int
+}
+
+var changesServer = regexp.MustCompile(`\n(REPLICAOF|REWRITE|SET|EXEC)\r`)
+
+func (m *steppedMove) startRelay() {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.relay = listener.Addr().String()
+	var running sync.WaitGroup
+	m.t.Cleanup(func() { listener.Close(); m.server.Kill(); running.Wait() })
+	running.Go(func() {
+		for from, err := listener.Accept(); err == nil; from, err = listener.Accept() {
+			to, err := net.Dial("tcp", m.server.Addr)
+			if err != nil {
+				from.Close()
+				continue
+			}
+			running.Go(func() { io.Copy(from, to); from.Close() })
+			running.Go(func() { m.forward(from, to); to.Close() })
+		}
+	})
+}
+
+// forward also holds the request after an EXEC, when the server is promoted and the group does not know it.
+func (m *steppedMove) forward(from, to net.Conn) {
+	buf, isTool, previous := make([]byte, 4096), false, ""
+	for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
+		request := string(buf[:n])
+		isTool = isTool || strings.Contains(request, "NUMSUB")
+		if isTool && m.stepping.Load() && (changesServer.MatchString(request) || strings.Contains(previous, "EXEC")) {
+			pass := make(chan bool, 1)
+			if m.steps <- pass; !<-pass {
+				return
+			}
+		}
+		previous = request
+		io.WriteString(to, request)
+	}
+}
+
+// interrupt runs a command, and reports whether it came to the step with the fault.
+func (m *steppedMove) interrupt(command string, at int, fault string) bool {
+	cmd, said := exec.Command(harness.Program(), m.args(command)...), new(harness.SafeBuffer)
+	cmd.Stdout, cmd.Stderr = said, said
+	m.stepping.Store(true)
+	defer m.stepping.Store(false)
+	tool, err := child.Start(cmd)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	for step := 1; ; step++ {
+		select {
+		case <-tool.Done():
+			m.t.Logf("holdfast %s, with %s at step %d:\n%s", command, fault, at, said)
+			m.write()
+			return step > at
+		case pass := <-m.steps:
+			defer close(pass)
+			if m.write(); step == at {
+				m.stepping.Store(false)
+				m.inject(fault, command, tool)
+			}
+			pass <- tool.Running()
+		}
+	}
+}
+
+func (m *steppedMove) inject(faults, command string, tool *child.Process) {
+	for fault := range strings.SplitSeq(faults, ",") {
+		switch fault {
+		case "kill":
+			tool.Signal(syscall.SIGKILL)
+			<-tool.Done()
+		case "second":
+			harness.Execute(m.t, time.Minute, m.args(command)...)
+		case "failover":
+			epoch := m.group.Epoch()
+			m.group.Kill(m.group.Master())
+			m.group.AwaitEpochPast(epoch)
+		case "restart":
+			m.server.Restart(m.t)
+		}
+		m.write()
+	}
+}
+
+// write increments a counter at each side that lets it. A loss, or a second writable side, repeats a value.
+func (m *steppedMove) write() {
+	m.t.Helper()
+	writable := 0
+	for _, addr := range []string{m.server.Addr, m.group.Proxy()} {
+		got := m.do(addr, "INCR counter")
+		if strings.Contains(got, "READONLY") || strings.Contains(got, "LOADING") {
+			continue
+		}
+		m.written++
+		if writable++; writable > 1 || got != strconv.Itoa(m.written) {
+			m.t.Fatalf("write %d returned %s at %s; %d sides take writes", m.written, got, addr, writable)
+		}
+	}
+}
+
+// finish repeats a command until it succeeds. Only after a fault of a server may it have to follow the advice to copy again.
+func (m *steppedMove) finish(command, primary, standby string) {
+	m.t.Helper()
+	mayCopy := strings.Contains(m.t.Name(), "restart") || strings.Contains(m.t.Name(), "kill,failover")
+	harness.Await(m.t, time.Minute, "holdfast "+command+" succeeds", func() error {
+		stdout, stderr, status := harness.Execute(m.t, time.Minute, m.args(command)...)
+		m.t.Logf("repeated:\n%s%s", stdout, stderr)
+		m.write()
+		if status == 0 {
+			return nil
+		}
+		if mayCopy && (strings.Contains(stderr, "follow --replace") || strings.Contains(stderr, "stuck")) {
+			m.await(m.server.Addr, "REPLICAOF NO ONE", "OK")
+			m.copyAgain()
+		}
+		return fmt.Errorf("%s", stderr)
+	})
+	if strings.Contains(m.t.Name(), "restart") && primary == m.server.Addr {
+		m.copyAgain()
+	}
+	m.awaitCopy(primary, standby)
+	m.await(standby, "GET counter", strconv.Itoa(m.written))
+	m.await(m.server.Addr, "INFO persistence", "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0")
+	m.group.AwaitHealthy()
+}
+
+func (m *steppedMove) copyAgain() {
+	harness.Await(m.t, time.Minute, "the group follows", func() error {
+		if _, stderr, status := harness.Execute(m.t, time.Minute, m.args("follow --replace "+m.relay)...); status != 0 {
+			return fmt.Errorf("%s", stderr)
+		}
+		return nil
+	})
+}
