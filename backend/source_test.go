@@ -306,17 +306,17 @@ func TestCopyThatDoesNotFitReplacesNothing(t *testing.T) {
 	}
 }
 
-// While the copy is held up, the source writes much more than its output limit and the sockets hold.
+// While the copy of large keys is held up, the source writes much more than the sockets hold.
 func TestWritesDuringACopyAreSpooled(t *testing.T) {
 	t.Parallel()
 	source, all := redis(t, "--repl-diskless-sync-delay", "600"), found(t, 2, 1)
 	m := all[0]
-	source.must("SETRANGE large 20000000 v")
+	source.mustAll("SETRANGE long 2000000 v", "EXPIRE long 10000", "RPUSH large a "+strings.Repeat("x", 2<<20))
 	copyServer(all, source)
 	testkit.Eventually(t, "the copy begins", func() bool { return source.info("sync_full") == "1" })
 	m.must("CLIENT PAUSE 600000 WRITE")
 	source.must("CONFIG SET repl-diskless-sync-delay 0")
-	m.reportWhen("the snapshot has arrived", func(r protocol.SiteReport) bool { return r.Contact.Copy.Keys == 1 })
+	m.reportWhen("the snapshot has arrived", func(r protocol.SiteReport) bool { return r.Contact.Copy.Keys == 2 })
 	for range 40 {
 		source.mustAll("INCR n", "SET k "+strings.Repeat("x", 1<<20))
 	}
@@ -327,7 +327,7 @@ func TestWritesDuringACopyAreSpooled(t *testing.T) {
 	m.must("CLIENT UNPAUSE")
 	m.caughtUpWith(source)
 	source.must("INCR n")
-	sameReplies(t, append([]*process{source}, all...), "GET n", "DEBUG DIGEST")
+	sameReplies(t, append([]*process{source}, all...), "GET n", "PEXPIRETIME long", "DEBUG DIGEST")
 	if full, partial := source.info("sync_full"), source.info("sync_partial_ok"); full != "1" || partial != "0" {
 		t.Errorf("%s full and %s partial resyncs", full, partial)
 	}

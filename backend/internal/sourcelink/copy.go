@@ -18,6 +18,7 @@ import (
 
 const (
 	unitBytes = 64 << 10 // a unit of the copy ends after this many bytes of keys and values
+	largeKey  = 1 << 20  // bytes
 	// copiesOfKey counts the further copies of a value while it is restored: decoded, as a payload, and in the stream.
 	copiesOfKey = 3
 )
@@ -161,6 +162,14 @@ func (c *copier) add(k *rdb.Key) (err error) {
 	if k.Expires() {
 		expire = max(k.Expire, 1)
 	}
+	// The Go runtime cannot interrupt the copying of a growing buffer. A large one would keep the node from answering
+	// the sentinels, and the next master would fail at the same key.
+	if size := k.Memory(); size > largeKey {
+		if text, ok := k.Text(); ok {
+			return c.setLong(k, text, expire)
+		}
+		c.text = append(make([]byte, 0, len(c.text)+size+size/8), c.text...)
+	}
 	name := len(c.text)
 	c.text = append(c.text, k.Name...)
 	ttl := len(c.text)
@@ -179,6 +188,21 @@ func (c *copier) add(k *rdb.Key) (err error) {
 	return c.restore()
 }
 
+// setLong writes a long string directly from the decoded snapshot.
+func (c *copier) setLong(k *rdb.Key, text []byte, expire int64) error {
+	if err := c.Memory.Demand(2 * int64(len(text))); err != nil {
+		return err
+	}
+	c.progress.Restored++
+	return c.writeUnit(func() error {
+		err := c.Execute(&repl.Command{DB: k.DB, Args: [][]byte{[]byte("SET"), k.Name, text}})
+		if err == nil && expire != 0 {
+			err = c.Execute(&repl.Command{DB: k.DB, Args: [][]byte{[]byte("PEXPIREAT"), k.Name, strconv.AppendInt(nil, expire, 10)}})
+		}
+		return err
+	})
+}
+
 // restore executes the unit that add has collected.
 func (c *copier) restore() error {
 	if err := c.Memory.Demand(2 * int64(len(c.text))); err != nil {
@@ -192,7 +216,7 @@ func (c *copier) restore() error {
 		}
 		c.progress.Restored += int64(len(c.unit))
 		c.report()
-		if c.unit, c.text = c.unit[:0], c.text[:0]; cap(c.text) > 16*unitBytes {
+		if c.unit, c.text = c.unit[:0], c.text[:0]; cap(c.text) > largeKey {
 			c.unit, c.text = nil, nil
 		}
 		return nil
