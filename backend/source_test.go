@@ -395,3 +395,17 @@ func TestCopyIsPacedAndSurvivesAFailover(t *testing.T) {
 	}
 	sameReplies(t, []*process{source, m, r}, "DEBUG DIGEST")
 }
+
+// Before 7.0, Redis replicates relative times and scripts. All nodes of the standby must get the same result.
+func TestStandbyReplicatesEffectsOfOlderForms(t *testing.T) {
+	t.Parallel()
+	source := redis(t)
+	m, r := standbyOfServer(t, source)
+	for _, line := range []string{"SET a v EX 1000", "SETEX b 1000 v", "SET c v", "EXPIRE c 1000", "EVAL redis.call('SET','d',redis.call('TIME')[2]) 0"} {
+		source.must("DEBUG REPLICATE " + line)
+	}
+	if m.caughtUpWith(source); m.must("DBSIZE").Int != 4 {
+		t.Error("keys are missing")
+	}
+	sameReplies(t, []*process{m, r}, "PEXPIRETIME a", "PEXPIRETIME b", "PEXPIRETIME c", "GET d")
+}
