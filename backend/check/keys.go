@@ -56,8 +56,7 @@ func FunctionPayload(libraries ...string) string { return string(rdb.AppendFunct
 
 // addSetup adds the lasting parts of a group's setup. It leaves out a pause, deletions and the scripts of EVAL.
 func (e *Extras) addSetup(setup string) error {
-	_, text, _ := strings.Cut(setup, ":")
-	changes, err := groupsetup.Parse([]byte(text))
+	_, changes, err := groupsetup.Parse([]byte(setup))
 	for _, c := range changes {
 		switch pair := (conf.Pair{Name: c.Name, Value: c.Text}); {
 		case c.Kind == groupsetup.Loaded:

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,10 +25,14 @@ import (
 	"holdfast/conf"
 )
 
-// Options returns the TLS configuration, the user and the first password, for callers that dial by themselves.
-func Options(cfg *conf.NodeConfig) (client.Options, error) {
-	secure, passwords, err := credentials(cfg)
-	return client.Options{TLS: secure, User: cmp.Or(cfg.SourceUser, protocol.GroupUser), Password: cmp.Or(passwords...)}, err
+// CheckAddr returns an error unless a peer can have this address.
+func CheckAddr(addr string) error {
+	host, port, _ := net.SplitHostPort(addr)
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || n == 0 || !conf.IsHost(host) {
+		return fmt.Errorf("%.80q is not an address: expected HOST:PORT or [IPv6]:PORT", conf.HideURLPasswords(addr))
+	}
+	return nil
 }
 
 // Connect is like Dial, for requests and replies.

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
@@ -20,8 +22,8 @@ import (
 // balancer that the peer does not know of.
 const headStart = time.Second
 
-// ErrNoSites means that a server does not know HOLDFAST SITE.
-var ErrNoSites = errors.New("it does not run Holdfast 0.3.0 or later: upgrade all components of its group")
+// errNoSites replaces the reply of a server that does not know HOLDFAST SITE.
+const errNoSites = resp.Error("ERR the node does not run Holdfast 0.3.0 or later: upgrade all components of its group")
 
 // Ask sends HOLDFAST SITE. Only a group's serving master answers, and other nodes reply with NOTMASTER.
 func Ask(ctx context.Context, conn *client.Conn, r protocol.SiteRequest) (report protocol.SiteReport, err error) {
@@ -30,44 +32,50 @@ func Ask(ctx context.Context, conn *client.Conn, r protocol.SiteRequest) (report
 		return report, err
 	}
 	reply, err := conn.Do(ctx, "HOLDFAST", "SITE", string(text))
-	if err == nil {
-		err = json.Unmarshal([]byte(reply.Text), &report)
-	} else if strings.HasPrefix(reply.Text, "ERR unknown") {
-		err = ErrNoSites
+	if strings.HasPrefix(strings.ToLower(reply.Text), "err unknown") {
+		return report, errNoSites
 	}
+	if err != nil {
+		return report, err
+	}
+	err = json.Unmarshal([]byte(reply.Text), &report)
 	return report, err
 }
 
-// Find returns the address of a group's serving master, of the server that Redis Sentinel names, or of the one
-// server. While no Sentinel answers, it returns the server that they named last.
-func Find(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
+// ConnectMaster connects to a group's serving master, to the server that Redis Sentinel names, or to the one server.
+// While no Sentinel answers, it takes the server that they named last.
+func ConnectMaster(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (conn *client.Conn, addr string, err error) {
+	if addr, err = find(ctx, cfg, p); err == nil {
+		conn, err = Connect(ctx, cfg, addr)
+	}
+	return conn, addr, err
+}
+
+func find(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
 	switch {
 	case !p.IsServer():
-		return FindGroup(ctx, cfg, p)
+		return findGroup(ctx, cfg, p)
 	case p.MasterName == "":
-		return slices.Concat(p.Addrs, p.Nodes)[0], nil
+		return p.ServerAddr(), nil
 	}
 	addr, err := first(ctx, cfg, p.Addrs, nil, func(ctx context.Context, conn *client.Conn, _ string) (string, error) {
 		reply, err := conn.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", p.MasterName)
 		if words := reply.Strings(); len(words) == 2 {
 			return net.JoinHostPort(words[0], words[1]), nil
-		} else if err == nil {
-			err = fmt.Errorf("it monitors no master named %q", p.MasterName)
 		}
-		return "", err
+		return "", cmp.Or(err, fmt.Errorf("it monitors no master named %q", p.MasterName))
 	})
 	if err != nil && len(p.Nodes) > 0 {
-		return p.Nodes[0], nil
+		return p.ServerAddr(), nil
 	}
 	return addr, err
 }
 
-// FindGroup is Find for a Holdfast group, whose ID may be unknown yet.
-func FindGroup(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
+func findGroup(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
 	reported := slices.DeleteFunc(slices.Clone(p.Nodes), func(addr string) bool { return slices.Contains(p.Addrs, addr) })
 	return first(ctx, cfg, p.Addrs, reported, func(ctx context.Context, conn *client.Conn, addr string) (string, error) {
 		report, err := Ask(ctx, conn, protocol.SiteRequest{Action: protocol.SiteGet})
-		if err == nil && p.Group != "" && report.Group != p.Group {
+		if err == nil && report.Group != p.Group {
 			err = fmt.Errorf("it belongs to the group %s instead of %s; if it has lost its data, holdfast promote --force keeps this side's; then run holdfast follow at the side that is to be the standby", report.Group, p.Group)
 		}
 		return addr, err

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/client"
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/freeport"
@@ -90,9 +89,6 @@ func TestOwnPasswordGoesOnlyToTheOwnCA(t *testing.T) {
 			if err == nil {
 				conn.Close()
 			}
-			if conn, err := client.Dial(t.Context(), addr, must(Options(&c.cfg))); err == nil {
-				conn.Close()
-			}
 			if reached := ca == c.reaches; (err == nil) != reached || told.Load() != (reached && ca == own) {
 				t.Errorf("%s, at a server with the CA %q: error %v, password sent: %v", name, ca, err, told.Load())
 			}
@@ -116,11 +112,11 @@ func TestFind(t *testing.T) {
 		"Sentinel":             {MasterName: "m", Addrs: []string{silent, answering("*-1\r\n"), sentinel}, Nodes: []string{replica}},
 		"Sentinels have ended": {MasterName: "m", Addrs: []string{closed}, Nodes: []string{master}},
 	} {
-		if got, err := Find(t.Context(), new(conf.NodeConfig), p); got != master {
+		if got, err := find(t.Context(), new(conf.NodeConfig), p); got != master {
 			t.Errorf("%s: found %q, %v; want %s", name, got, err, master)
 		}
 	}
-	_, err := Find(t.Context(), new(conf.NodeConfig), protocol.SitePeer{Group: "g", Addrs: []string{stranger, replica}})
+	_, err := find(t.Context(), new(conf.NodeConfig), protocol.SitePeer{Group: "g", Addrs: []string{stranger, replica}})
 	if err == nil || !strings.Contains(err.Error(), stranger+": it belongs to the group h") {
 		t.Errorf("without a master: %v", err)
 	}

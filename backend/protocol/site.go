@@ -1,6 +1,15 @@
 package protocol
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// WayBackName is the CLIENT SETNAME of every connection that may send REPLICAOF to a server. holdfast promote closes
+// the others, so that a late REPLICAOF cannot undo its switch.
+const WayBackName = "holdfast-way-back"
 
 // SiteState says whether a group takes writes, or keeps a copy of an outside master's data.
 type SiteState string
@@ -21,6 +30,9 @@ func (s SiteState) String() string {
 	}
 	return string(s)
 }
+
+// IsStandby reports whether the peer of a group in this state is its source.
+func (s SiteState) IsStandby() bool { return s == SiteCopying || s == SiteFollowing || s == SiteStuck }
 
 // Site is a group's place in a pair of a primary and its standby. The group replicates it with its data. The zero
 // value is a primary without a standby.
@@ -58,6 +70,19 @@ func (p SitePeer) Exists() bool { return len(p.Addrs)+len(p.Nodes) > 0 }
 
 // IsServer reports whether the peer is a single server, which knows nothing of turns.
 func (p SitePeer) IsServer() bool { return p.Exists() && p.Group == "" }
+
+// ServerAddr returns the address of a peer that is a server. Behind Redis Sentinels, it is the one that they named last.
+func (p SitePeer) ServerAddr() string { return cmp.Or(slices.Concat(p.Nodes, p.Addrs)...) }
+
+// SameName reports whether p and q name the peer in the same way. Its reported Nodes may differ.
+func (p SitePeer) SameName(q SitePeer) bool {
+	return p.Group == q.Group && p.MasterName == q.MasterName && slices.Equal(p.Addrs, q.Addrs)
+}
+
+// String returns the peer's addresses as holdfast follow takes them.
+func (p SitePeer) String() string {
+	return cmp.Or(strings.Join(p.Addrs, ","), strings.Join(p.Nodes, ","))
+}
 
 // SitePromotion records a promotion. At Old and New, the two sides had the same data.
 type SitePromotion struct {
@@ -136,4 +161,7 @@ type SiteRequest struct {
 	Replace bool        `json:"replace,omitzero"`
 	Turn    uint64      `json:"turn,omitzero"`
 	Point   StreamPoint `json:"point,omitzero"`
+
+	// DryRun changes nothing. The reply is the refusal, or has the Site that the request would lead to.
+	DryRun bool `json:"dry_run,omitzero"`
 }

@@ -33,7 +33,8 @@ The flags for those are for this group, which is selected as for "holdfast statu
 		Args: func(cmd *cobra.Command, args []string) error {
 			if !stop {
 				return oneArgument("source")(cmd, args)
-			} else if len(args) > 0 || o.Replace || o.MasterName != "" {
+			}
+			if len(args) > 0 || o.Replace || o.MasterName != "" {
 				return seeHelp(cmd, errors.New("--stop takes no source, --replace or --master-name"))
 			}
 			return nil

@@ -31,9 +31,7 @@ const (
 func (s Site) is(state protocol.SiteState) bool { return s.State == state.String() }
 
 // isStandby reports whether the group is meant to refuse writes.
-func (s Site) isStandby() bool {
-	return s.is(protocol.SiteCopying) || s.is(protocol.SiteFollowing) || s.is(protocol.SiteStuck)
-}
+func (s Site) isStandby() bool { return protocol.SiteState(s.State).IsStandby() }
 
 // readSite returns what the master m reports about its pair, and the conditions that follow from it.
 func readSite(m *node) (Site, protocol.Conditions) {
@@ -54,7 +52,8 @@ func readSite(m *node) (Site, protocol.Conditions) {
 
 func (s Site) summary(m *node) string {
 	progress := fmt.Sprintf("%.1f s behind", s.LagSeconds)
-	switch last, keys := m.Info.Int("holdfast_site_last_contact_time"), m.Info.Int("holdfast_site_copy_keys"); {
+	last, keys := m.Info.Int("holdfast_site_last_contact_time"), m.Info.Int("holdfast_site_copy_keys")
+	switch {
 	case s.is(protocol.SiteFenced):
 		return "former primary, paired with " + s.Peer + ": fenced"
 	case !s.Connected && last == 0:
@@ -78,7 +77,8 @@ func (s Site) summary(m *node) string {
 func (s Site) trouble(m *node) (cs protocol.Conditions) {
 	const lags = "%s is %.0f s behind, and a forced promotion would lose those writes: check the network between the sites, and the standby's load"
 	failure := m.Info["holdfast_site_error"]
-	switch why, behind := cmp.Or(failure, "no stream flows"), s.LagSeconds > farBehind.Seconds(); {
+	why, behind := cmp.Or(failure, "no stream flows"), s.LagSeconds > farBehind.Seconds()
+	switch {
 	case m.Info["holdfast_site_conflict"] == "1":
 		cs.Problemf("two-primaries", "both this group and %s take writes: send all clients to one side, and run holdfast follow --replace at the other; if the other is a Redis that you no longer need, run holdfast follow --stop here", s.Peer)
 	case s.is(protocol.SiteFenced) && m.Info["holdfast_site_switching"] == "1":

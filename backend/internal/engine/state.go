@@ -102,3 +102,9 @@ func (s *State) NoteLatency(event string, took time.Duration) {
 		s.Latency.Add(event, s.Now, took)
 	}
 }
+
+// StreamEnd returns the point after the last record of the node's own stream. The engine lock is held.
+func (s *State) StreamEnd() protocol.StreamPoint {
+	p := s.Stream.ResumePoint()
+	return protocol.StreamPoint{ID: p.ID, Offset: p.Offset, DB: p.DB, Epoch: p.Epoch}
+}

@@ -1,6 +1,7 @@
 package groupsetup
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"iter"
@@ -48,8 +49,15 @@ func (c Change) AppendTo(b []byte) []byte {
 	return resp.AppendCommand(b, string(c.Kind), c.Name, c.Text)
 }
 
-// Parse reads what AppendTo has written.
-func Parse(b []byte) (all []Change, err error) {
+// Parse reads the content of an hf:setup record or of a snapshot's header: a group's ID, and its changes.
+func Parse(content []byte) (group string, changes []Change, err error) {
+	id, text, _ := bytes.Cut(content, []byte(":"))
+	changes, err = parseChanges(text)
+	return string(id), changes, err
+}
+
+// parseChanges reads what AppendTo has written.
+func parseChanges(b []byte) (all []Change, err error) {
 	var parser resp.Requests
 	for len(b) > 0 {
 		words, size, err := parser.Next(b)

@@ -18,7 +18,7 @@ func TestChangesTravel(t *testing.T) {
 	for _, c := range all {
 		b = c.AppendTo(b)
 	}
-	if got, err := Parse(b); err != nil || !slices.Equal(got, all) {
+	if got, err := parseChanges(b); err != nil || !slices.Equal(got, all) {
 		t.Errorf("%q, %v", got, err)
 	}
 	const want = "*3\r\n$7\r\nsetting\r\n$9\r\nmaxmemory\r\n$3\r\n100\r\n"
@@ -26,7 +26,7 @@ func TestChangesTravel(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	for _, bad := range []string{"x", want[:len(want)-3], "*1\r\n$5\r\nflush\r\n"} {
-		if got, err := Parse([]byte(bad)); err == nil {
+		if got, err := parseChanges([]byte(bad)); err == nil {
 			t.Errorf("%q is read as %q", bad, got)
 		}
 	}

@@ -19,7 +19,6 @@
 package groupsetup
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"strconv"
@@ -286,11 +285,10 @@ func (g *Setup) restoreLocal(dropped bool) {
 // apply applies serialized scripts, users and settings from the replication stream or a snapshot, if
 // they belong to this node's group. The engine lock is held.
 func (g *Setup) apply(content []byte) {
-	group, text, _ := bytes.Cut(content, []byte(":"))
-	if !g.Role.Managed || !g.Role.HasHad(string(group)) {
+	group, changes, err := Parse(content)
+	if !g.Role.Managed || !g.Role.HasHad(group) {
 		return
 	}
-	changes, err := Parse(text)
 	if err != nil {
 		g.Log.Error(err.Error())
 	}

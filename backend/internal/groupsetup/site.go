@@ -20,6 +20,9 @@ var (
 
 // SetSite changes and replicates engine.State.Site. The node must be the group's master.
 func (g *Setup) SetSite(next protocol.Site) {
+	if next.State != g.Site.State {
+		g.Log.Warn("The group is now "+next.State.String(), "was", g.Site.State.String(), "turn", next.Turn, "peer", next.Peer.String())
+	}
 	g.Site = next
 	g.addToUnit(g.siteChange())
 	g.SiteChanged()

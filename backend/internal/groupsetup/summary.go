@@ -1,8 +1,8 @@
 package groupsetup
 
 import (
-	"bytes"
 	"errors"
+	"slices"
 
 	"holdfast/backend/internal/script"
 )
@@ -27,9 +27,8 @@ func (s *Summary) Add(content []byte) ([]Change, error) {
 	if len(content) == 0 {
 		return nil, nil
 	}
-	group, text, _ := bytes.Cut(content, []byte(":"))
-	s.group = string(group)
-	changes, err := Parse(text)
+	group, changes, err := Parse(content)
+	s.group = group
 	for _, c := range changes {
 		err = errors.Join(err, s.add(c))
 	}
@@ -49,7 +48,7 @@ func (s *Summary) add(c Change) error {
 			return errors.New("cannot load a cached script: " + fail)
 		}
 	case Setting, User:
-		if c.Key != pauseKey && c.Key != siteKey && c.Key != followedKey {
+		if !slices.Contains([]Key{pauseKey, siteKey, followedKey, neededKey}, c.Key) {
 			s.values[c.Key] = &value{text: c.Text} // a deleted user stays, because a node's own files may define it
 		}
 	}

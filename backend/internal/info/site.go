@@ -21,7 +21,7 @@ func (s *Site) print(b *text) {
 	if c == nil {
 		return
 	}
-	b.field("holdfast_site_peer", oneLine(cmp.Or(strings.Join(s.Peer.Addrs, ","), strings.Join(s.Peer.Nodes, ","))))
+	b.field("holdfast_site_peer", oneLine(s.Peer.String()))
 	b.field("holdfast_site_turn", s.Turn)
 	b.flag("holdfast_site_switching", s.Pending != 0)
 	b.flag("holdfast_site_connected", c.Connected)

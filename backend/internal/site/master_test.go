@@ -140,7 +140,7 @@ func (w *world) decide(s *side, r protocol.SiteRequest) (protocol.Site, error) {
 	case protocol.SiteLeave:
 		return site.Leave(s.site())
 	case protocol.SiteAsk:
-		return site.Ask(s.site())
+		return site.Ask(s.report())
 	case protocol.SiteCancel:
 		return site.Cancel(s.site(), r.Turn), nil
 	case protocol.SiteForce:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"holdfast/backend/protocol"
 )
@@ -14,16 +13,16 @@ var errSwitching = errors.New("a planned switch is in progress: finish it with h
 // Admit makes a group the standby of a primary. It takes the place of a peer that is not connected. newPair is a
 // random ID.
 func Admit(own, standby protocol.SiteReport, newPair string) (protocol.Site, error) {
-	s, known := own.Site, IsPeer(own.Site, standby)
+	s := own.Site
 	switch {
 	case standby.Group == own.Group:
-		return s, errors.New("the source is this group, or a copy of its directories: name another group")
+		return s, errors.New("the source is this group, or a copy of its directories: run the command at the group that is to be the standby")
 	case s.State != protocol.SitePrimary:
-		return s, fmt.Errorf("the source is %s, and only a primary can have a standby", s.State)
-	case known:
+		return s, fmt.Errorf("the source is not a primary, but %s, and its own source or successor is %s", s.State, s.Peer)
+	case IsPeer(s, standby):
 		return s, nil
 	case own.Contact.Connected:
-		return s, fmt.Errorf("the source can have one standby, and has %s: run holdfast follow --stop at the source first", strings.Join(s.Peer.Nodes, ","))
+		return s, fmt.Errorf("the source can have one standby, and has %s: run holdfast follow --stop at the source first", s.Peer)
 	}
 	// The ID stays if it can, so that a lost primary that returns still finds a later turn. But a former standby must
 	// not bring a turn of its own, and a clone must not share one fence with its original.
@@ -44,11 +43,14 @@ func IsPeer(s protocol.Site, caller protocol.SiteReport) bool {
 func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (protocol.Site, error) {
 	s, source := own.Site, r.From.Site
 	complete := s.State == protocol.SiteFollowing || s.State == protocol.SiteStuck
+	samePeer := r.Peer.SameName(s.Peer) || r.Peer.Group != "" && r.Peer.Group == s.Peer.Group
 	next := protocol.Site{
 		State: protocol.SiteCopying, Peer: r.Peer, Pair: source.Pair, Turn: source.Turn, Promotion: source.Promotion,
 		Refused: max(nextTurn(s)-1, source.Refused),
 	}
 	switch {
+	case s.State == protocol.SitePrimary && own.Contact.Connected && !samePeer:
+		return s, fmt.Errorf("%s follows this group, and a standby cannot have a standby: run holdfast follow --stop first", s.Peer)
 	case complete && s.Pending != 0:
 		return s, errSwitching
 	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:

@@ -62,3 +62,15 @@ func TestReturningPrimaryFencesItselfAfterItWasReplaced(t *testing.T) {
 		t.Fatalf("it is %s: %q", lost.site().State, w.story)
 	}
 }
+
+func TestPrimaryWithAStandbyFollowsNoThirdSide(t *testing.T) {
+	peers := []protocol.SitePeer{{Group: "b", Nodes: []string{"B"}}, {Group: "c", Nodes: []string{"C"}}, {Addrs: []string{"D"}}, {Addrs: []string{"E"}}}
+	for i, standby := range peers {
+		own := protocol.SiteReport{Site: protocol.Site{Peer: standby}, Contact: protocol.SiteContact{Connected: true}}
+		for j, source := range peers {
+			if _, err := site.Follow(own, protocol.SiteRequest{Peer: source, Replace: true}, true); (err == nil) != (i == j) {
+				t.Errorf("with the standby %s, following %s: %v", standby, source, err)
+			}
+		}
+	}
+}

@@ -30,7 +30,7 @@ func Take(s protocol.Site, turn uint64, end protocol.StreamPoint, p protocol.Sit
 func Yield(s protocol.Site) (protocol.Site, error) {
 	switch {
 	case !s.Peer.IsServer():
-		return s, errors.New("no server follows this group as its way back; to switch to another group, run holdfast promote there")
+		return s, errSwitchEnded
 	case s.State != protocol.SitePrimary && s.State != protocol.SiteFenced:
 		return s, fmt.Errorf("this group is %s, so its source takes the writes already", s.State)
 	}

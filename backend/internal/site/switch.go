@@ -19,14 +19,21 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Ask begins a planned switch at a standby.
-func Ask(s protocol.Site) (protocol.Site, error) {
-	if s.State != protocol.SiteFollowing {
+// Ask begins a planned switch at a standby. An obstacle does not count if the source is a server: once fenced, that
+// refuses the link, and an interrupted switch must still be able to finish.
+func Ask(own protocol.SiteReport) (protocol.Site, error) {
+	s := own.Site
+	switch {
+	case s.State == protocol.SiteFenced && s.Peer.IsServer():
+		return s, errors.New("a switch to the server is unfinished: repeat holdfast promote --back")
+	case s.State != protocol.SiteFollowing:
 		return s, fmt.Errorf("this group is %s, and only one that is following can take over without a loss; see holdfast status", s.State)
+	case s.Pending != 0:
+		return s, nil
+	case own.Obstacle != "" && !s.Peer.IsServer():
+		return s, fmt.Errorf("a planned switch is not possible now: %s; see holdfast status", own.Obstacle)
 	}
-	if s.Pending == 0 {
-		s.Pending = nextTurn(s)
-	}
+	s.Pending = nextTurn(s)
 	return s, nil
 }
 

@@ -33,7 +33,8 @@ func (f follower) wanted() protocol.StreamPoint {
 func (f follower) Continue(_ repl.Master, id string) error {
 	return f.write(func() error {
 		p := f.wanted()
-		if p.ID = id; id != f.recorded.ID || f.rewound {
+		p.ID = id
+		if id != f.recorded.ID || f.rewound {
 			f.record(p)
 			f.lastWrite, f.rewound = p, false
 		}

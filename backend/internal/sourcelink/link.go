@@ -14,8 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -48,11 +46,8 @@ type Deps struct {
 	LocksOut func(change func(*acl.Users) error) error
 }
 
-// Source says how to reach the source. Its functions are called for each connection.
-type Source struct {
-	Dial  func(context.Context) (net.Conn, error) // connects to the source's current master, and logs in
-	PSYNC func() string                           // returns the source's name for PSYNC
-}
+// Dialer connects to the source's current master, and logs in.
+type Dialer func(context.Context) (net.Conn, error)
 
 var errOutdated = fmt.Errorf("this node's role or its group's state has changed: %w", repl.ErrAskAgain)
 
@@ -77,20 +72,20 @@ type Link struct {
 }
 
 // Start begins to follow the source of a group that is copying or following. The engine lock is held.
-func Start(deps Deps, source Source) *Link {
+func Start(deps Deps, dial Dialer) *Link {
 	l := &Link{Deps: deps, epoch: deps.Role.ActedEpoch, site: deps.Site, at: deps.Followed, lastWrite: deps.Followed}
-	l.contact.Copy.Kept = l.site.Kept
+	psync := func() string { return l.Config().SourcePSYNCCommand }
 	l.ctx, l.cancel = context.WithCancel(deps.Tasks.Context())
 	l.link = repl.StartLink(repl.LinkConfig{
-		Addr: strings.Join(l.site.Peer.Addrs, ","), Group: l.site.Peer.Group, RunID: l.RunID, Follower: follower{l},
-		Standby:  &repl.StandbyConfig{Group: l.Role.GroupID(), PSYNC: source.PSYNC, AcceptResync: follower{l}.acceptResync},
+		Addr: l.site.Peer.String(), Group: l.site.Peer.Group, RunID: l.RunID, Follower: follower{l},
+		Standby:  &repl.StandbyConfig{Group: l.Role.GroupID(), PSYNC: psync, AcceptResync: follower{l}.acceptResync},
 		Timeout:  func() time.Duration { return l.Config().ReplTimeout },
 		RetryMin: 20 * time.Millisecond, RetryMax: 500 * time.Millisecond, Memory: l.Memory.Demand, Log: l.Log.With("link", "source"),
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			if err := l.write(func() error { return nil }); err != nil { // do not cost the source a snapshot in vain
 				return nil, err
 			}
-			return source.Dial(ctx)
+			return dial(ctx)
 		},
 	})
 	return l
@@ -100,8 +95,7 @@ func Start(deps Deps, source Source) *Link {
 func (l *Link) Current() bool {
 	was, is := &l.site, &l.Site
 	leads := l.Unit.Leads && l.Role.Serving && l.Role.ActedEpoch == l.epoch && !l.Stopped
-	sameSource := is.Peer.Group == was.Peer.Group && is.Peer.MasterName == was.Peer.MasterName && slices.Equal(is.Peer.Addrs, was.Peer.Addrs)
-	return leads && sameSource && is.State == was.State && is.Turn == was.Turn && l.Followed == l.at
+	return leads && is.Peer.SameName(was.Peer) && is.State == was.State && is.Turn == was.Turn && l.Followed == l.at
 }
 
 // Stop ends the Link, and waits for its goroutines. The engine lock is not held.
@@ -160,7 +154,8 @@ func (l *Link) tryWrite(f func() error) error {
 func (l *Link) lags() bool {
 	end := l.Stream.Offset()
 	if log := l.AOF.Writer(); log != nil {
-		if log.Prompt(end); end > log.Pos()+maxUnwritten {
+		log.Prompt(end)
+		if end > log.Pos()+maxUnwritten {
 			return true
 		}
 	}

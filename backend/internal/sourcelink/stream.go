@@ -89,7 +89,8 @@ func (f follower) applyCommands(b *repl.Batch, commands []repl.Command) (err err
 			p.ID, err = "", fmt.Errorf("%w; a part of its transaction was applied, so only a new copy can continue", err)
 		}
 		f.record(p)
-		if f.lastWrite = p; err != nil {
+		f.lastWrite = p
+		if err != nil {
 			err = f.stick(err.Error())
 		}
 	})
@@ -124,17 +125,16 @@ func (f follower) applySetup(content []byte, p protocol.StreamPoint) error {
 	if err != nil {
 		return f.stick(err.Error())
 	}
-	next, own, now := f.Site, f.Stream.ResumePoint(), time.Now()
+	next, now := f.Site, time.Now()
 	for _, c := range changes {
 		if source, ok := groupsetup.SiteIn(c); ok {
-			next = site.Apply(next, f.Role.GroupID(), source, protocol.SitePromotion{
-				Old: p, New: protocol.StreamPoint{ID: own.ID, Offset: own.Offset, DB: own.DB, Epoch: own.Epoch}, Time: now, LastContact: now,
-			})
+			next = site.Apply(next, f.Role.GroupID(), source, protocol.SitePromotion{Old: p, New: f.StreamEnd(), Time: now, LastContact: now})
 		}
 	}
 	f.InUnit(func() {
 		f.record(p)
-		if f.lastWrite = p; next.State == protocol.SitePrimary {
+		f.lastWrite = p
+		if next.State == protocol.SitePrimary {
 			f.Setup.SetSite(next)
 			err = errOutdated
 		}
@@ -148,8 +148,7 @@ func (f follower) importSetup(content []byte) ([]groupsetup.Change, error) {
 	if f.site.Peer.IsServer() {
 		return nil, nil
 	}
-	_, text, _ := bytes.Cut(content, []byte(":"))
-	changes, err := groupsetup.Parse(text)
+	_, changes, err := groupsetup.Parse(content)
 	f.Setup.Import(changes, f.LocksOut)
 	return changes, err
 }

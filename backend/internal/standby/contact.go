@@ -24,15 +24,16 @@ type observation struct {
 }
 
 func (t *term) contact() (c protocol.SiteContact) {
-	switch feed, fed := t.Feeds.Standby(); {
+	switch {
 	case follows(t.Site) && t.link != nil:
 		t.observeLink()
 		c = t.link.Status()
 		c.Connected = c.Connected && (t.seen.err == "" || time.Since(t.seen.last) < silenceLimit) // a cut closes no connection
-	case isStandby(t.Site):
+	case t.Site.State.IsStandby(): // it has no link
 	case t.peer.IsServer():
 		c.Connected = t.seen.wayBack
 	default:
+		feed, fed := t.Feeds.Standby()
 		c.Connected = fed && (feed.State != repl.FeedOnline || feed.Lag < silenceLimit)
 	}
 	c.Last, c.Lag, c.LagBytes = t.seen.last, t.seen.lag.lag(time.Now()), t.seen.lag.bytes
@@ -91,9 +92,10 @@ func (t *term) meet(from protocol.SiteReport) {
 		t.seen.conflict = false
 		return
 	}
-	if now := time.Now(); !isStandby(t.Site) {
+	if !t.Site.State.IsStandby() {
+		now := time.Now()
 		t.seen.last = now
-		if isStandby(from.Site) {
+		if from.State.IsStandby() {
 			t.seen.lag = lagMeter{current: now.Add(-from.Contact.Lag), took: from.Contact.Lag, bytes: from.Contact.LagBytes}
 		}
 	}

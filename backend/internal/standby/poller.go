@@ -25,7 +25,8 @@ type poller struct {
 func (p *poller) run() {
 	defer p.disconnect()
 	for engine.Sleep(p.ctx, minPollPause) == nil {
-		wasConnected, err := p.conn != nil, p.poll()
+		wasConnected := p.conn != nil
+		err := p.poll()
 		if wasConnected && p.conn == nil { // the peer may have another master already
 			err = p.poll()
 		}
@@ -58,13 +59,12 @@ func (p *poller) poll() error {
 func (p *poller) connect() (err error) {
 	target := p.peer
 	p.locked(func() {
-		if target = p.Site.Peer; !asksSentinels(p.Site) && target.MasterName != "" && len(target.Nodes) > 0 {
-			target = protocol.SitePeer{Addrs: target.Nodes}
+		target = p.Site.Peer
+		if !asksSentinels(p.Site) && len(target.Nodes) > 0 {
+			target.MasterName = "" // keep to the server that they named last
 		}
 	})
-	if p.addr, err = peer.Find(p.ctx, p.Config(), target); err == nil {
-		p.conn, err = peer.Connect(p.ctx, p.Config(), p.addr)
-	}
+	p.conn, p.addr, err = peer.ConnectMaster(p.ctx, p.Config(), target)
 	return err
 }
 
@@ -103,7 +103,8 @@ func (p *poller) pollGroup(own protocol.SiteReport) error {
 	known := site.IsPeer(from.Site, own)
 	p.locked(func() {
 		p.meet(from)
-		if p.seen.stream, p.seen.addr = from.End.ID, ""; known {
+		p.seen.stream, p.seen.addr = from.End.ID, ""
+		if known {
 			p.found(from.Master)
 			p.noteSource(sample{asked, from.End.Offset})
 		}
@@ -131,12 +132,12 @@ func (p *poller) noteResult(err error) {
 		p.seen.stream, p.seen.wayBack = "", false
 		p.seen.conflict = p.seen.conflict && time.Since(p.seen.last) < silenceLimit
 	}
-	switch failed := p.seen.err != ""; {
-	case err != nil:
-		if p.seen.err = err.Error(); !failed {
+	if err != nil {
+		if p.seen.err == "" {
 			p.Log.Warn("No contact with the other site", "err", err)
 		}
-	case failed:
+		p.seen.err = err.Error()
+	} else if p.seen.err != "" {
 		p.seen.err = ""
 		p.Log.Info("In contact with the other site", "addr", p.addr)
 	}

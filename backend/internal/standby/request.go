@@ -5,16 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"holdfast/backend/internal/site"
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
-	"holdfast/conf"
 )
 
 // Limits of a request, parts of which the group stores and dials.
@@ -27,7 +25,8 @@ const (
 // end. An error begins with its code, which is ERR unless the request may succeed later or at another node.
 func (c *Coordinator) Answer(request []byte) ([]byte, error) {
 	r, err := parseRequest(request)
-	switch _, nodes := c.Addrs(); {
+	_, nodes := c.Addrs()
+	switch {
 	case err != nil:
 		return nil, fmt.Errorf("ERR invalid request: %w", err)
 	case !c.Role.Managed:
@@ -37,12 +36,17 @@ func (c *Coordinator) Answer(request []byte) ([]byte, error) {
 	case len(nodes) == 0:
 		return nil, errors.New("TRYAGAIN the sentinels have not named the group's nodes yet")
 	}
-	if r.Action == protocol.SiteMeet && c.term != nil {
+	if r.Action == protocol.SiteMeet && !r.DryRun && c.term != nil {
 		c.term.meetCaller(r.From)
 	}
 	next, err := c.decide(r)
 	if err != nil {
 		return nil, fmt.Errorf("ERR %w", err)
+	}
+	if r.DryRun {
+		report := c.report()
+		report.Site = next
+		return json.Marshal(report)
 	}
 	if next.Peer.Exists() && !c.Site.Peer.Exists() {
 		if err := c.Allow(); err != nil {
@@ -67,11 +71,7 @@ func (c *Coordinator) decide(r protocol.SiteRequest) (protocol.Site, error) {
 	case protocol.SiteLeave:
 		return site.Leave(own.Site)
 	case protocol.SiteAsk:
-		// A fenced server refuses the link, and the interrupted switch must still be able to finish.
-		if own.State == protocol.SiteFollowing && own.Pending == 0 && own.Obstacle != "" && !own.Peer.IsServer() {
-			return own.Site, errors.New("a planned switch is not possible now: " + own.Obstacle + "; see holdfast status")
-		}
-		return site.Ask(own.Site)
+		return site.Ask(own)
 	case protocol.SiteCancel:
 		return site.Cancel(own.Site, r.Turn), nil
 	case protocol.SiteForce:
@@ -113,9 +113,8 @@ func checkAddrs(addrs []string) error {
 		return fmt.Errorf("it has more than %d addresses", maxAddrs)
 	}
 	for _, addr := range addrs {
-		host, port, _ := net.SplitHostPort(addr)
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || !conf.IsHost(host) {
-			return fmt.Errorf("%.80q is not host:port", conf.HideURLPasswords(addr))
+		if err := peer.CheckAddr(addr); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -11,19 +11,15 @@ import (
 	"holdfast/backend/resp"
 )
 
-// wayBackName names the connection that may send REPLICAOF. holdfast promote --back closes it as it promotes the
-// server, so that a late REPLICAOF cannot make the new primary a replica again.
-const wayBackName = "holdfast-way-back"
-
 // asksSentinels reports whether Redis Sentinel chooses the server. From a switch on, the server stays the same.
 func asksSentinels(s protocol.Site) bool {
-	return s.Peer.MasterName != "" && isStandby(s) && s.Pending == 0
+	return s.Peer.MasterName != "" && s.State.IsStandby() && s.Pending == 0
 }
 
 func (p *poller) pollServer(own protocol.SiteReport) error {
 	var unnamed error
 	if own.State == protocol.SitePrimary {
-		_, unnamed = p.conn.Do(p.ctx, "CLIENT", "SETNAME", wayBackName)
+		_, unnamed = p.conn.Do(p.ctx, "CLIENT", "SETNAME", protocol.WayBackName)
 	}
 	asked := time.Now()
 	reply, err := p.conn.Do(p.ctx, "INFO", "replication")
@@ -59,9 +55,12 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 	offset := uint64(info.Int("master_repl_offset"))
 	p.seen.wayBack = info["master_link_status"] == "up" && info["master_replid"] == own.End.ID
 	p.seen.conflict = own.State == protocol.SitePrimary && info["role"] == "master"
-	if isStandby(own.Site) {
+	if own.State.IsStandby() {
 		p.noteSource(sample{asked, offset})
-	} else if p.seen.last = time.Now(); p.seen.wayBack {
+		return
+	}
+	p.seen.last = time.Now()
+	if p.seen.wayBack {
 		p.seen.lag.add(sample{asked, own.End.Offset})
 		p.seen.lag.reach(offset, time.Now())
 	}

@@ -11,7 +11,6 @@ package standby
 
 import (
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ type Deps struct {
 	Confirmed func() uint64                     // the offset up to which the master may reveal its stream
 	Allow     func() error                      // the gate of release 0.3.0
 	HasData   func() bool
-	StartLink func(sourcelink.Source) *sourcelink.Link
+	StartLink func(sourcelink.Dialer) *sourcelink.Link
 }
 
 // Coordinator is a node's part in its group's pair.
@@ -54,7 +53,7 @@ func (c *Coordinator) Refresh() {
 	}
 	c.informed = c.leads() || c.Role.Kind == role.Replica
 	paired := c.leads() && c.Site.Peer.Exists()
-	if c.term != nil && (!paired || !samePeer(c.term.peer, c.Site.Peer)) {
+	if c.term != nil && (!paired || !c.term.peer.SameName(c.Site.Peer)) {
 		c.term.end()
 		c.term = nil
 	}
@@ -69,10 +68,6 @@ func (c *Coordinator) leads() bool {
 	return c.Role.Managed && c.Role.Serving && !c.Stopped && !c.Tasks.Canceled()
 }
 
-func samePeer(a, b protocol.SitePeer) bool {
-	return a.Group == b.Group && a.MasterName == b.MasterName && slices.Equal(a.Addrs, b.Addrs)
-}
-
 // Contact returns what the node observes of the peer. It is zero except at the serving master.
 func (c *Coordinator) Contact() protocol.SiteContact {
 	if c.term == nil {
@@ -83,11 +78,7 @@ func (c *Coordinator) Contact() protocol.SiteContact {
 
 // report describes the group. By rule 1, the caller must wait until End is confirmed.
 func (c *Coordinator) report() protocol.SiteReport {
-	end := c.Stream.ResumePoint()
-	r := protocol.SiteReport{
-		Site: c.Site, Group: c.Role.Group, Followed: c.Followed, Contact: c.Contact(),
-		End: protocol.StreamPoint{ID: end.ID, Offset: end.Offset, DB: end.DB, Epoch: end.Epoch},
-	}
+	r := protocol.SiteReport{Site: c.Site, Group: c.Role.Group, End: c.StreamEnd(), Followed: c.Followed, Contact: c.Contact()}
 	r.Master, r.Nodes = c.Addrs()
 	switch {
 	case c.Confirm.AloneVersion() != 0 && len(r.Nodes) > 1:
@@ -105,9 +96,6 @@ func (c *Coordinator) change(next protocol.Site) {
 	if reflect.DeepEqual(next, c.Site) {
 		return
 	}
-	if next.State != c.Site.State {
-		c.Log.Warn("The group is now "+next.State.String(), "was", c.Site.State.String(), "turn", next.Turn, "peer", slices.Concat(next.Peer.Addrs, next.Peer.Nodes))
-	}
 	c.Unit.Begin()
 	if c.Site.State == protocol.SiteFenced && next.State == protocol.SiteFollowing {
 		c.Setup.SetFollowed(next.Promotion.New)
@@ -120,6 +108,3 @@ func (c *Coordinator) change(next protocol.Site) {
 func follows(s protocol.Site) bool {
 	return s.State == protocol.SiteCopying || s.State == protocol.SiteFollowing
 }
-
-// isStandby reports whether the peer of a group in this state is its source.
-func isStandby(s protocol.Site) bool { return follows(s) || s.State == protocol.SiteStuck }

@@ -85,7 +85,7 @@ func (t *term) supervise() {
 			if t.link != nil && !t.link.Current() {
 				outdated, t.link = t.link, nil
 			} else if t.link == nil && follows(t.Site) && t.seen.addr != "" {
-				t.link = t.StartLink(sourcelink.Source{Dial: t.dialSource, PSYNC: func() string { return t.Config().SourcePSYNCCommand }})
+				t.link = t.StartLink(t.dialSource)
 			}
 		})
 		if outdated != nil {
@@ -100,7 +100,7 @@ func (t *term) supervise() {
 }
 
 func (t *term) expireAsk() {
-	if isStandby(t.Site) && t.Site.Pending != 0 && time.Since(t.askedAt) > askTimeout {
+	if t.Site.State.IsStandby() && t.Site.Pending != 0 && time.Since(t.askedAt) > askTimeout {
 		t.Log.Warn("Canceling the planned switch, because the source has not handed over in time", "timeout", askTimeout)
 		t.change(site.Cancel(t.Site, t.Site.Pending))
 	}
@@ -109,7 +109,8 @@ func (t *term) expireAsk() {
 // dialSource connects the link to the master that the poller has found. The engine lock is not held.
 func (t *term) dialSource(ctx context.Context) (net.Conn, error) {
 	var addr string
-	if t.locked(func() { addr = t.seen.addr }); addr == "" {
+	t.locked(func() { addr = t.seen.addr })
+	if addr == "" {
 		return nil, errors.New("the source's master is not known")
 	}
 	conn, err := peer.Dial(ctx, t.Config(), addr)

@@ -1,7 +1,6 @@
 package standbyfeed
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -118,10 +117,10 @@ func takesFromSource(u *aof.Unit) bool {
 		if !ok || string(c.Args[0]) != "PING" {
 			continue
 		}
-		_, text, _ := bytes.Cut(content, []byte(":"))
-		changes, _ := groupsetup.Parse(text) // the node has applied them, and logged any error
+		_, changes, _ := groupsetup.Parse(content) // the node has applied them, and logged any error
 		for _, change := range changes {
-			if s, _ := groupsetup.SiteIn(change); s.State == protocol.SiteFollowing || s.State == protocol.SiteCopying && s.Replacing {
+			s, _ := groupsetup.SiteIn(change)
+			if s.State == protocol.SiteFollowing || s.State == protocol.SiteCopying && s.Replacing {
 				return true
 			}
 		}

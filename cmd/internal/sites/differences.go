@@ -29,7 +29,9 @@ func sayDifferences(ctx context.Context, p *Pair, s *source, cli []string) {
 		ours, err := p.Own.Do(ctx, query...)
 		if err = cmp.Or(sourceErr, err); err != nil {
 			p.say("\nThe %s could not be compared: %v", subject, err)
-		} else if all := differ(theirs, ours); len(all) > 0 {
+			return
+		}
+		if all := differ(theirs, ours); len(all) > 0 {
 			p.say("\nThese %s differ. To copy them, run on a machine of this group:", subject)
 			for _, d := range all {
 				p.say("  %s", d.line(cli))

@@ -35,35 +35,36 @@ func Follow(ctx context.Context, p *Pair, o FollowOptions) error {
 	// A repeated command must not replace the copy that the first one has made.
 	underway := own.State == protocol.SiteCopying || own.State == protocol.SiteFollowing && own.Followed.ID != ""
 	repeated := underway && s.isPeerOf(own)
-	if err := checkFollow(ctx, p, own, s, o.Replace, repeated); err != nil {
+	r := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: s.name, Replace: o.Replace && !repeated}
+	if err := checkFollow(ctx, p, own, s, r, repeated); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
-	if err := begin(ctx, p, own, s, o.Replace && !repeated); err != nil {
+	if own, err = introduce(ctx, p, own, s, r); err != nil {
 		return err
+	}
+	if former := s.report.Peer; former.Exists() && former.Group != own.Group {
+		p.say("This group takes the place of the source's standby %s, which was not connected.", former)
+	}
+	if own.State == protocol.SiteCopying {
+		p.say("Copying %s. The copy continues if you interrupt this command.", restore.Count(s.info.KeyCount(), "key"))
 	}
 	if err := awaitCopy(ctx, p); err != nil {
 		return err
 	}
-	p.say("This group is following %s. It serves reads, and holdfast promote moves the writes here.", nameOf(s.name))
+	p.say("This group is following %s. It serves reads, and holdfast promote moves the writes here.", s.name)
 	sayDifferences(ctx, p, s, o.CLI)
 	return nil
 }
 
-// begin tells both sides of each other.
-func begin(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, replace bool) (err error) {
-	r := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: s.name, Replace: replace}
+// introduce tells both sides of each other, and returns the group's reply to the request follow.
+func introduce(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, follow protocol.SiteRequest) (_ protocol.SiteReport, err error) {
 	if !s.name.IsServer() {
-		if r.From, err = s.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAdmit, From: own}); err != nil {
-			return fmt.Errorf("the source does not admit this group: %w", err)
-		}
-		if former := s.report.Peer; former.Exists() && former.Group != own.Group {
-			p.say("This group takes the place of the source's standby %s, which was not connected.", nameOf(former))
+		follow.From, err = s.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAdmit, From: own, DryRun: follow.DryRun})
+		if err != nil {
+			return own, fmt.Errorf("%s does not admit this group: %w", s.name, err)
 		}
 	}
-	if own, err = p.Own.Send(ctx, r); own.State == protocol.SiteCopying {
-		p.say("Copying %s. The copy continues if you interrupt this command.", restore.Count(s.info.KeyCount(), "key"))
-	}
-	return err
+	return p.Own.Send(ctx, follow)
 }
 
 // awaitCopy shows the progress until the group follows. It gives up after an error has outlasted a failover.
@@ -71,8 +72,8 @@ func awaitCopy(ctx context.Context, p *Pair) error {
 	var shown, kept string
 	shownAt, wellAt := time.Now(), time.Now()
 	own, err := p.Own.Await(ctx, func(r protocol.SiteReport) bool {
-		if text := cmp.Or(r.Kept, r.Contact.Copy.Kept, kept); text != kept {
-			kept = text
+		if r.Kept != "" && r.Kept != kept {
+			kept = r.Kept
 			p.say("Before the copy: %s.", kept)
 		}
 		if text := progress(r.Contact); text != shown && time.Since(shownAt) >= progressInterval {
@@ -91,7 +92,7 @@ func awaitCopy(ctx context.Context, p *Pair) error {
 		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), err), continues)
 	case own.State == protocol.SiteStuck:
 		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s; holdfast follow --replace now makes a new one", own.Reason)
-	case own.State == protocol.SitePrimary || own.State == protocol.SiteFenced:
+	case !own.State.IsStandby():
 		return fmt.Errorf("another command has made this group %s", own.State)
 	case !own.Contact.Connected:
 		return fmt.Errorf("the master %s cannot follow: %s; %s", own.Master, own.Contact.Error, continues)
@@ -124,7 +125,7 @@ func Stop(ctx context.Context, p *Pair) error {
 	if _, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave}); err != nil {
 		return err
 	}
-	p.say("This group takes writes independently of %s.", nameOf(own.Peer))
+	p.say("This group takes writes independently of %s.", own.Peer)
 	if own.State == protocol.SiteCopying {
 		p.say("Warning: the copy was not complete, so this group may have only a part of the data.")
 	}

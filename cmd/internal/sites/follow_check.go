@@ -17,17 +17,24 @@ import (
 )
 
 // checkFollow returns why the group cannot follow s, and warns of what may stop it later. It only reads.
-func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, replace, repeated bool) error {
+func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *source, follow protocol.SiteRequest, repeated bool) error {
 	v, err := p.Own.Do(ctx, "INFO")
 	if err != nil {
 		return err
 	}
 	info := resp.ParseInfo(v.Text)
-	if err := checkRoles(own, info, s, replace); err != nil {
+	p.say("The source has %s, and this group has %d.", restore.Count(s.info.KeyCount(), "key"), info.KeyCount())
+	follow.DryRun = true
+	next, err := introduce(ctx, p, own, s, follow)
+	if err != nil {
 		return err
 	}
+	if next.State == protocol.SiteFollowing && !s.isPeerOf(own) { // the master would learn that only by becoming stuck
+		return errors.New("this server cannot continue the group's copy: add --replace, which first saves that in a file")
+	}
 	// The source raises its feature level permanently before this group's gate is asked.
-	components, gated := p.Survey(), info.Int("holdfast_feature_level") < int64(protocol.Release030Level)
+	components := p.Survey()
+	gated := info.Int("holdfast_feature_level") < int64(protocol.Release030Level)
 	if u := components.Judge().Upgrade; gated && !s.name.IsServer() && u.State == "incomplete" {
 		return fmt.Errorf("finish the upgrade of this group first: %s", u.Reason)
 	}
@@ -43,26 +50,6 @@ func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *sourc
 	return nil
 }
 
-// checkRoles also anticipates the refusals of the group's master, which would come after the source has changed.
-func checkRoles(own protocol.SiteReport, info resp.Info, s *source, replace bool) error {
-	complete := own.State == protocol.SiteFollowing || own.State == protocol.SiteStuck
-	continues := own.State == protocol.SiteCopying || complete && own.Followed.ID != "" && s.isPeerOf(own)
-	switch keys := info.KeyCount(); {
-	case s.name.Group == own.Group:
-		return errors.New("the source is this group, or a copy of its directories: run the command at the group that is to be the standby")
-	case s.report.State != protocol.SitePrimary:
-		return fmt.Errorf("the source is not a primary, but %s, and its own source or successor is %s", s.report.State, nameOf(s.report.Peer))
-	case own.State == protocol.SitePrimary && own.Contact.Connected && !s.isPeerOf(own):
-		return fmt.Errorf("%s follows this group, and a standby cannot have a standby: run holdfast follow --stop first", nameOf(own.Peer))
-	case complete && own.Pending != 0:
-		return errors.New("a planned switch is in progress: finish it with holdfast promote")
-	case !replace && !continues && (complete || keys+info.Int("number_of_libraries") > 0):
-		return fmt.Errorf("a copy of the source's %s would replace this group's data (%s): add --replace, which first saves it in a file",
-			restore.Count(s.info.KeyCount(), "key"), restore.Count(keys, "key"))
-	}
-	return nil
-}
-
 // checkData checks that the group can hold the source's data. What a server does not let it check is only printed.
 func checkData(ctx context.Context, p *Pair, own resp.Info, s *source) error {
 	if s.name.IsServer() {
@@ -72,7 +59,8 @@ func checkData(ctx context.Context, p *Pair, own resp.Info, s *source) error {
 			return fmt.Errorf("cannot check the source: %w", err)
 		}
 		report := servercheck.Assess(facts)
-		if report.Print(p.Out); len(report.Obstacles) > 0 {
+		report.Print(p.Out)
+		if len(report.Obstacles) > 0 {
 			return errors.New("remove what is in the way, and repeat the command")
 		}
 	}
@@ -92,7 +80,8 @@ func checkRoom(source, own resp.Info, databases int) error {
 		}
 	}
 	const tooLarge = "the source's data takes %s, and this group's %s is %s: raise it"
-	switch size, maxMemory, limit := source.Int("used_memory_dataset"), own.Int("maxmemory"), own.Int("holdfast_memory_limit"); {
+	size, maxMemory, limit := source.Int("used_memory_dataset"), own.Int("maxmemory"), own.Int("holdfast_memory_limit")
+	switch {
 	case needed > databases:
 		return fmt.Errorf("the source has keys in database %d: set databases to at least %d on every machine, and restart it", needed-1, needed)
 	case maxMemory > 0 && size > maxMemory && maxMemory != source.Int("maxmemory"): // a source may exceed its own
@@ -125,7 +114,8 @@ func warnOfMachines(p *Pair, nodes []view.Node) {
 func warnOfBacklog(p *Pair, server resp.Info) {
 	const seconds, leastMB = 30, 32
 	kbps, _ := strconv.ParseFloat(server["instantaneous_input_kbps"], 64)
-	if size, neededMB := server.Int("repl_backlog_size"), max(int64(kbps)*seconds>>10, leastMB); size < neededMB<<20 {
+	size, neededMB := server.Int("repl_backlog_size"), max(int64(kbps)*seconds>>10, leastMB)
+	if size < neededMB<<20 {
 		p.say("Warning: the source's backlog of %s may not outlast a failover, after which this group would need a new copy. At the source and its replicas, run: CONFIG SET repl-backlog-size %dmb",
 			restore.Bytes(size), 2*neededMB)
 	}

@@ -12,6 +12,10 @@ import (
 
 // force promotes the group without its source. Repeated, it prints the same report.
 func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
+	if own.State == protocol.SitePrimary && own.Contact.Connected {
+		p.say("This group is the primary already, and its standby follows it.")
+		return nil
+	}
 	if own.State != protocol.SitePrimary {
 		if err := checkForce(ctx, p, own); err != nil {
 			return err
@@ -19,9 +23,6 @@ func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
 		if own, err = p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteForce}); err != nil {
 			return err
 		}
-	} else if own.Contact.Connected {
-		p.say("This group is the primary already, and its standby follows it.")
-		return nil
 	}
 	if own.Promotion.Forced {
 		sayForced(p, own)
@@ -40,7 +41,7 @@ func checkForce(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 	switch other, err := askPeer(ctx, p, own); {
 	case err != nil || other.State != protocol.SitePrimary:
 	case !ready:
-		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", nameOf(own.Peer))
+		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", own.Peer)
 	case other.Obstacle == "":
 		return errors.New("the source runs, and a planned switch loses nothing: leave out --force")
 	}
@@ -55,7 +56,7 @@ func sayForced(p *Pair, own protocol.SiteReport) {
 	if last := forced.LastContact; !last.IsZero() {
 		contact = fmt.Sprintf("%s, %v before the promotion", last.Format(time.RFC3339), forced.Time.Sub(last).Round(time.Second))
 	}
-	p.say("This group is the primary, by force. It lacks any writes that %s took after this position:", nameOf(own.Peer))
+	p.say("This group is the primary, by force. It lacks any writes that %s took after this position:", own.Peer)
 	p.say("  last position: %s\n  last contact:  %s", position, contact)
 	if own.Peer.IsServer() {
 		p.say("Warning: both sides may be writable, and nothing fences the server. Keep the clients away from it, and run holdfast follow --stop here once it is shut down.")

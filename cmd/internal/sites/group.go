@@ -2,13 +2,13 @@ package sites
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
@@ -54,29 +54,31 @@ func (g *Group) Close() {
 
 // Do sends a command to the master. It repeats the command during a failover, so that must be harmless.
 func (g *Group) Do(ctx context.Context, args ...string) (resp.Value, error) {
+	return atMaster(ctx, g, func() (resp.Value, error) { return g.conn.Do(ctx, args...) })
+}
+
+// atMaster connects g and calls request, until a master takes or refuses it.
+func atMaster[T any](ctx context.Context, g *Group, request func() (T, error)) (reply T, _ error) {
 	var cause error
 	for began := time.Now(); ; {
-		v, err := g.try(ctx, args)
+		var err error
+		if g.conn == nil {
+			g.conn, err = g.dialMaster(ctx)
+		}
+		if err == nil {
+			reply, err = request()
+		}
 		if err == nil || isFinal(err) {
-			return v, err
+			return reply, err
 		}
 		g.Close()
 		if cause == nil || ctx.Err() == nil { // an attempt that was cut short says less
 			cause = err
 		}
 		if time.Since(began) > failoverTime || !poll.Sleep(ctx, 5*pollPause) {
-			return v, fmt.Errorf("the request failed: %w", cause)
+			return reply, fmt.Errorf("the request failed: %w", cause)
 		}
 	}
-}
-
-func (g *Group) try(ctx context.Context, args []string) (_ resp.Value, err error) {
-	if g.conn == nil {
-		if g.conn, err = g.dialMaster(ctx); err != nil {
-			return resp.Value{}, err
-		}
-	}
-	return g.conn.Do(ctx, args...)
 }
 
 // isFinal reports whether err is a refusal that another master would give too.
@@ -86,16 +88,10 @@ func isFinal(err error) bool {
 }
 
 // Send sends a request, and returns the confirmed state after it. After an error, the request may have taken effect.
-func (g *Group) Send(ctx context.Context, r protocol.SiteRequest) (report protocol.SiteReport, _ error) {
-	text, _ := json.Marshal(r) // it has only plain fields
-	v, err := g.Do(ctx, "HOLDFAST", "SITE", string(text))
-	switch reason, refused := strings.CutPrefix(v.Text, "ERR "); {
-	case err == nil:
-		err = json.Unmarshal([]byte(v.Text), &report)
-	case refused && strings.HasPrefix(strings.ToLower(reason), "unknown "):
-		err = fmt.Errorf("the master %s cannot have or be a standby: upgrade its group to Holdfast 0.3.0", g.conn.Addr())
-	case refused:
-		err = errors.New(reason)
+func (g *Group) Send(ctx context.Context, r protocol.SiteRequest) (protocol.SiteReport, error) {
+	report, err := atMaster(ctx, g, func() (protocol.SiteReport, error) { return peer.Ask(ctx, g.conn, r) })
+	if isFinal(err) && !view.IsRefusal(err) {
+		err = errors.New(strings.TrimPrefix(err.Error(), "ERR "))
 	}
 	return report, err
 }
@@ -112,7 +108,8 @@ func (g *Group) Await(ctx context.Context, done func(protocol.SiteReport) bool) 
 		if err != nil {
 			return last, err
 		}
-		if last = report; done(report) {
+		last = report
+		if done(report) {
 			return last, nil
 		}
 		if !poll.Sleep(ctx, pollPause) {

@@ -40,7 +40,7 @@ func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 		if own, err = switchGroups(ctx, p, own, o); err != nil {
 			return err
 		}
-		p.say("This group is the primary now, and has every write of %s. Send the clients here.", nameOf(own.Peer))
+		p.say("This group is the primary now, and has every write of %s. Send the clients here.", own.Peer)
 	}
 	if !o.NoWayBack {
 		awaitWayBack(ctx, p)
@@ -50,11 +50,9 @@ func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 
 // switchGroups asks for a switch. The two masters then finish or cancel it, with or without this command.
 func switchGroups(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) (_ protocol.SiteReport, err error) {
-	if own.State != protocol.SiteFollowing {
-		return own, fmt.Errorf("this group is %s, and only one that is following can take over without a loss; see holdfast status", own.State)
-	}
 	var refusal error
-	if own.Pending == 0 {
+	asked := own.State == protocol.SiteFollowing && own.Pending != 0
+	if !asked {
 		if err := awaitReady(ctx, p, own, o); err != nil {
 			return own, fmt.Errorf("%w; nothing was changed", err)
 		}
@@ -62,7 +60,8 @@ func switchGroups(ctx context.Context, p *Pair, own protocol.SiteReport, o Promo
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*failoverTime)
 	defer cancel()
-	switch own, err = p.Own.Await(ctx, func(r protocol.SiteReport) bool { return r.Pending == 0 }); {
+	own, err = p.Own.Await(ctx, func(r protocol.SiteReport) bool { return r.Pending == 0 })
+	switch {
 	case err != nil:
 		return own, fmt.Errorf("the outcome of the switch is not known (%w): repeat the command", cmp.Or(context.Cause(ctx), err))
 	case own.State != protocol.SitePrimary:
@@ -83,11 +82,10 @@ func awaitReady(ctx context.Context, p *Pair, own protocol.SiteReport, o Promote
 		if err != nil {
 			return fmt.Errorf("cannot ask the source: %w; if it is lost, holdfast promote --force lets this group take writes", err)
 		}
-		switch now, err := p.Own.Report(ctx); {
-		case err != nil:
+		if err := checkAsk(ctx, p.Own); err != nil {
 			return err
-		case now.Obstacle != "":
-			return fmt.Errorf("this group cannot take over now: %s", now.Obstacle)
+		}
+		switch {
 		case source.Obstacle != "":
 			return fmt.Errorf("the source cannot hand over now: %s", source.Obstacle)
 		case source.Contact.Error != "" && !o.NoWayBack:
@@ -95,6 +93,12 @@ func awaitReady(ctx context.Context, p *Pair, own protocol.SiteReport, o Promote
 		}
 		return nil
 	})
+}
+
+// checkAsk returns why the group's master would refuse a planned switch.
+func checkAsk(ctx context.Context, g *Group) error {
+	_, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAsk, DryRun: true})
+	return err
 }
 
 // askPeer returns the report of the other side, if that answers soon. A server counts as a primary if it is a master.

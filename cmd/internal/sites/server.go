@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"holdfast/backend/client"
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -18,7 +19,7 @@ const (
 	// nowhere is the master of a fenced server. As its replica, the server refuses writes and keeps its data.
 	nowhere = "127.0.0.1:0"
 	// wayBack names the connections that may change the server's role, and its user at the group.
-	wayBack = "holdfast-way-back"
+	wayBack = protocol.WayBackName
 )
 
 // server is the Redis or Valkey server at the other side of a pair. A command opens one connection to it, and never
@@ -31,9 +32,9 @@ type server struct {
 }
 
 // openServer connects to the peer, and checks that no Sentinel can change its role.
-func openServer(ctx context.Context, p *Pair, peer protocol.SitePeer) (*server, error) {
-	addr := slices.Concat(peer.Nodes, peer.Addrs)[0]
-	conn, err := p.Dial(ctx, addr)
+func openServer(ctx context.Context, p *Pair, name protocol.SitePeer) (*server, error) {
+	addr := name.ServerAddr()
+	conn, err := peer.Connect(ctx, p.Node, addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the server %s: %w; if it is lost, holdfast promote --force lets this group take writes", addr, err)
 	}
@@ -88,9 +89,7 @@ func (s *server) obeys(group protocol.SiteReport) bool {
 	return s.isFenced() || slices.Contains(group.Nodes, s.master())
 }
 
-func (s *server) master() string {
-	return net.JoinHostPort(s.info["master_host"], s.info["master_port"])
-}
+func (s *server) master() string { return masterOf(s.info) }
 
 func (s *server) end() protocol.StreamPoint {
 	return protocol.StreamPoint{ID: s.info["master_replid"], Offset: uint64(s.info.Int("master_repl_offset"))}

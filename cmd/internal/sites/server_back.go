@@ -60,7 +60,8 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 		return cancelYield(ctx, g, s, fenced.Pending)
 	}
 	// A server that became a master by a restart may have older data of the same history, but has lost its login.
-	if _, attached, _ := formerUser(ctx, s); !s.isMaster() || !attached || s.info["master_replid2"] != fenced.End.ID {
+	_, attached, _ := formerUser(ctx, s)
+	if !s.isMaster() || !attached || s.info["master_replid2"] != fenced.End.ID {
 		return fenced, fmt.Errorf("%[1]s may have taken writes, and one side has restarted or failed over during the switch: keep the server's data with holdfast follow --replace %[1]s, or stop it and keep this group's with holdfast promote --force", s.addr)
 	}
 	return resume(ctx, g, s, fenced.Pending)

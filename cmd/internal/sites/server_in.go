@@ -48,11 +48,10 @@ func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o 
 }
 
 func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteReport, o PromoteOptions) error {
+	if err := checkAsk(ctx, p.Own); err != nil {
+		return err
+	}
 	switch {
-	case own.State == protocol.SiteFenced:
-		return errors.New("a switch to the server is unfinished: repeat holdfast promote --back")
-	case own.State != protocol.SiteFollowing:
-		return fmt.Errorf("this group is %s, and only one that is following can take over without a loss; see holdfast status", own.State)
 	case s.isFenced() && (own.Followed.ID != s.end().ID || own.Followed.Offset > s.end().Offset):
 		return fmt.Errorf("%s is fenced, but has restarted, so this group may lack its last writes: either run holdfast promote --force, or run REPLICAOF NO ONE and CONFIG REWRITE there, and holdfast follow --replace here", s.addr)
 	case s.isFenced(): // by an interrupted command

@@ -26,7 +26,8 @@ func checkCanFollow(ctx context.Context, g *Group, s *server, master string) err
 // checkFormats returns why a server could not load the snapshot of a keyspace. Valkey calls itself Redis 7.2.
 func checkFormats(server, keyspace resp.Info) error {
 	var major, minor int
-	if fmt.Sscanf(server["redis_version"], "%d.%d", &major, &minor); major < 7 {
+	fmt.Sscanf(server["redis_version"], "%d.%d", &major, &minor)
+	if major < 7 {
 		return errors.New("only Redis 7.0 or later reads the group's snapshots: upgrade the server")
 	}
 	for db := range keyspace {

@@ -1,15 +1,14 @@
 // Package sites implements `holdfast follow` and `holdfast promote`.
 //
-// The groups keep all state, and their masters make all decisions that safety depends on. The commands check what
-// they can beforehand, send HOLDFAST SITE, and report what happens. So each may be interrupted and repeated.
+// The groups keep all state, and their masters make all decisions that safety depends on. The commands learn of a
+// refusal beforehand by a dry run, check what no master can see, send HOLDFAST SITE, and report what happens. So each
+// may be interrupted and repeated.
 package sites
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"holdfast/backend/client"
 	"holdfast/backend/peer"
@@ -27,19 +26,11 @@ type Pair struct {
 	Survey func() view.Group // asks all nodes and sentinels of the own group
 }
 
-// Dial connects to the other side as this machine's node would, and logs in.
-func (p *Pair) Dial(ctx context.Context, addr string) (*client.Conn, error) {
-	return peer.Connect(ctx, p.Node, addr)
-}
-
 // other returns the other side. Its master is found as this machine's node would find it.
 func (p *Pair) other(name protocol.SitePeer) *Group {
 	return &Group{dialMaster: func(ctx context.Context) (*client.Conn, error) {
-		addr, err := peer.Find(ctx, p.Node, name)
-		if err != nil {
-			return nil, err
-		}
-		return p.Dial(ctx, addr)
+		conn, _, err := peer.ConnectMaster(ctx, p.Node, name)
+		return conn, err
 	}}
 }
 
@@ -52,8 +43,3 @@ type PromoteOptions struct {
 }
 
 func (p *Pair) say(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
-
-// nameOf returns a peer's addresses as `holdfast follow` takes them.
-func nameOf(p protocol.SitePeer) string {
-	return cmp.Or(strings.Join(p.Addrs, ","), strings.Join(p.Nodes, ","))
-}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"holdfast/backend/peer"
@@ -36,7 +35,8 @@ func openSource(ctx context.Context, p *Pair, o FollowOptions) (*source, error) 
 	i := slices.IndexFunc(answers, func(a answer) bool { return a.err == nil })
 	if i < 0 && view.IsRefusal(answers[0].err) {
 		return nil, fmt.Errorf("the source %s: %w", addrs[0], answers[0].err)
-	} else if i < 0 {
+	}
+	if i < 0 {
 		return nil, fmt.Errorf("cannot reach the source at %s: %w; name a group's machines (port 6379, not the endpoint), a master, or Redis Sentinels", addrs[0], answers[0].err)
 	}
 	s := new(source)
@@ -65,10 +65,10 @@ func parseSource(o FollowOptions) ([]string, error) {
 		if err != nil {
 			host, port = strings.Trim(addr, "[]"), usual
 		}
-		if _, err := strconv.ParseUint(port, 10, 16); err != nil || !conf.IsHost(host) {
-			return nil, fmt.Errorf("%q is not an address: expected HOST, HOST:PORT or [IPv6]:PORT", addr)
-		}
 		addrs[i] = net.JoinHostPort(host, port)
+		if err := peer.CheckAddr(addrs[i]); err != nil {
+			return nil, err
+		}
 	}
 	return addrs, nil
 }
@@ -80,7 +80,7 @@ type answer struct {
 }
 
 func probe(ctx context.Context, p *Pair, addr string) answer {
-	conn, err := p.Dial(ctx, addr)
+	conn, err := peer.Connect(ctx, p.Node, addr)
 	if err != nil {
 		return answer{err: err}
 	}
@@ -136,15 +136,15 @@ func masterOf(replica resp.Info) string {
 
 // read connects to the master, and asks it about itself. Unlike later requests, it does not wait for a failover.
 func (s *source) read(ctx context.Context, p *Pair) error {
-	addr, err := peer.Find(ctx, p.Node, s.name)
-	if err == nil {
-		s.conn, err = p.Dial(ctx, addr)
+	conn, addr, err := peer.ConnectMaster(ctx, p.Node, s.name)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		s.info, err = view.InfoOf(ctx, s.conn, "INFO")
+	s.conn = conn
+	if s.info, err = view.InfoOf(ctx, conn, "INFO"); err != nil {
+		return err
 	}
 	switch {
-	case err != nil:
 	case !s.name.IsServer():
 		s.report, err = s.Report(ctx)
 		s.name.Nodes = s.report.Nodes
@@ -164,7 +164,7 @@ func (s *source) isPeerOf(own protocol.SiteReport) bool {
 	case !s.name.IsServer() || !own.Peer.IsServer():
 		return own.Peer.Exists() && s.name.Group == own.Peer.Group
 	case id == "" || own.State == protocol.SiteCopying:
-		return nameOf(s.name) == nameOf(own.Peer) && s.name.MasterName == own.Peer.MasterName
+		return s.name.SameName(own.Peer)
 	default:
 		return id == s.info["master_replid"] || id == s.info["master_replid2"]
 	}

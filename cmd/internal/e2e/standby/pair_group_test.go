@@ -2,12 +2,14 @@ package standby
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/peer"
@@ -69,13 +71,24 @@ func (g *bareGroup) reload(line string) {
 	}
 }
 
+// connectMaster connects to the node that answers HOLDFAST SITE.
+func (g *bareGroup) connectMaster() (_ *client.Conn, failures error) {
+	for _, addr := range g.addrs {
+		conn, err := peer.Connect(g.t.Context(), &g.login, addr)
+		if err == nil {
+			if _, err = peer.Ask(g.t.Context(), conn, protocol.SiteRequest{Action: protocol.SiteGet}); err == nil {
+				return conn, nil
+			}
+			conn.Close()
+		}
+		failures = errors.Join(failures, err)
+	}
+	return nil, failures
+}
+
 // do sends a command to the current master.
 func (g *bareGroup) do(args ...string) (string, error) {
-	addr, err := peer.FindGroup(g.t.Context(), &g.login, protocol.SitePeer{Addrs: g.addrs})
-	if err != nil {
-		return "", err
-	}
-	conn, err := peer.Connect(g.t.Context(), &g.login, addr)
+	conn, err := g.connectMaster()
 	if err != nil {
 		return "", err
 	}

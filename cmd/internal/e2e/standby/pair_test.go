@@ -168,6 +168,10 @@ func TestPairRefusesBadRequests(t *testing.T) {
 	} {
 		g.awaitReply("ERR invalid request", "HOLDFAST", "SITE", request)
 	}
+	dryRun := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{addr}}, DryRun: true}
+	if r := g.send(dryRun); r.State != protocol.SiteCopying {
+		t.Errorf("a dry run of follow leads to %+v", r.Site)
+	}
 	if r := g.act(protocol.SiteMeet); r.Peer.Exists() || r.State != protocol.SitePrimary {
 		t.Errorf("the group has become %+v", r.Site)
 	}
@@ -226,14 +230,14 @@ func TestPairWithTLS(t *testing.T) {
 	a.act(protocol.SiteLeave)
 	other.follow(a)
 	other.awaitError("source-ca")
-	other.reload("source-ca "+ca)
+	other.reload("source-ca " + ca)
 	other.awaitError("source-password-file")
-	other.reload("source-password-file "+a.login.SourcePasswordFile)
+	other.reload("source-password-file " + a.login.SourcePasswordFile)
 	other.awaitReady(protocol.SiteFollowing)
 	other.act(protocol.SiteAsk) // one direction is enough for a switch, but not for the way back
 	other.awaitReply("OK", "SET", "k", "moved")
 	a.awaitError("source-ca")
-	a.reload("source-ca "+other.login.SourceCA+`\n`+"source-password-file "+other.login.SourcePasswordFile)
+	a.reload("source-ca " + other.login.SourceCA + `\n` + "source-password-file " + other.login.SourcePasswordFile)
 	a.awaitReply("moved", "GET", "k")
 }
 
