@@ -298,7 +298,7 @@ func TestCopyThatDoesNotFitReplacesNothing(t *testing.T) {
 				t.Error("the group's data is gone")
 			}
 			source.mustAll("SELECT 0", "FLUSHALL", "SET k v")
-			if c := m.caughtUpWith(source).Contact; c.Error != "" || c.Copy.Restored != 1 || !strings.Contains(c.Copy.Kept, "1 key") {
+			if c := m.caughtUpWith(source); c.Contact.Error != "" || c.Contact.Copy.Restored != 1 || !strings.Contains(c.Kept, "1 key") {
 				t.Errorf("after the next attempt: %+v", c)
 			}
 			equal(t, source, all[1])
@@ -390,7 +390,7 @@ func TestCopyIsPacedAndSurvivesAFailover(t *testing.T) {
 	m.group("", "SEAL g 2")
 	release()
 	takesOver(t, r, 2, m)
-	if c := r.caughtUpWith(source).Contact.Copy; c.Restored != keys || c.Kept != "" {
+	if c := r.caughtUpWith(source); c.Contact.Copy.Restored != keys || c.Kept != "" {
 		t.Errorf("the second copy reports %+v", c)
 	}
 	sameReplies(t, []*process{source, m, r}, "DEBUG DIGEST")

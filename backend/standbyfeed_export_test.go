@@ -23,4 +23,9 @@ func (n *Node) ShareStandbyProgress() {
 }
 
 // KeepReplaced does what a copy does before it flushes.
-func (n *Node) KeepReplaced(ctx context.Context) (string, error) { return n.replaced.Keep(ctx) }
+func (n *Node) KeepReplaced(ctx context.Context) (string, error) {
+	err := n.replaced.Keep(ctx)
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	return n.Site.Kept, err
+}

@@ -126,10 +126,9 @@ type SiteContact struct {
 
 // SiteCopy is the progress of a standby's copy.
 type SiteCopy struct {
-	Received int64  `json:"received,omitzero"` // bytes of the source's snapshot
-	Keys     int64  `json:"keys,omitzero"`     // keys in it; 0 until it is verified
-	Restored int64  `json:"restored,omitzero"`
-	Kept     string `json:"kept,omitzero"` // says which file has the writes or keys that the copy replaces, and how many
+	Received int64 `json:"received,omitzero"` // bytes of the source's snapshot
+	Keys     int64 `json:"keys,omitzero"`     // keys in it; 0 until it is verified
+	Restored int64 `json:"restored,omitzero"`
 }
 
 // SiteAction is what a SiteRequest asks for.

@@ -119,5 +119,5 @@ func (t *term) dropChain() {
 	}
 	t.chain = nil
 	t.retain(0)
-	t.wakeSnapshots.send()
+	t.wakeSnapshots.Send()
 }

@@ -46,7 +46,7 @@ func (t *term) uploadSegments() {
 		case next != nil:
 			over = !t.upload(next) && over
 		case !over:
-			t.wakeSegments.wait(t.ctx, wait)
+			t.wakeSegments.Wait(t.ctx, wait)
 		}
 	}
 	t.locked(func() { t.segments.busy = false })
@@ -152,7 +152,7 @@ func (t *term) upload(s *segment) (stored bool) {
 			t.retain(s.To)
 		}
 		t.segments.busy = false
-		t.wakeSnapshots.send()
+		t.wakeSnapshots.Send()
 	})
 	return true
 }

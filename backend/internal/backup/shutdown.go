@@ -32,7 +32,7 @@ func (t *term) finish(ctx context.Context) {
 	for began := time.Now(); t.ctx.Err() == nil; {
 		t.locked(func() {
 			t.finishing = true
-			t.wakeSnapshots.send()
+			t.wakeSnapshots.Send()
 			writes, segment = t.outstanding()
 		})
 		if !writes && (!segment || time.Since(began) > firstSegmentTime) {

@@ -87,7 +87,7 @@ func (t *term) takeSnapshots() {
 		switch {
 		case over:
 		case wait > 0:
-			t.wakeSnapshots.wait(t.ctx, min(wait, idlePoll))
+			t.wakeSnapshots.Wait(t.ctx, min(wait, idlePoll))
 		default:
 			t.storeSnapshot()
 		}
@@ -156,7 +156,7 @@ func (t *term) cut(f *snapshotFile) rdb.Info {
 	f.chain, t.chain.goal = t.chain, f.offset
 	header := t.Describe(t.Stream.Cut())
 	t.Publish()
-	t.wakeSegments.send()
+	t.wakeSegments.Send()
 	return header
 }
 
@@ -180,7 +180,7 @@ func (t *term) noteWritten(f *snapshotFile, err error, abandoned bool) {
 // awaitSegments waits until the snapshot is confirmed, and the segments have reached it. Otherwise the next master could
 // continue after the snapshot, and leave out the segments before it.
 func (t *term) awaitSegments(f *snapshotFile) (ready bool) {
-	for obsolete := false; t.ctx.Err() == nil; t.wakeSnapshots.wait(t.ctx, 5*confirmPoll) {
+	for obsolete := false; t.ctx.Err() == nil; t.wakeSnapshots.Wait(t.ctx, 5*confirmPoll) {
 		t.locked(func() {
 			t.checkChain()
 			ready = t.confirmed() >= f.offset && f.chain.reaches(f.offset)

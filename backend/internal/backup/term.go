@@ -31,8 +31,8 @@ type term struct {
 
 	ctx           context.Context
 	cancel        context.CancelFunc
-	wakeSegments  signal
-	wakeSnapshots signal
+	wakeSegments  engine.Signal
+	wakeSnapshots engine.Signal
 	survey        survey
 
 	// The engine lock guards the fields below.
@@ -53,7 +53,7 @@ type term struct {
 // newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
 func newTerm(u *Uploader) *term {
 	stamps := u.Stream.Stamps()
-	t := &term{Uploader: u, dir: u.directory(), began: time.Now(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: newSignal(), wakeSnapshots: newSignal()}
+	t := &term{Uploader: u, dir: u.directory(), began: time.Now(), history: u.Stream.History(), resets: stamps.Resets(), wakeSegments: engine.NewSignal(), wakeSnapshots: engine.NewSignal()}
 	if stamps.Uploaded() == 0 || stamps.Uploaded() < stamps.Earliest() || u.term != nil && u.term.dir.Group != t.dir.Group {
 		t.unprotected = time.Now()
 	}
@@ -105,8 +105,8 @@ func (t *term) isLeaving() bool { return t.ended || t.Role.Draining || t.Stopped
 // the full resync of a replica.
 func (t *term) prepareToLeave() {
 	t.snapshots.abandon()
-	t.wakeSegments.send()
-	t.wakeSnapshots.send()
+	t.wakeSegments.Send()
+	t.wakeSnapshots.Send()
 }
 
 // end fixes what the term may still upload.

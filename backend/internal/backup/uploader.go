@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"holdfast/backend/internal/archive"
 	"holdfast/backend/internal/encryption"
@@ -34,8 +33,8 @@ type Uploader struct {
 
 	store   objectstore.Store // nil without backup-url
 	keys    encryption.Recipients
-	changed signal // a term may have to begin
-	term    *term  // the current term, or the last one; nil before the first
+	changed engine.Signal // a term may have to begin
+	term    *term         // the current term, or the last one; nil before the first
 	stats   info.Backup
 	check   storeCheck
 	origin  origin
@@ -54,10 +53,10 @@ func (u *Uploader) Open(steady *int64) (err error) {
 	if err := u.origin.load(cfg.Dir); err != nil { // a full disk must not keep the node from its group
 		u.Log.Warn("Cannot record that dir is a copy; after a restart, the backup will not know it", "err", err)
 	}
-	u.changed, u.stats.URL, u.stats.Recipients = newSignal(), cfg.BackupURL, u.keys.Text
+	u.changed, u.stats.URL, u.stats.Recipients = engine.NewSignal(), cfg.BackupURL, u.keys.Text
 	u.Stream.Stamps().Enable(steady, func() {
 		if u.term != nil {
-			u.term.wakeSegments.send()
+			u.term.wakeSegments.Send()
 		}
 	})
 	return nil
@@ -69,7 +68,7 @@ func (u *Uploader) Run() {
 	if u.store != nil {
 		u.Tasks.Go(func() { u.check.run(u.Tasks.Context(), u) })
 	}
-	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.wait(ctx, idlePoll) {
+	for ctx := u.Tasks.Context(); u.store != nil && ctx.Err() == nil; u.changed.Wait(ctx, idlePoll) {
 		u.locked(func() {
 			if u.beginIfDue(); u.hasTerm() && u.Snapshots.ForReplicas() {
 				u.term.snapshots.yield()
@@ -106,7 +105,7 @@ func (u *Uploader) FollowRole() {
 	if u.store == nil {
 		return
 	}
-	u.changed.send()
+	u.changed.Send()
 	switch t := u.term; {
 	case !u.hasTerm():
 	case u.Role.Kind != role.Master || t.dir != u.directory() || t.streamReplaced():
@@ -122,14 +121,14 @@ func (u *Uploader) NoteUnrecorded() {
 	if u.hasTerm() {
 		u.term.end()
 	}
-	u.changed.send()
+	u.changed.Send()
 }
 
 // NoteFlush is called while FLUSHALL or FLUSHDB runs. The engine lock is held.
 func (u *Uploader) NoteFlush() {
 	u.Stream.Stamps().NoteFlush()
 	if u.hasTerm() {
-		u.term.wakeSegments.send()
+		u.term.wakeSegments.Send()
 	}
 }
 
@@ -159,24 +158,3 @@ func (u *Uploader) locked(f func()) {
 
 // mayAppend reports whether the stream may grow. It may not during a switchover, or after the final save has begun.
 func (u *Uploader) mayAppend() bool { return u.Unit.Leads && !u.Stopped }
-
-// signal wakes one goroutine.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// wait returns after a signal, after d, or when ctx ends.
-func (s signal) wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-s:
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}

@@ -1,7 +1,6 @@
 package info
 
 import (
-	"strings"
 	"time"
 
 	"holdfast/backend/netio/admin"
@@ -105,5 +104,5 @@ func errorLine(err error) string {
 	if err == nil {
 		return ""
 	}
-	return strings.Join(strings.Fields(err.Error()), " ")
+	return oneLine(err.Error())
 }

@@ -49,7 +49,8 @@ func (m *Feeds) Standby() (latest ReplicaInfo, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range m.standbys {
-		if r := f.info(m.cfg.Stream.Published()); f.ctx.Err() == nil && (!ok || r.Lag < latest.Lag) {
+		r := f.info(m.cfg.Stream.Published())
+		if f.ctx.Err() == nil && (!ok || r.Lag < latest.Lag) {
 			latest, ok = r, true
 		}
 	}

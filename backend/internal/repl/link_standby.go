@@ -87,7 +87,8 @@ func (r *readAhead) Read(p []byte) (int, error) {
 		r.unread.Add(-int64(n))
 		return n, err
 	}
-	if r.close(); r.err != nil {
+	r.close()
+	if r.err != nil {
 		return 0, r.err
 	}
 	return r.conn.Read(p)

@@ -118,12 +118,11 @@ func (c *copier) checkMemory(need, largest int64) error {
 }
 
 // replaceData makes the copy from the spool.
-func (c *copier) replaceData() (err error) {
+func (c *copier) replaceData() error {
 	defer c.spool.Close()
-	if c.progress.Kept, err = c.Keep(c.ctx); err != nil {
+	if err := c.Keep(c.ctx); err != nil {
 		return err
 	}
-	c.report()
 	if err := c.writeUnit(c.clear); err != nil {
 		return err
 	}
@@ -216,7 +215,8 @@ func (c *copier) restore() error {
 		}
 		c.progress.Restored += int64(len(c.unit))
 		c.report()
-		if c.unit, c.text = c.unit[:0], c.text[:0]; cap(c.text) > largeKey {
+		c.unit, c.text = c.unit[:0], c.text[:0]
+		if cap(c.text) > largeKey {
 			c.unit, c.text = nil, nil
 		}
 		return nil

@@ -36,8 +36,8 @@ type Deps struct {
 	AOF    *persist.AOF
 	Limits types.Limits
 
-	Confirmed func() uint64                         // returns the confirmed offset of the node's own stream
-	Keep      func(context.Context) (string, error) // saves what a copy is about to replace, and says where
+	Confirmed func() uint64               // returns the confirmed offset of the node's own stream
+	Keep      func(context.Context) error // saves what a copy is about to replace
 
 	// These functions need the engine lock.
 	InUnit   func(func())              // makes one unit of the function's changes; nothing expires meanwhile

@@ -58,7 +58,7 @@ func (t *term) noteSource(s sample) {
 	if t.Site.State == protocol.SiteFollowing {
 		t.seen.lag.add(s)
 	}
-	t.superviseNow.send()
+	t.superviseNow.Send()
 }
 
 // recordSilence tells later masters when the peer was last heard. It writes only when a silence begins or ends.
@@ -79,7 +79,7 @@ func (t *term) meetCaller(from protocol.SiteReport) {
 		return
 	}
 	if from.End.ID != t.seen.stream {
-		t.pollNow.send()
+		t.pollNow.Send()
 	}
 	if from.End.ID == t.seen.stream || t.seen.stream == "" && t.seen.err != "" {
 		t.meet(from)

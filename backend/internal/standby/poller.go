@@ -31,7 +31,7 @@ func (p *poller) run() {
 			err = p.poll()
 		}
 		p.locked(func() { p.noteResult(err) })
-		p.pollNow.wait(p.ctx, pollInterval)
+		p.pollNow.Wait(p.ctx, pollInterval)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/site"
 	"holdfast/backend/internal/sourcelink"
 	"holdfast/backend/peer"
@@ -28,7 +29,7 @@ type term struct {
 	ctx  context.Context
 	end  context.CancelFunc
 
-	superviseNow, pollNow signal
+	superviseNow, pollNow engine.Signal
 
 	state   protocol.Site // as of the last stateChanged
 	askedAt time.Time     // when state.Pending was set
@@ -39,7 +40,8 @@ type term struct {
 }
 
 func beginTerm(c *Coordinator) *term {
-	t := &term{Coordinator: c, peer: c.Site.Peer, superviseNow: make(signal, 1), pollNow: make(signal, 1), state: c.Site, askedAt: time.Now()}
+	t := &term{Coordinator: c, peer: c.Site.Peer, state: c.Site, askedAt: time.Now()}
+	t.superviseNow, t.pollNow = engine.NewSignal(), engine.NewSignal()
 	t.ctx, t.end = context.WithCancel(c.Tasks.Context())
 	t.seen.last = cmp.Or(c.Site.SilentSince, c.informedAt) // the previous master would have recorded a silence
 	t.seen.lag.current = cmp.Or(t.seen.last, c.Started)
@@ -56,8 +58,8 @@ func (t *term) stateChanged() {
 		t.seen.lag.ahead, t.seen.conflict = nil, false // the offsets may be those of another stream
 	}
 	t.state = t.Site
-	t.superviseNow.send()
-	t.pollNow.send()
+	t.superviseNow.Send()
+	t.pollNow.Send()
 }
 
 // locked takes the engine lock, and calls f unless the term has ended.
@@ -92,7 +94,7 @@ func (t *term) supervise() {
 			outdated.Stop()
 			pause = time.Millisecond
 		}
-		t.superviseNow.wait(t.ctx, pause)
+		t.superviseNow.Wait(t.ctx, pause)
 	}
 	if t.link != nil {
 		t.link.Stop()
@@ -116,22 +118,4 @@ func (t *term) dialSource(ctx context.Context) (net.Conn, error) {
 	conn, err := peer.Dial(ctx, t.Config(), addr)
 	t.locked(func() { t.linkConn = conn })
 	return conn, err
-}
-
-// signal wakes one goroutine. It needs no lock.
-type signal chan struct{}
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-func (s signal) wait(ctx context.Context, limit time.Duration) {
-	select {
-	case <-s:
-	case <-ctx.Done():
-	case <-time.After(limit):
-	}
 }

@@ -60,6 +60,7 @@ func retainFrom(s *protocol.Site, standbyNeeds uint64) uint64 {
 	case feeds && !p.Forced: // the old primary continues here; after a forced promotion it needs a copy
 		return p.New.Offset
 	case feeds, s.Peer.Group == "":
+		return 0
 	case s.State == protocol.SiteFenced, s.State == protocol.SiteCopying && !s.Replacing:
 		return p.Old.Offset // for Replaced
 	}

@@ -34,27 +34,27 @@ func (r *Replaced) Refresh() { r.undisturbed = r.undisturbed && r.copies() }
 
 func (r *Replaced) copies() bool { return r.Setup.Leads() && r.Site.State == protocol.SiteCopying }
 
-// Keep saves the writes that the source lacks or, if they are not known, all data. It returns a sentence that says
-// where they are, or "" if there was no data. Unless it fails, the copy may flush. One goroutine calls it at a time,
-// without the engine lock.
-func (r *Replaced) Keep(ctx context.Context) (kept string, err error) {
+// Keep saves the writes that the source lacks or, if they are not known, all data. Site.Kept then says where they are.
+// Unless it fails, the copy may flush. One goroutine calls it at a time, without the engine lock.
+func (r *Replaced) Keep(ctx context.Context) error {
 	r.Mu.Lock()
 	s := r.Site
 	r.undisturbed = r.copies()
 	r.Mu.Unlock()
 	switch {
 	case s.State != protocol.SiteCopying:
-		return "", errCopyEnded
+		return errCopyEnded
 	case s.Replacing:
-		return s.Kept, nil
+		return nil
 	}
-	if kept, err = r.saveWrites(s.Promotion.Old); errors.Is(err, errNoFork) {
+	kept, err := r.saveWrites(s.Promotion.Old)
+	if errors.Is(err, errNoFork) {
 		kept, err = r.saveData(ctx)
 	}
 	if err != nil {
-		return "", fmt.Errorf("the copy waits until the data that it replaces can be saved %s: %w", r.place(r.Config().Dir), err)
+		return fmt.Errorf("the copy waits until the data that it replaces can be saved %s: %w", r.place(r.Config().Dir), err)
 	}
-	return kept, r.record(kept)
+	return r.record(kept)
 }
 
 func (r *Replaced) record(kept string) error {

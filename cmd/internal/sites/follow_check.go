@@ -35,8 +35,9 @@ func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *sourc
 	// The source raises its feature level permanently before this group's gate is asked.
 	components := p.Survey()
 	gated := info.Int("holdfast_feature_level") < int64(protocol.Release030Level)
-	if u := components.Judge().Upgrade; gated && !s.name.IsServer() && u.State == "incomplete" {
-		return fmt.Errorf("finish the upgrade of this group first: %s", u.Reason)
+	upgrade := components.Judge().Upgrade
+	if gated && !s.name.IsServer() && upgrade.State == "incomplete" {
+		return fmt.Errorf("finish the upgrade of this group first: %s", upgrade.Reason)
 	}
 	if !repeated {
 		if err := checkData(ctx, p, info, s); err != nil {

@@ -38,8 +38,9 @@ func checkForce(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 	if !ready && own.State != protocol.SiteFenced {
 		return nil
 	}
-	switch other, err := askPeer(ctx, p, own); {
-	case err != nil || other.State != protocol.SitePrimary:
+	other, err := askPeer(ctx, p, own)
+	switch {
+	case err != nil || other.State != protocol.SitePrimary: // it is lost, or takes no writes
 	case !ready:
 		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", own.Peer)
 	case other.Obstacle == "":

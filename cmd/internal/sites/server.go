@@ -100,7 +100,8 @@ func (s *server) end() protocol.StreamPoint {
 func (s *server) excludeOthers(ctx context.Context) error {
 	list, err := s.do(ctx, "CLIENT", "LIST", "TYPE", "normal")
 	for line := range strings.Lines(list.Text) {
-		if fields := strings.Fields(line); err == nil && slices.Contains(fields, "name="+wayBack) {
+		fields := strings.Fields(line)
+		if err == nil && slices.Contains(fields, "name="+wayBack) {
 			_, err = s.do(ctx, "CLIENT", "KILL", "ID", strings.TrimPrefix(fields[0], "id="), "SKIPME", "yes")
 		}
 	}

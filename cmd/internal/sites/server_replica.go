@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/view"
 )
 
 // checkCanFollow returns why the server could not be a replica of the group's master.
@@ -53,7 +54,7 @@ func checkTransport(ctx context.Context, g *Group, s *server, master string) err
 		return err
 	}
 	defer conn.Close()
-	if v, err := conn.Do(ctx, "PING"); err != nil && !strings.HasPrefix(v.Text, "NOAUTH") && !strings.HasPrefix(v.Text, "NOPERM") {
+	if _, err := conn.Do(ctx, "PING"); err != nil && !view.IsRefusal(err) {
 		return errors.New("it replicates without TLS, which the group refuses: set tls-group-optional = true on every machine and reload (with your own certificates, set tls-replication at the server)")
 	}
 	return nil
