@@ -68,6 +68,11 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 }
 
 func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
+	if _, attached, _ := formerUser(ctx, s); attached && s.isFenced() && !own.Promotion.Forced { // by a canceled switch
+		if err := s.follow(ctx, own.Master); err != nil {
+			return err
+		}
+	}
 	if err := checkFollows(ctx, s, own); err != nil {
 		return fmt.Errorf("%s cannot take over: %w", s.addr, err)
 	}
@@ -81,7 +86,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 	}
 	if failure := detachAt(ctx, s, fenced.End); failure != nil {
 		if s.obeys(fenced) {
-			if own, _ := cancelYield(ctx, g, s, fenced.Pending); own.Refused == fenced.Pending {
+			if own, _ := cancelYield(ctx, g, s, fenced.Pending); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
 				return fmt.Errorf("the switch is canceled, and this group takes the writes: %w", failure)
 			}
 		}

@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 )
 
 // catchUpTime is for how long writes stay stopped while the side that is to take over lacks some.
 const catchUpTime = 5 * time.Second
-
-const cannotFence = "%w; if the server cannot be fenced, stop its writers and add --writers-stopped"
 
 // promoteFromServer moves the writes from a server to the group that follows it, or finishes such a move.
 //
@@ -64,7 +63,7 @@ func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteRep
 		return nil
 	}
 	if err := s.checkReadOnly(ctx); err != nil {
-		return fmt.Errorf(cannotFence, err)
+		return withFenceAdvice(err)
 	}
 	if o.NoWayBack {
 		return nil
@@ -108,7 +107,7 @@ func fenceAndTake(ctx context.Context, g *Group, s *server, turn uint64, o Promo
 			err = s.follow(ctx, nowhere)
 		}
 		if err != nil {
-			return fmt.Errorf(cannotFence, err)
+			return withFenceAdvice(err)
 		}
 	}
 	for began := time.Now(); time.Since(began) < catchUpTime; poll.Sleep(ctx, pollPause) {
@@ -124,6 +123,14 @@ func fenceAndTake(ctx context.Context, g *Group, s *server, turn uint64, o Promo
 		}
 	}
 	return fmt.Errorf("this group did not get the last writes within %v; see holdfast status", catchUpTime)
+}
+
+// withFenceAdvice adds the way out to a server's refusal of a command.
+func withFenceAdvice(err error) error {
+	if _, refused := errors.AsType[resp.Error](err); refused {
+		return fmt.Errorf("%w; if the server cannot be fenced, stop its writers and add --writers-stopped", err)
+	}
+	return err
 }
 
 // retireServer makes the server of a promoted group follow it, or ends the pair.

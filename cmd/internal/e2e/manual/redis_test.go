@@ -52,7 +52,8 @@ func TestMoveWithoutStopping(t *testing.T) {
 		const cli = "REDISCLI_AUTH=OLD redis-cli "
 		old.run(cli + "-e set order:1 a")
 		a, b, _ := s.deploy()
-		steps, back := docpage.Procedure(t, "migration.md", "Move without stopping"), docpage.Procedure(t, "migration.md", "The way back")
+		steps := docpage.Procedure(t, "migration.md", "Move without stopping")
+		back := docpage.Procedure(t, "migration.md", "The way back")
 		said := s.do(steps[:3].With("optional = true", "optional = false"))
 		a.run(strings.Join(regexp.MustCompile(`(?m)^ +holdfast cli .*`).FindAllString(said, -1), "\n"))
 		a.refuses(steps[3].Text, "set tls-group-optional = true")

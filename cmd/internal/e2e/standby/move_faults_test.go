@@ -84,13 +84,14 @@ func (m *steppedMove) startRelay() {
 	})
 }
 
-// forward also holds the request after an EXEC, when the server is promoted and the group does not know it.
+// forward also holds the request after a change of the role, of which the group does not know yet.
 func (m *steppedMove) forward(from, to net.Conn) {
+	completesChange := regexp.MustCompile(sized("EXEC", "EXEC|REWRITE"))
 	buf, isTool, previous := make([]byte, 4096), false, ""
 	for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
 		request := string(buf[:n])
 		isTool = isTool || strings.Contains(request, "NUMSUB")
-		if isTool && m.stepping.Load() && (changesServer.MatchString(request) || strings.Contains(previous, "EXEC")) {
+		if isTool && m.stepping.Load() && (changesServer.MatchString(request) || completesChange.MatchString(previous)) {
 			pass := make(chan bool, 1)
 			if m.steps <- pass; !<-pass {
 				return
