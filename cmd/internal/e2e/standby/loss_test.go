@@ -28,8 +28,7 @@ func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 		atSuccessor.awaitWrites(successor)
 
 		// The old site crashes, and takes more writes before it hears of its successor.
-		old.each((*machine).kill)
-		old.each((*machine).start)
+		old.crash()
 		atOld.awaitWrites(old)
 		line.heal()
 		old.awaitState("fenced")
@@ -56,6 +55,34 @@ func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 		replay.Stdin = strings.NewReader(strings.SplitN(string(saved), "\n", 5)[4]) // as recovery.md says
 		if out, err := replay.CombinedOutput(); err != nil || !slices.Equal(successor.journal(), append(before, rest...)) {
 			t.Errorf("replaying %s does not add exactly the rest: %v\n%s", file, err, out)
+		}
+		merged := successor.digest()
+		old.run("promote")
+		old.awaitData(merged)
+		successor.awaitStream(old)
+	})
+}
+
+// Nodes retain the stream in memory. After a restart they have only the part that is in the append-only file.
+func TestSourceThatHasLostTheStreamDestroysNothing(t *testing.T) {
+	betweenSites(t, func(t *testing.T, source, standby *site, line *wan) {
+		const keys = 100
+		serveSites(source, standby, sized(1, 3))
+		source.fill("key:", keys)
+		standby.follow(source)
+		copied := standby.digest()
+		line.cut()
+		source.fill("later:", keys)
+		source.rewriteFiles()
+		source.crash()
+		source.awaitWhole()
+		line.heal()
+		standby.awaitState("stuck")
+		standby.awaitData(copied)
+		standby.follow(source, "--replace")
+		standby.awaitData(source.digest())
+		if saved := standby.savedKeys(); saved["key"] != keys || len(saved) != 1 {
+			t.Errorf("the saved keys are %v, want the %d of the first copy", saved, keys)
 		}
 	})
 }

@@ -70,8 +70,8 @@ func TestMeasureLag(t *testing.T) {
 		result := source.loadFor(measuredRounds * *measuredWindow)
 		stopReading()
 		slices.Sort(ages)
-		t.Logf("at %.0f writes/s and %v each way, the standby is behind by: median %v, p99 %v, at most %v (%d samples); it reports %s s",
-			result.Rate(), wanDelay, ages[len(ages)/2], ages[len(ages)*99/100], slices.Max(ages), len(ages), standby.master().info()["holdfast_site_lag_seconds"])
+		t.Logf("at %.0f writes/s and %v each way, the standby is behind by: median %v, p99 %v, at most %v (%d samples); it reports %s ms",
+			result.Rate(), wanDelay, ages[len(ages)/2], ages[len(ages)*99/100], slices.Max(ages), len(ages), standby.master().info()["holdfast_site_lag_ms"])
 	})
 }
 

@@ -228,6 +228,27 @@ func (s *site) failOver() {
 	old.start()
 }
 
+// crash kills all machines, and starts them again.
+func (s *site) crash() {
+	s.each((*machine).kill)
+	s.each((*machine).start)
+}
+
+// rewriteFiles replaces the stream in each node's append-only file by a snapshot.
+func (s *site) rewriteFiles() {
+	s.t.Helper()
+	for _, m := range s.machines {
+		s.await("a rewrite begins", func() error {
+			_, err := m.ask("BGREWRITEAOF")
+			return err
+		})
+		testkit.Eventually(s.t, "the rewrite ends", func() bool {
+			info := m.info()
+			return info["aof_rewrite_in_progress"] == "0" && info["aof_rewrite_scheduled"] == "0"
+		})
+	}
+}
+
 func (s *site) each(do func(*machine)) {
 	for _, m := range s.machines {
 		do(m)

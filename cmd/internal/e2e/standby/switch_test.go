@@ -11,7 +11,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// With this backlog, a standby that was away can continue only from the stream that the nodes retain on disk.
+// With this backlog, a standby that was away can continue only because the nodes retain the stream for it.
 var smallBacklog = []string{"--repl-backlog-size", "1mb"}
 
 // startStandby starts two groups of three machines, and makes the only copy that the test allows.
@@ -58,7 +58,7 @@ func TestInterruptedSwitchIsFinishedByRepeatingIt(t *testing.T) {
 		faults := []func(){
 			func() { primary.failOver() },
 			func() { standby.failOver() },
-			func() { primary.each((*machine).kill); primary.each((*machine).start) },
+			func() { primary.crash() },
 			func() { time.Sleep(12 * time.Second) }, // a standby that lacks the fence gives up
 		}
 		for round := range sized(1, 3*len(faults)) {
@@ -104,6 +104,12 @@ func TestFailoversAndACutNeedNoCopy(t *testing.T) {
 		primary.flood(3)
 		primary.failOver()
 		standby.failOver()
+		if *full {
+			standby.rewriteFiles()
+			standby.crash()
+			primary.awaitWhole()
+			primary.crash()
+		}
 		l.awaitWrites(primary)
 		<-over
 		line.heal()
@@ -160,8 +166,7 @@ func TestKeyWhoseLifeIsExtendedDuringACutSurvives(t *testing.T) {
 		if *full {
 			standby.failOver()
 		}
-		standby.each((*machine).kill)
-		standby.each((*machine).start)
+		standby.crash()
 		standby.master()
 
 		line.heal()
