@@ -15,7 +15,7 @@ import (
 
 func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 	betweenSites(t, func(t *testing.T, old, successor *site, line *wan) {
-		serveSites(old, successor, 3)
+		serveSites(old, successor, sized(1, 3))
 		successor.follow(old)
 		atOld := startLedger(t, old)
 		atOld.awaitWrites(old)
@@ -27,8 +27,10 @@ func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 		atSuccessor := startLedger(t, successor)
 		atSuccessor.awaitWrites(successor)
 
-		// The old site crashes, and takes more writes before it hears of its successor.
-		old.crash()
+		// The old site takes more writes before it hears of its successor.
+		if *full {
+			old.crash()
+		}
 		atOld.awaitWrites(old)
 		line.heal()
 		old.awaitState("fenced")
@@ -38,7 +40,7 @@ func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 			t.Fatalf("the successor began with %q, which is not a proper prefix of %q", prefix, history)
 		}
 
-		old.refuses("--replace", "follow", successor.hosts(3))
+		old.refuses("--replace", "follow", successor.hosts(1))
 		said := old.follow(successor, "--replace")
 		file := regexp.MustCompile(`/\S+/lost-\S+\.aof`).FindString(said)
 		saved, err := os.ReadFile(file)
@@ -72,6 +74,8 @@ func TestSourceThatHasLostTheStreamDestroysNothing(t *testing.T) {
 		standby.follow(source)
 		copied := standby.digest()
 		line.cut()
+		source.crash() // or the kernel would deliver the next writes after the cut
+		source.awaitWhole()
 		source.fill("later:", keys)
 		source.rewriteFiles()
 		source.crash()
@@ -132,17 +136,27 @@ func survivesEmptySource(t *testing.T, source, standby *site, problem string) {
 func TestKillsDuringTheCopyDestroyNothing(t *testing.T) {
 	betweenSites(t, func(t *testing.T, source, standby *site, line *wan) {
 		const ownKeys = 100
-		serveSites(source, standby, 3)
+		source.serve(sized(1, 3), standby)
+		standby.serve(3, source)
+		source.awaitWhole()
+		standby.awaitWhole()
 		source.fill("key:", sized(60_000, 300_000))
 		standby.fill("own:", ownKeys)
-		own, l := standby.digest(), startLedger(t, source)
+		own := standby.digest()
 
 		// The source's master dies while it sends the snapshot.
-		defer standby.begin("follow", source.hosts(3), "--replace")()
+		defer standby.begin("follow", source.hosts(len(source.machines)), "--replace")()
 		testkit.Eventually(t, "the copy begins", func() bool { return line.copies.Load() > 0 })
 		line.cutAfter(100 << 10)
 		testkit.Eventually(t, "a part of the snapshot arrives", line.isCut)
-		source.failOver()
+		if *full {
+			source.failOver()
+		} else {
+			source.rewriteFiles() // a single machine keeps only what is on its disk
+			source.crash()
+		}
+		l := startLedger(t, source)
+		l.awaitWrites(source)
 		standby.awaitData(own)
 		line.heal()
 

@@ -11,7 +11,7 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-var full = flag.Bool("standby.full", false, "run the tests at their full size: more switches, failovers and keys, and longer cuts")
+var full = flag.Bool("standby.full", false, "run the tests at their full size: three machines at every site, more switches, failovers and keys, and longer cuts")
 
 func TestMain(m *testing.M) { harness.Main(m) }
 

@@ -14,9 +14,9 @@ import (
 // With this backlog, a standby that was away can continue only because the nodes retain the stream for it.
 var smallBacklog = []string{"--repl-backlog-size", "1mb"}
 
-// startStandby starts two groups of three machines, and makes the only copy that the test allows.
-func startStandby(t *testing.T, primary, standby *site, line *wan) {
-	serveSites(primary, standby, 3, smallBacklog...)
+// startStandby starts two groups of n machines, and makes the only copy that the test allows.
+func startStandby(t *testing.T, primary, standby *site, line *wan, n int) {
+	serveSites(primary, standby, n, smallBacklog...)
 	primary.fill("key:", sized(1000, 50_000))
 	standby.follow(primary)
 	line.forbidCopies(t)
@@ -34,7 +34,7 @@ func (s *site) flood(megabytes int) {
 
 func TestPlannedSwitchesLoseNothing(t *testing.T) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
-		startStandby(t, primary, standby, line)
+		startStandby(t, primary, standby, line, sized(1, 3))
 		l := startLedger(t, primary, standby)
 		for range sized(3, 20) {
 			l.awaitWrites(primary)
@@ -50,12 +50,13 @@ func TestPlannedSwitchesLoseNothing(t *testing.T) {
 	})
 }
 
-// A fault hits a switch after the source has fenced itself. The command is killed, and then repeated.
+// A cut and a fault hit a switch after the source has fenced itself. The command is killed, and then repeated.
 func TestInterruptedSwitchIsFinishedByRepeatingIt(t *testing.T) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
-		startStandby(t, primary, standby, line)
+		startStandby(t, primary, standby, line, sized(1, 3))
 		l := startLedger(t, primary, standby)
 		faults := []func(){
+			func() { time.Sleep(time.Second) },
 			func() { primary.failOver() },
 			func() { standby.failOver() },
 			func() { primary.crash() },
@@ -87,7 +88,7 @@ func TestInterruptedSwitchIsFinishedByRepeatingIt(t *testing.T) {
 
 func TestFailoversAndACutNeedNoCopy(t *testing.T) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
-		startStandby(t, primary, standby, line)
+		startStandby(t, primary, standby, line, 3)
 		l := startLedger(t, primary, standby)
 		for range sized(1, 4) {
 			for _, s := range []*site{primary, standby} {
@@ -122,7 +123,7 @@ func TestFailoversAndACutNeedNoCopy(t *testing.T) {
 // The source takes more than all buffers hold while the standby reads nothing. TestMeasureSource has the speed.
 func TestStalledStandbyDoesNotHoldUpTheSource(t *testing.T) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
-		primary.serve(3, standby, smallBacklog...)
+		primary.serve(sized(1, 3), standby, smallBacklog...)
 		standby.serve(1, primary)
 		primary.awaitWhole()
 		standby.awaitWhole()
@@ -136,7 +137,7 @@ func TestStalledStandbyDoesNotHoldUpTheSource(t *testing.T) {
 		l.awaitWrites(primary)
 		primary.awaitWhole()
 		l.audit(primary)
-		if replicas := primary.master().info()["connected_slaves"]; replicas != "2" || len(l.errors) > 0 {
+		if replicas := primary.master().info()["connected_slaves"]; replicas != sized("0", "2") || len(l.errors) > 0 {
 			t.Errorf("the source counts %s replicas, and its clients saw %v", replicas, l.errors)
 		}
 		standby.machines[0].signal(syscall.SIGCONT)
