@@ -86,7 +86,7 @@ func logIn(ctx context.Context, conn *client.Conn, user string, passwords []stri
 	case needsLogin:
 		return fmt.Errorf("cannot log in (check source-password-file and source-user): %w", cmp.Or(refusal, err))
 	case err != nil && !errors.As(err, new(resp.Error)):
-		return fmt.Errorf("no reply (if the other side uses TLS, check source-ca and the client certificate): %w", err)
+		return fmt.Errorf("no reply (if the other side uses TLS, check source-ca and the client certificate, tls-client-cert-file): %w", err)
 	}
 	return nil
 }

@@ -1,12 +1,14 @@
 package standby
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"time"
 
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -22,7 +24,7 @@ func (p *poller) pollServer(own protocol.SiteReport) error {
 		_, unnamed = p.conn.Do(p.ctx, "CLIENT", "SETNAME", protocol.WayBackName)
 	}
 	asked := time.Now()
-	reply, err := p.conn.Do(p.ctx, "INFO", "replication")
+	reply, err := p.conn.Do(p.ctx, "INFO")
 	if err != nil {
 		p.disconnect()
 		return err
@@ -53,7 +55,7 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 		p.change(next)
 	}
 	offset := uint64(info.Int("master_repl_offset"))
-	p.seen.wayBack = info["master_link_status"] == "up" && info["master_replid"] == own.End.ID
+	p.seen.wayBack = info["master_link_status"] == "up" && info["master_replid"] == own.End.ID && peer.CheckApplied(info) == nil
 	p.seen.conflict = own.State == protocol.SitePrimary && info["role"] == "master"
 	if own.State.IsStandby() {
 		p.noteSource(sample{asked, offset})
@@ -76,6 +78,8 @@ func (p *poller) keepWayBack(own protocol.SiteReport, info resp.Info) (err error
 		_, err = p.conn.Do(p.ctx, "REPLICAOF", host, port)
 	case upstream != own.Master && info["master_replid"] != own.End.ID:
 		err = errors.New("the server does not replicate this group: repeat holdfast promote, or give up the way back with holdfast follow --stop")
+	default:
+		err = cmp.Or(peer.CheckApplied(info), peer.CheckLink(info))
 	}
 	return err
 }

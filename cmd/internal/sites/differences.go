@@ -96,7 +96,7 @@ func differentDefault(source, own []string) (all []difference) {
 	isLogin := func(rule string) bool { return rule == "nopass" || strings.HasPrefix(rule, "#") }
 	rights := func(rules []string) []string { return slices.DeleteFunc(slices.Clone(rules), isLogin) }
 	if !slices.Equal(rights(source), rights(own)) {
-		return []difference{{note: "the default user has other permissions at the source: compare ACL LIST"}}
+		return []difference{{note: "the default user has other permissions at the source, so its password is not copied: compare ACL LIST"}}
 	}
 	for _, rule := range source {
 		switch {

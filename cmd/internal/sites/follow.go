@@ -122,7 +122,7 @@ func Stop(ctx context.Context, p *Pair) error {
 		p.say("This group has neither a source nor a standby.")
 		return nil
 	}
-	if _, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave}); err != nil {
+	if err := leave(ctx, p.Own, own); err != nil {
 		return err
 	}
 	p.say("This group takes writes independently of %s.", own.Peer)
@@ -133,4 +133,15 @@ func Stop(ctx context.Context, p *Pair) error {
 		p.say("Run holdfast follow --stop at the other group too, if you have not yet.")
 	}
 	return nil
+}
+
+// leave makes the group forget its peer, and a server's login.
+func leave(ctx context.Context, g *Group, own protocol.SiteReport) error {
+	if own.Peer.IsServer() {
+		if err := deleteWayBackUsers(ctx, g); err != nil {
+			return err
+		}
+	}
+	_, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave})
+	return err
 }

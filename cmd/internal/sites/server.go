@@ -32,9 +32,12 @@ type server struct {
 }
 
 // openServer connects to the peer, and checks that no Sentinel can change its role.
-func openServer(ctx context.Context, p *Pair, name protocol.SitePeer) (*server, error) {
-	addr := name.ServerAddr()
+func openServer(ctx context.Context, p *Pair, own protocol.SiteReport) (*server, error) {
+	addr := own.Peer.ServerAddr()
 	conn, err := peer.Connect(ctx, p.Node, addr)
+	if err != nil && own.State == protocol.SitePrimary {
+		return nil, fmt.Errorf("cannot reach the server %s: %w; this group takes the writes, and holdfast follow --stop gives up the way back", addr, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the server %s: %w; if it is lost, holdfast promote --force lets this group take writes", addr, err)
 	}
@@ -139,11 +142,17 @@ func (s *server) promote(ctx context.Context) error {
 	return s.inspect(ctx)
 }
 
-// checkReadOnly returns an error if being a replica would not stop the server's writes.
-func (s *server) checkReadOnly(ctx context.Context) error {
+// checkFence returns an error if being a replica would not stop the server's writes, or if the server refuses a command
+// without which a switch could be neither finished nor canceled.
+func (s *server) checkFence(ctx context.Context) error {
 	readOnly, err := s.setting(ctx, "replica-read-only")
 	if readOnly == "no" {
 		return errors.New(s.addr + " takes writes even as a replica: run CONFIG SET replica-read-only yes there")
+	}
+	for _, harmless := range [][]string{{"MULTI"}, {"EXEC"}, {"CLIENT", "LIST", "TYPE", "master"}, {"CLIENT", "KILL", "ADDR", nowhere}} {
+		if err == nil {
+			_, err = s.do(ctx, harmless...)
+		}
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
 )
@@ -23,7 +24,7 @@ func promoteBack(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 		return errors.New("no server follows this group as its way back; to switch to another group, run holdfast promote there")
 	}
 	ctx = context.WithoutCancel(ctx) // as in promoteFromServer
-	s, err := openServer(ctx, p, own.Peer)
+	s, err := openServer(ctx, p, own)
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 	if err != nil {
 		return fmt.Errorf(unfinished, err)
 	}
-	if failure := detachAt(ctx, s, fenced.End); failure != nil {
+	if failure := detachAt(ctx, g, s, fenced.End); failure != nil {
 		if s.obeys(fenced) {
 			if own, _ := cancelYield(ctx, g, s, fenced.Pending); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
 				return fmt.Errorf("the switch is canceled, and this group takes the writes: %w", failure)
@@ -102,7 +103,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 }
 
 // detachAt waits until the server has the group's stream up to end, and then ends its replication (rule 3).
-func detachAt(ctx context.Context, s *server, end protocol.StreamPoint) error {
+func detachAt(ctx context.Context, g *Group, s *server, end protocol.StreamPoint) error {
 	if err := awaitPoint(ctx, s, end); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func detachAt(ctx context.Context, s *server, end protocol.StreamPoint) error {
 	if !s.isFenced() || s.end().ID != end.ID {
 		return errors.New("the group has failed over")
 	}
-	return checkApplied(s)
+	return cmp.Or(peer.CheckApplied(s.info), checkKeyCount(ctx, g, s))
 }
 
 func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error {
@@ -126,7 +127,7 @@ func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error 
 			return nil
 		}
 	}
-	return fmt.Errorf("the server did not catch up with this group within %v; see its log and holdfast status", catchUpTime)
+	return cmp.Or(peer.CheckLink(s.info), fmt.Errorf("the server did not catch up with this group within %v; see its log and holdfast status", catchUpTime))
 }
 
 func cancelYield(ctx context.Context, g *Group, s *server, turn uint64) (protocol.SiteReport, error) {

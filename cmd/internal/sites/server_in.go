@@ -21,7 +21,7 @@ const catchUpTime = 5 * time.Second
 //  3. Between ASK and the fence the command excludes all others, which might be about to lift an earlier fence.
 func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) error {
 	ctx = context.WithoutCancel(ctx) // every wait is short, and stopping half-way would leave both sides fenced
-	s, err := openServer(ctx, p, own.Peer)
+	s, err := openServer(ctx, p, own)
 	if err != nil {
 		return err
 	}
@@ -60,9 +60,9 @@ func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteRep
 		return fmt.Errorf("this group cannot take over now: %s", own.Obstacle)
 	}
 	if o.WritersStopped {
-		return nil
+		return checkNoWrites(ctx, s)
 	}
-	if err := s.checkReadOnly(ctx); err != nil {
+	if err := s.checkFence(ctx); err != nil {
 		return withFenceAdvice(err)
 	}
 	if o.NoWayBack {
@@ -72,6 +72,17 @@ func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteRep
 		return fmt.Errorf("%s could not follow this group afterwards: %w; or add --no-way-back", s.addr, err)
 	}
 	return nil
+}
+
+// checkNoWrites watches the server for a second. Its offset would not do, because pings and expiry advance it.
+func checkNoWrites(ctx context.Context, s *server) error {
+	const changes = "rdb_changes_since_last_save"
+	before := s.info[changes]
+	poll.Sleep(ctx, time.Second)
+	if err := s.inspect(ctx); err != nil || s.info[changes] == before {
+		return err
+	}
+	return fmt.Errorf("%s still gets writes: stop the writers, which CLIENT LIST shows; if their writes may be lost, holdfast follow --stop lets this group take over", s.addr)
 }
 
 // takeOver promotes the group, or else returns the writes to the server.
@@ -128,7 +139,7 @@ func fenceAndTake(ctx context.Context, g *Group, s *server, turn uint64, o Promo
 // withFenceAdvice adds the way out to a server's refusal of a command.
 func withFenceAdvice(err error) error {
 	if _, refused := errors.AsType[resp.Error](err); refused {
-		return fmt.Errorf("%w; if the server cannot be fenced, stop its writers and add --writers-stopped", err)
+		return fmt.Errorf("%w; allow that command for source-user, or stop the server's writers and add --writers-stopped", err)
 	}
 	return err
 }
@@ -136,14 +147,14 @@ func withFenceAdvice(err error) error {
 // retireServer makes the server of a promoted group follow it, or ends the pair.
 func retireServer(ctx context.Context, p *Pair, s *server, own protocol.SiteReport, o PromoteOptions) error {
 	switch {
-	case o.WritersStopped:
+	case o.WritersStopped && !s.obeys(own):
 		p.say("%s is not fenced, and does not follow: shut it down before anything writes to it.", s.addr)
-		return forgetServer(ctx, p.Own)
+		return leave(ctx, p.Own, own)
 	case own.Promotion.Forced:
 		return fmt.Errorf("the promotion was forced, so %s may have writes that this group lacks: save them, shut it down, and run holdfast follow --stop", s.addr)
 	case !s.obeys(own):
 		return fmt.Errorf("%s is no longer fenced, and may have writes that this group lacks: run REPLICAOF 127.0.0.1 0 there, save what you need, and repeat the command, which replaces its data", s.addr)
-	case o.NoWayBack:
+	case o.NoWayBack || o.WritersStopped:
 		if err := s.follow(ctx, nowhere); err != nil {
 			return err
 		}
@@ -151,13 +162,14 @@ func retireServer(ctx context.Context, p *Pair, s *server, own protocol.SiteRepo
 		if err := revokeLogin(ctx, p.Own, s); err != nil {
 			return err
 		}
-		return forgetServer(ctx, p.Own)
+		p.say("It does not follow this group, so there is no way back.")
+		return leave(ctx, p.Own, own)
 	}
 	if err := attach(ctx, p.Own, s, own.Master); err != nil {
 		return err
 	}
 	sayFence(p, s)
-	p.say("It copies this group, and so do any replicas that it has. Once holdfast status shows that it follows, holdfast promote --back returns to it.")
+	p.say("It now tries to copy this group from %s. Once holdfast status shows it as connected, holdfast promote --back can return to it.", own.Master)
 	return nil
 }
 
@@ -168,9 +180,4 @@ func sayFence(p *Pair, s *server) {
 		return
 	}
 	p.say("%s refuses writes, also after a restart: CONFIG REWRITE made the fence durable.", s.addr)
-}
-
-func forgetServer(ctx context.Context, g *Group) error {
-	_, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave})
-	return err
 }

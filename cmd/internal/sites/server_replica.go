@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"holdfast/backend/client"
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
@@ -17,6 +18,9 @@ import (
 
 // checkCanFollow returns why the server could not be a replica of the group's master.
 func checkCanFollow(ctx context.Context, g *Group, s *server, master string) error {
+	if _, err := s.do(ctx, "CONFIG", "SET", "replica-read-only", "yes"); err != nil { // no change, but attach needs the right
+		return err
+	}
 	keyspace, err := g.Do(ctx, "INFO", "keyspace")
 	if err != nil {
 		return err
@@ -45,7 +49,7 @@ func checkTransport(ctx context.Context, g *Group, s *server, master string) err
 	if usesTLS, _ := s.setting(ctx, name); usesTLS == "yes" {
 		v, err := g.Do(ctx, "CONFIG", "GET", name)
 		if err == nil && v.Pairs()[name].Text != "yes" {
-			return errors.New("it has tls-replication, and the group does not: run CONFIG SET tls-replication no at the server")
+			return errors.New("it replicates with TLS, for which the group needs your own certificates and tls-replication: for an unencrypted way back, run CONFIG SET tls-replication no at the server")
 		}
 		return err
 	}
@@ -65,15 +69,16 @@ func checkFollows(ctx context.Context, s *server, own protocol.SiteReport) error
 	if s.isFenced() { // by an interrupted command
 		return errors.New("it does not follow this group: holdfast promote makes it follow")
 	}
-	return cmp.Or(s.checkReadOnly(ctx), checkApplied(s), awaitPoint(ctx, s, own.End))
+	return cmp.Or(s.checkFence(ctx), peer.CheckApplied(s.info), awaitPoint(ctx, s, own.End))
 }
 
-// checkApplied returns an error if the server has skipped commands, which its offset does not show.
-func checkApplied(s *server) error {
-	if n := s.info.Int("unexpected_error_replies"); n > 0 {
-		return fmt.Errorf("the server failed to apply %d replicated commands, which its log names: stop using them, and restart it without its data files, so that it copies this group again", n)
+// checkKeyCount compares the two fenced sides. It finds keys that the server has evicted, or skipped before a restart.
+func checkKeyCount(ctx context.Context, g *Group, s *server) error {
+	keyspace, err := g.Do(ctx, "INFO", "keyspace")
+	if want, got := resp.ParseInfo(keyspace.Text).KeyCount(), s.info.KeyCount(); got < want {
+		return fmt.Errorf("the server has only %d of %d keys: restart it without its data files, so that it copies this group again", got, want)
 	}
-	return nil
+	return err
 }
 
 // attach makes the server follow the group, as a user that may only replicate. That user's password is the server's
@@ -84,7 +89,7 @@ func attach(ctx context.Context, g *Group, s *server, master string) error {
 	if err := cmp.Or(userErr, err); err != nil {
 		return err
 	}
-	user, password := wayBackUser(former), cmp.Or(password, wayBack+rand.Text())
+	user, password := strings.TrimSuffix(wayBack+":"+former, ":"), cmp.Or(password, wayBack+rand.Text())
 	hash := fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
 	if _, err := g.Do(ctx, "ACL", "SETUSER", user, "reset", "on", hash, "+psync", "+replconf", "+ping"); err != nil {
 		return err
@@ -105,14 +110,23 @@ func revokeLogin(ctx context.Context, g *Group, s *server) error {
 	if strings.HasPrefix(password, wayBack) {
 		password = ""
 	}
-	if _, err = g.Do(ctx, "ACL", "DELUSER", wayBackUser(former)); err == nil && attached {
+	if err = deleteWayBackUsers(ctx, g); err == nil && attached {
 		_, err = s.do(ctx, "CONFIG", "SET", "masteruser", former, "masterauth", password)
 	}
 	s.save(ctx)
 	return err
 }
 
-func wayBackUser(former string) string { return strings.TrimSuffix(wayBack+":"+former, ":") }
+// deleteWayBackUsers also disconnects a server that replicates the group.
+func deleteWayBackUsers(ctx context.Context, g *Group) error {
+	users, err := g.Do(ctx, "ACL", "USERS")
+	for _, user := range users.Strings() {
+		if name, _, _ := strings.Cut(user, ":"); name == wayBack && err == nil {
+			_, err = g.Do(ctx, "ACL", "DELUSER", user)
+		}
+	}
+	return err
+}
 
 // formerUser returns the server's own masteruser, and whether attach has replaced it.
 func formerUser(ctx context.Context, s *server) (name string, attached bool, err error) {

@@ -90,7 +90,7 @@ func (m *steppedMove) forward(from, to net.Conn) {
 	buf, isTool, previous := make([]byte, 4096), false, ""
 	for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
 		request := string(buf[:n])
-		isTool = isTool || strings.Contains(request, "NUMSUB")
+		isTool = isTool || strings.Contains(request, "normal") // CLIENT LIST, with which a switch begins after its checks
 		if isTool && m.stepping.Load() && (changesServer.MatchString(request) || completesChange.MatchString(previous)) {
 			pass := make(chan bool, 1)
 			if m.steps <- pass; !<-pass {

@@ -82,6 +82,16 @@ func (m *move) await(addr, request, part string) {
 	})
 }
 
+func (m *move) awaitStatus(problem string) {
+	m.t.Helper()
+	harness.Await(m.t, time.Minute, "holdfast status reports "+problem, func() error {
+		if stdout, _, status := harness.Execute(m.t, time.Minute, m.args("status")...); status == 0 || !strings.Contains(stdout, problem) {
+			return fmt.Errorf("it says %s", stdout)
+		}
+		return nil
+	})
+}
+
 // awaitCopy waits until the copies have all that the primary has now.
 func (m *move) awaitCopy(primary string, copies ...string) {
 	m.t.Helper()
@@ -255,6 +265,7 @@ func TestMoveRefusals(t *testing.T) {
 		{"CONFIG SET replica-read-only no", "even as a replica", "CONFIG SET replica-read-only yes"},
 		{"ACL SETUSER default -config", "--writers-stopped", "ACL SETUSER default +config"},
 		{"ACL SETUSER default -replicaof", "is canceled", "ACL SETUSER default +replicaof"},
+		{"ACL SETUSER default -config|set", "--no-way-back", "ACL SETUSER default +config"},
 	} {
 		m.await(old, c.cause, "OK")
 		m.run("promote", 1, c.says)
@@ -285,6 +296,9 @@ func TestMoveRefusals(t *testing.T) {
 	if strings.Contains(m.do(old, "HPERSIST h FIELDS 1 f"), "unknown command") {
 		m.await(endpoint, "HSETEX h EX 1000 FIELDS 1 f v", "1")
 		m.run("promote --back", 1, "failed to apply")
+		m.awaitStatus("failed to apply")
+		m.await(old, "CONFIG RESETSTAT", "OK")
+		m.run("promote --back", 1, "the server has only")
 		m.awaitCopy(endpoint)
 	}
 	m.run("promote --no-way-back", 0, "made the fence durable")
@@ -294,7 +308,39 @@ func TestMoveRefusals(t *testing.T) {
 	m.await(old, "REPLICAOF NO ONE", "OK")
 	m.await(old, "ACL SETUSER default -config -replicaof", "OK")
 	m.run("follow --replace "+old, 0, "is following")
+	stopWriter := m.countByScript(old, "forgotten")
+	m.run("promote --writers-stopped", 1, "still gets writes")
+	stopWriter()
 	m.await(old, "SET last write", "OK")
 	m.run("promote --writers-stopped", 0, "is not fenced")
 	m.await(endpoint, "GETDEL last", "write")
+}
+
+// The permissions of migration.md are enough, and the lack of one never leaves both sides fenced.
+func TestMoveWithFewPermissions(t *testing.T) {
+	const needed = "+pubsub|numsub +replicaof +multi +exec +client|list +client|kill +config|get"
+	const ofTest = " ~* +get +set +acl"
+	m := startMove(t, "user default on nopass +ping +info +replconf +psync +client|setname +config|set +config|rewrite "+needed+ofTest)
+	old, endpoint := m.server.Addr, m.group.Proxy()
+	m.run("follow "+old, 0, "is following")
+	for _, c := range []struct{ command, from, to string }{{"promote", old, endpoint}, {"promote --back", endpoint, old}} {
+		for rule := range strings.FieldsSeq(needed) {
+			m.await(old, "ACL SETUSER default -"+rule[1:], "OK")
+			m.run(c.command, 1, "NOPERM")
+			m.await(old, "ACL SETUSER default "+rule, "OK")
+			m.awaitCopy(c.from, c.to)
+		}
+		m.run(c.command, 0, "now")
+		m.awaitCopy(c.to, c.from)
+	}
+
+	m.run("promote", 0, "is the primary now")
+	m.awaitCopy(endpoint, old)
+	m.await(endpoint, "ACL SETUSER holdfast-way-back off", "OK")
+	m.do(m.group.Master().Addr, "CLIENT KILL USER holdfast-way-back")
+	m.awaitStatus("the server has no link")
+	m.server.Kill()
+	m.run("promote --no-way-back", 1, "follow --stop")
+	m.run("follow --stop", 0, "independently")
+	m.await(endpoint, "ACL DRYRUN holdfast-way-back PING", "not found")
 }
