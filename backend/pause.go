@@ -79,6 +79,18 @@ func (p *pause) begin(until int64) {
 	p.update()
 }
 
+// beginFor is like begin. It returns a function that ends the pause early, unless another caller has extended it.
+func (p *pause) beginFor(limit time.Duration) (end func()) {
+	before := p.own
+	p.begin(time.Now().Add(limit).UnixMilli())
+	deadline := p.own
+	return func() {
+		if before == 0 && p.own == deadline {
+			p.end()
+		}
+	}
+}
+
 // end undoes begin. A CLIENT PAUSE continues.
 func (p *pause) end() {
 	p.own = 0

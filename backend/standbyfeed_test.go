@@ -176,6 +176,16 @@ func TestFeedEndsWithTheState(t *testing.T) {
 	}
 }
 
+func TestStandbyThatCannotContinueGetsNoSnapshot(t *testing.T) {
+	t.Parallel()
+	m := loneSource(t)
+	ahead := m.streamEnd()
+	ahead.Offset += mb
+	if rest, err := io.ReadAll(m.feed("other", ahead).reply("+FULLRESYNC").in); err != nil || len(rest) > 0 {
+		t.Errorf("%v after %.40q", err, rest)
+	}
+}
+
 func TestStalledStandbyDelaysNothing(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()

@@ -115,8 +115,9 @@ func (n *Node) wireGroup(state *engine.State) {
 	})
 	n.standby.Deps = standby.Deps{
 		State: state, Setup: n.setup, Addrs: n.joiner.NodeAddrs, Confirmed: n.gate.confirmed, Allow: n.features.AllowRequest,
-		HasData:   func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },
-		StartLink: func(dial sourcelink.Dialer) *sourcelink.Link { return sourcelink.Start(sourceDeps(n), dial) },
+		HasData:     func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },
+		StartLink:   func(dial sourcelink.Dialer) *sourcelink.Link { return sourcelink.Start(sourceDeps(n), dial) },
+		PauseWrites: n.pause.beginFor,
 	}
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }

@@ -32,7 +32,10 @@ func (s SiteState) String() string {
 }
 
 // IsStandby reports whether the peer of a group in this state is its source.
-func (s SiteState) IsStandby() bool { return s == SiteCopying || s == SiteFollowing || s == SiteStuck }
+func (s SiteState) IsStandby() bool { return s == SiteCopying || s.HasCopy() }
+
+// HasCopy reports whether a group in this state has a complete copy of its source.
+func (s SiteState) HasCopy() bool { return s == SiteFollowing || s == SiteStuck }
 
 // Site is a group's place in a pair of a primary and its standby. The group replicates it with its data. The zero
 // value is a primary without a standby.
@@ -49,8 +52,6 @@ type Site struct {
 
 	Promotion SitePromotion `json:"promotion,omitzero"` // how Turn began
 	Reason    string        `json:"reason,omitzero"`    // why the group is stuck
-
-	SilentSince time.Time `json:"silent_since,omitzero"` // the last contact with the peer, while there is none
 
 	// Replacing is set once a copy may replace the data, because all that the source lacks is saved. Kept says where.
 	Replacing bool   `json:"replacing,omitzero"`

@@ -47,9 +47,10 @@ type State struct {
 	Unit  unit.Writer
 	Role  role.State // only a role change writes it
 
-	// Package groupsetup replicates these three.
+	// Package groupsetup replicates these fields.
 	Site         protocol.Site        // whether the group is a primary or a standby
 	Followed     protocol.StreamPoint // up to which a standby has applied its source's stream
+	FollowedAt   time.Time            // when Followed was last replicated
 	StandbyNeeds uint64               // the offset from which the group's standby may ask for the stream
 
 	Began   time.Time // when the node began to execute the current batch of requests

@@ -316,7 +316,7 @@ func (g *Setup) applyChange(c Change) {
 		g.RefreshFlags()
 		return
 	case followedKey:
-		g.Followed = parseFollowed(c.Text)
+		g.Followed, g.FollowedAt = parseFollowed(c.Text)
 		return
 	}
 	if d, ok := deletionIn(c); ok {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"holdfast/backend/protocol"
 )
@@ -30,7 +31,7 @@ func (g *Setup) SetSite(next protocol.Site) {
 
 // SetFollowed changes and replicates engine.State.Followed. The node must be the group's master.
 func (g *Setup) SetFollowed(p protocol.StreamPoint) {
-	g.Followed = p
+	g.Followed, g.FollowedAt = p, time.Now()
 	g.addToUnit(g.followedChange())
 }
 
@@ -69,22 +70,22 @@ func (g *Setup) siteChange() Change {
 
 func (g *Setup) followedChange() Change {
 	p := g.Followed
-	return Change{followedKey, fmt.Sprintf("%s:%d:%d:%d", p.ID, p.Offset, p.DB, p.Epoch)}
+	return Change{followedKey, fmt.Sprintf("%s:%d:%d:%d:%d", p.ID, p.Offset, p.DB, p.Epoch, max(g.FollowedAt.Unix(), 0))}
 }
 
 // parseFollowed reads what followedChange has written. No source continues from the result of any other text.
-func parseFollowed(text string) protocol.StreamPoint {
+func parseFollowed(text string) (protocol.StreamPoint, time.Time) {
 	id, rest, _ := strings.Cut(text, ":")
-	var numbers [3]uint64
+	var numbers [4]uint64
 	for i := range numbers {
 		digits, after, _ := strings.Cut(rest, ":")
 		n, err := strconv.ParseUint(digits, 10, 63)
 		if err != nil {
-			return protocol.StreamPoint{}
+			return protocol.StreamPoint{}, time.Time{}
 		}
 		numbers[i], rest = n, after
 	}
-	return protocol.StreamPoint{ID: id, Offset: numbers[0], DB: int(numbers[1]), Epoch: numbers[2]}
+	return protocol.StreamPoint{ID: id, Offset: numbers[0], DB: int(numbers[1]), Epoch: numbers[2]}, time.Unix(int64(numbers[3]), 0)
 }
 
 // siteChanges returns these settings, or nothing for a group that needs none: 0.2.0 may be among its nodes.

@@ -152,6 +152,10 @@ func (f *feed) serve(q Request) error {
 	}
 	if q.ID != "" && q.ID != "?" {
 		f.m.partialErr.Add(1)
+		if f.hello.Standby != "" { // it keeps its copy, so it needs the reply but no snapshot
+			_ = f.write([]byte("+FULLRESYNC " + f.m.cfg.Stream.History().ID + " 0\r\n"))
+			return errors.New("the standby cannot continue: " + why)
+		}
 	}
 	f.m.full.Add(1)
 	f.m.cfg.Log.Info("Partial resynchronization not possible: "+why, "replica", f.name())

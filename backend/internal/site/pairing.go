@@ -42,7 +42,6 @@ func IsPeer(s protocol.Site, caller protocol.SiteReport) bool {
 // Follow makes the group a standby. Unless the request says Replace, a complete copy stays, and is continued.
 func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (protocol.Site, error) {
 	s, source := own.Site, r.From.Site
-	complete := s.State == protocol.SiteFollowing || s.State == protocol.SiteStuck
 	samePeer := r.Peer.SameName(s.Peer) || r.Peer.Group != "" && r.Peer.Group == s.Peer.Group
 	next := protocol.Site{
 		State: protocol.SiteCopying, Peer: r.Peer, Pair: source.Pair, Turn: source.Turn, Promotion: source.Promotion,
@@ -51,14 +50,14 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	switch {
 	case s.State == protocol.SitePrimary && own.Contact.Connected && !samePeer:
 		return s, fmt.Errorf("%s follows this group, and a standby cannot have a standby: run holdfast follow --stop first", s.Peer)
-	case complete && s.Pending != 0:
+	case s.State.HasCopy() && s.Pending != 0:
 		return s, errSwitching
 	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:
 		return s, errors.New("this group was promoted after the source, which will stop taking writes: run holdfast follow --replace there; to keep the source's data instead, run holdfast promote --force there, and repeat this command")
 	case s.State == protocol.SiteCopying:
 		next.Replacing, next.Kept = s.Replacing, s.Kept
 	case r.Replace:
-	case complete && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
+	case s.State.HasCopy() && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
 		next.State = protocol.SiteFollowing
 	case hasData:
 		return s, errors.New("this group has data, which a new copy would replace: add --replace, which first saves it in a file")

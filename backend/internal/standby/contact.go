@@ -38,6 +38,9 @@ func (t *term) contact() (c protocol.SiteContact) {
 	}
 	c.Last, c.Lag, c.LagBytes = t.seen.last, t.seen.lag.lag(time.Now()), t.seen.lag.bytes
 	c.Error, c.Conflict = cmp.Or(t.seen.err, c.Error), t.seen.conflict
+	if failing := c.Error != "" || t.Site.State == protocol.SiteStuck; failing && !c.Last.IsZero() {
+		c.Lag = max(c.Lag, time.Since(c.Last)) // the silence may be older than this term
+	}
 	return c
 }
 
@@ -59,17 +62,6 @@ func (t *term) noteSource(s sample) {
 		t.seen.lag.add(s)
 	}
 	t.superviseNow.Send()
-}
-
-// recordSilence tells later masters when the peer was last heard. It writes only when a silence begins or ends.
-func (t *term) recordSilence() {
-	next := t.Site
-	if t.contact().Connected || time.Since(t.seen.last) < silenceLimit {
-		next.SilentSince = time.Time{}
-	} else if next.SilentSince.IsZero() {
-		next.SilentSince = t.seen.last
-	}
-	t.change(next)
 }
 
 // meetCaller takes the report in a request. A clone in a network of its own even has the peer's addresses, so the

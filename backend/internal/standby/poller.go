@@ -20,6 +20,9 @@ type poller struct {
 	*term
 	conn *client.Conn // to the peer's master, or nil
 	addr string
+
+	began        time.Time
+	resumeWrites func() // set while writes wait for the first poll
 }
 
 func (p *poller) run() {
@@ -109,7 +112,8 @@ func (p *poller) pollGroup(own protocol.SiteReport) error {
 			p.noteSource(sample{asked, from.End.Offset})
 		}
 	})
-	if !known {
+	joining := own.State == protocol.SitePrimary && time.Since(p.began) < silenceLimit // holdfast follow tells the source first
+	if !known && !joining {
 		return fmt.Errorf("that group has not admitted, or no longer has, a peer at %s: run holdfast follow at the standby, or holdfast follow --stop here", own.Master)
 	}
 	return nil
@@ -128,6 +132,10 @@ func (p *poller) found(master string) {
 
 // noteResult records how a poll has ended. The engine lock is held.
 func (p *poller) noteResult(err error) {
+	if p.resumeWrites != nil {
+		p.resumeWrites()
+		p.resumeWrites = nil
+	}
 	if p.conn == nil {
 		p.seen.stream, p.seen.wayBack = "", false
 		p.seen.conflict = p.seen.conflict && time.Since(p.seen.last) < silenceLimit

@@ -5,6 +5,7 @@
 //     act on a step that a failover undoes.
 //  2. A report counts only if it comes from one of the peer's addresses. A clone of the peer has its ID and its state.
 //  3. A group without a peer runs no goroutine and no timer.
+//  4. A primary that has restarted asks its peer before it takes writes, because that may have been promoted by force.
 //
 // Unless a comment says otherwise, callers hold the engine lock, which guards all fields.
 package standby
@@ -33,6 +34,8 @@ type Deps struct {
 	Allow     func() error                      // the gate of release 0.3.0
 	HasData   func() bool
 	StartLink func(sourcelink.Dialer) *sourcelink.Link
+
+	PauseWrites func(limit time.Duration) (resume func())
 }
 
 // Coordinator is a node's part in its group's pair.
@@ -42,16 +45,11 @@ type Coordinator struct {
 	term    *term      // nil unless the node is the serving master of a group with a peer
 	linking sync.Mutex // held by the term that may run a link, without the engine lock
 
-	informed   bool      // the node is the master or a replica, so it knows the group's current state
-	informedAt time.Time // when that was last so
+	hadRole bool // the node has served or replicated since its start
 }
 
 // Refresh is called after the node's role or the group's state has changed. It does not block.
 func (c *Coordinator) Refresh() {
-	if c.informed {
-		c.informedAt = time.Now()
-	}
-	c.informed = c.leads() || c.Role.Kind == role.Replica
 	paired := c.leads() && c.Site.Peer.Exists()
 	if c.term != nil && (!paired || !c.term.peer.SameName(c.Site.Peer)) {
 		c.term.end()
@@ -62,6 +60,7 @@ func (c *Coordinator) Refresh() {
 	} else if paired {
 		c.term = beginTerm(c)
 	}
+	c.hadRole = c.hadRole || c.leads() || c.Role.Kind == role.Replica
 }
 
 func (c *Coordinator) leads() bool {

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -19,6 +18,7 @@ const (
 	lagInterval  = 50 * time.Millisecond // how often a standby that is behind looks at its offset
 	askTimeout   = 10 * time.Second      // after this time a standby gives up a switch, so that its source takes writes again
 	silenceLimit = 5 * time.Second       // a source that sends nothing for this long counts as lost
+	restartPause = 3 * time.Second       // the longest that a restarted primary waits for its peer
 )
 
 // term is the time for which a node is the serving master, and its group has the same peer. It has two goroutines, so
@@ -43,10 +43,16 @@ func beginTerm(c *Coordinator) *term {
 	t := &term{Coordinator: c, peer: c.Site.Peer, state: c.Site, askedAt: time.Now()}
 	t.superviseNow, t.pollNow = engine.NewSignal(), engine.NewSignal()
 	t.ctx, t.end = context.WithCancel(c.Tasks.Context())
-	t.seen.last = cmp.Or(c.Site.SilentSince, c.informedAt) // the previous master would have recorded a silence
-	t.seen.lag.current = cmp.Or(t.seen.last, c.Started)
+	t.seen.lag.current = time.Now()
+	if c.Site.State.HasCopy() {
+		t.seen.last = c.FollowedAt
+	}
+	p := &poller{term: t, began: time.Now()}
+	if !c.hadRole && c.IsPrimary() && !t.peer.IsServer() { // rule 4
+		p.resumeWrites = c.PauseWrites(restartPause)
+	}
 	c.Tasks.Go(t.supervise)
-	c.Tasks.Go((&poller{term: t}).run)
+	c.Tasks.Go(p.run)
 	return t
 }
 
@@ -83,7 +89,6 @@ func (t *term) supervise() {
 			if behind := t.observeLink(); behind {
 				pause = lagInterval
 			}
-			t.recordSilence()
 			if t.link != nil && !t.link.Current() {
 				outdated, t.link = t.link, nil
 			} else if t.link == nil && follows(t.Site) && t.seen.addr != "" {

@@ -100,13 +100,16 @@ func TestPairOutlastsASilentSource(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 2)
-	before := b.act(protocol.SiteGet).Contact.Last
+	before := time.Now().Truncate(time.Second)
+	a.awaitReply("OK", "SET", "k", "last")
+	b.awaitReply("last", "GET", "k")
 	a.sentinel.Freeze(t)
 	a.nodes[0].Freeze(t)
 	turn := b.act(protocol.SiteAsk).Pending
-	silent := b.await("the end of the switch", func(r protocol.SiteReport) bool { return r.Refused == turn && !r.SilentSince.IsZero() })
+	silent := b.await("the end of the switch", func(r protocol.SiteReport) bool { return r.Refused == turn })
 	b.switchMaster()
-	if c := b.act(protocol.SiteGet).Contact; c.Connected || c.Lag < 10*time.Second || c.Last.Before(before) || !c.Last.Equal(silent.Contact.Last) {
+	b.awaitError("found no master")
+	if c := b.act(protocol.SiteGet).Contact; c.Connected || c.Lag < 10*time.Second || c.Last.Before(before) || c.Last.After(silent.Contact.Last.Add(time.Second)) {
 		t.Errorf("the new master reports %+v, after %+v", c, silent.Contact)
 	}
 	b.awaitReply("not connected", siteCommand(protocol.SiteRequest{Action: protocol.SiteAsk})...)
@@ -115,6 +118,33 @@ func TestPairOutlastsASilentSource(t *testing.T) {
 	b.awaitReady(protocol.SiteFollowing)
 	a.awaitReply("OK", "SET", "k", "later")
 	b.awaitReply("later", "GET", "k")
+}
+
+func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
+	t.Parallel()
+	began := time.Now().Truncate(time.Second)
+	a, b := startBarePair(t, 1, 1)
+	for _, g := range []*bareGroup{a, b} {
+		g.reload("appendonly yes")
+		g.awaitReply("aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0", "INFO", "persistence")
+		g.nodes[0].Kill()
+	}
+	stopped := time.Now()
+	b.nodes[0].Start(t)
+	if last := b.act(protocol.SiteForce).Promotion.LastContact; last.Before(began) || last.After(stopped) {
+		t.Errorf("the last contact is %v, want one between %v and %v", last, began, stopped)
+	}
+
+	b.nodes[0].Freeze(t) // it answers late, as over a long distance
+	a.nodes[0].Start(t)
+	a.act(protocol.SiteGet)
+	serving, writer := time.Now(), testkit.DialRaw(t, a.addrs[0])
+	writer.Inline("SET k lost")
+	writer.ExpectSilence()
+	b.nodes[0].Thaw()
+	if got := writer.Reply(); !strings.Contains(got, "fenced") && time.Since(serving) < 2*time.Second { // the pause has a limit
+		t.Errorf("the old primary answers %q", got)
+	}
 }
 
 func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
