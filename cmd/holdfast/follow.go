@@ -68,6 +68,10 @@ func runOnPair(cmd *cobra.Command, run func(context.Context, *sites.Pair, []stri
 		if len(sentinels) == 0 || cmd.Flags().Changed("proxy") {
 			return seeHelp(cmd, errors.New("name the group with --dir, --file or --sentinel, not by a proxy"))
 		}
+		// The files of a cloned machine name the original's sentinels. A trial there must not switch the real sites.
+		if dir := o.StoppedMachine(); dir != "" {
+			return fmt.Errorf("holdfast serve does not run in %s: run this command on a running machine of the group", dir)
+		}
 		ctx, p := view.WithAccess(cmd.Context(), access), &sites.Pair{Out: cmd.OutOrStdout()}
 		if p.Node, err = o.NodeConfig(); err != nil {
 			return fmt.Errorf("cannot read the source settings of this machine's node: %w", err)

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -29,6 +30,15 @@ func (o *Options) MachineDir() string {
 		}
 	}
 	return ""
+}
+
+// StoppedMachine returns MachineDir if its files select the group although `holdfast serve` does not run there, or "".
+func (o *Options) StoppedMachine() string {
+	dir := o.MachineDir()
+	if len(o.Sentinels) > 0 || o.FileGiven || supervise.Runs(o.Dir) || supervise.Runs(dir) {
+		return ""
+	}
+	return dir
 }
 
 // readMachine takes the group from the files of `holdfast serve` in dir. It prefers the sentinel's list of

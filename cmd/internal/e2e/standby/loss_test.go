@@ -11,6 +11,7 @@ import (
 	"github.com/hdt3213/rdb/parser"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
 )
 
 func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
@@ -22,6 +23,12 @@ func TestForcedPromotionKeepsAPrefixAndSavesTheRest(t *testing.T) {
 		successor.awaitStream(old)
 		line.cut()
 		atOld.awaitWrites(old)
+		clone := t.TempDir()
+		successor.shell("cd " + successor.machines[0].dir + " && find . -name '*.toml' | xargs cp --parents -t " + clone)
+		trial := successor.command(t.Context(), harness.Program(), "promote", "--force", "--dir", clone)
+		if out, _ := trial.CombinedOutput(); !strings.Contains(string(out), "does not run in") {
+			t.Fatalf("a promotion with a copy of a machine's files prints:\n%s", out)
+		}
 		successor.run("promote", "--force")
 		prefix := successor.journal()
 		atSuccessor := startLedger(t, successor)
