@@ -64,7 +64,8 @@ func (w sourceWriter) execute(c *repl.Command) error {
 }
 
 // needsEffects reports whether a source's command could have another result on this group's replicas. Before 7.0,
-// Redis replicates relative expiry times and whole scripts.
+// Redis replicates relative expiry times and whole scripts. All its versions replicate requests whose results depend on
+// a node's encodings or processor.
 func needsEffects(args [][]byte) bool {
 	switch c := command.Lookup(args[0]); {
 	case c == nil:
@@ -74,6 +75,9 @@ func needsEffects(args [][]byte) bool {
 	case c.Name == "restore":
 		return !equalFold(string(args[len(args)-1]), "absttl")
 	default:
-		return slices.Contains([]string{"setex", "psetex", "expire", "pexpire", "eval", "evalsha", "fcall"}, c.Name)
+		return slices.Contains([]string{
+			"setex", "psetex", "expire", "pexpire", "eval", "evalsha", "fcall",
+			"sort", "zrangestore", "zremrangebylex", "geoadd", "georadius", "georadiusbymember", "geosearchstore",
+		}, c.Name)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"holdfast/backend/check"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
@@ -408,4 +410,58 @@ func TestStandbyReplicatesEffectsOfOlderForms(t *testing.T) {
 		t.Error("keys are missing")
 	}
 	sameReplies(t, []*process{m, r}, "PEXPIRETIME a", "PEXPIRETIME b", "PEXPIRETIME c", "GET d")
+}
+
+// The results of these commands depend on a node's encodings or processor, but Redis replicates the requests.
+func TestStandbyReplicatesResultsThatDependOnTheNode(t *testing.T) {
+	t.Parallel()
+	source := redis(t)
+	m, r := standbyOfServer(t, source)
+	r.mustAll("CONFIG SET zset-max-listpack-entries 0 set-max-listpack-entries 0")
+	source.mustAll("SADD s a b c d e f g h", "SORT s BY none* ALPHA STORE sorted", "ZADD z 1 h 2 a 3 f 4 c 5 g 6 b 7 e",
+		"ZRANGESTORE part z [b [f BYLEX", "ZREMRANGEBYLEX z [b [f", "GEOADD g 1 1 a 2 2 b", "GEORADIUS g 1 1 900 km STOREDIST d1",
+		"GEORADIUSBYMEMBER g a 900 km STOREDIST d2", "GEOSEARCHSTORE d3 g FROMMEMBER a BYRADIUS 900 km STOREDIST")
+	m.caughtUpWith(source)
+	equal(t, m, r)
+	for _, name := range []string{"sort", "zremrangebylex", "georadius", "geosearch"} {
+		if strings.Contains(r.must("INFO commandstats").Text, "cmdstat_"+name) {
+			t.Errorf("the replica has computed %s itself", name)
+		}
+	}
+}
+
+// A write that arrives together with a flush still precedes it in the standby's history.
+func TestStandbyCanRestoreTheStateBeforeAFlush(t *testing.T) {
+	t.Parallel()
+	source := redis(t)
+	m, _ := standbyOfServer(t, source, "--appendonly", "yes", "--appendfsync", "always")
+	for _, flush := range []string{"FLUSHALL", "flushdb"} {
+		source.wire().Pipeline([][]string{{"SET", "before-" + flush, "v"}, {flush}})
+		m.caughtUpWith(source)
+		groups, _, err := check.OpenBackup(t.Context(), m.dir, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		point, err := groups[0].Resolve(t.Context(), check.Target{LastFlush: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		in, err := groups[0].Read(t.Context(), point, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer in.Close()
+		if text, err := io.ReadAll(in); !strings.Contains(string(text), "before-"+flush) {
+			t.Errorf("the last write before %s is missing (%v)", flush, err)
+		}
+	}
+}
+
+func TestStandbyThatCannotTakeWritesIsNotReadyForASwitch(t *testing.T) {
+	t.Parallel()
+	m, _ := standbyOfServer(t, redis(t))
+	m.must("CONFIG SET min-replicas-to-write 2")
+	m.reportWhen("there is an obstacle", func(r protocol.SiteReport) bool { return strings.Contains(r.Obstacle, "NOREPLICAS") })
+	m.must("CONFIG SET min-replicas-to-write 0")
+	m.reportWhen("there is none", func(r protocol.SiteReport) bool { return r.Obstacle == "" })
 }

@@ -239,7 +239,7 @@ func (c *Ctx) storeSorted(q *sorting, items []sortItem) {
 		return
 	}
 	list := c.Store.Space().NewList()
-	copies, asResult := 1, q.alpha && q.by != nil && !c.Replaying
+	copies, asResult := 1, q.alpha && q.by != nil
 	if asResult {
 		copies = copiesOfEffect
 	}

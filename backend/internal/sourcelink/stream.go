@@ -16,7 +16,7 @@ import (
 // them again, so they must fit into the source's backlog, which has at least 16 KiB.
 const maxUnrecorded = 8 << 10
 
-// Apply executes a batch of the source's stream. It becomes one unit, unless a setup record divides it.
+// Apply executes a batch of the source's stream. It becomes one unit, unless a setup record or a flush divides it.
 func (f follower) Apply(b *repl.Batch) error {
 	return f.write(func() error {
 		if err := f.Memory.Exhausted(); err != nil {
@@ -65,6 +65,10 @@ func isContent(c repl.Command) bool {
 	return len(c.Args) != 3 || !repl.IsMessage(c.Args[0]) || string(c.Args[1]) != "__sentinel__:hello"
 }
 
+func isFlush(c repl.Command) bool {
+	return bytes.EqualFold(c.Args[0], []byte("flushall")) || bytes.EqualFold(c.Args[0], []byte("flushdb"))
+}
+
 // applyCommands makes one unit of the commands and the position after them. If one fails, the unit ends before it.
 func (f follower) applyCommands(b *repl.Batch, commands []repl.Command) (err error) {
 	if !slices.ContainsFunc(commands, isContent) {
@@ -79,6 +83,10 @@ func (f follower) applyCommands(b *repl.Batch, commands []repl.Command) (err err
 			size := 1
 			for size < len(commands) && commands[size].End == commands[0].End {
 				size++
+			}
+			if slices.ContainsFunc(commands[:size], isFlush) { // a restore to last-flush omits the flush's whole unit
+				f.record(p)
+				f.Unit.Cut()
 			}
 			if torn, err = f.executeAll(commands[:size]); err == nil {
 				p = f.pointIn(b, commands[0].End, commands[size-1].DB)
