@@ -2,6 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/acl"
+	"holdfast/backend/command"
 	"holdfast/backend/internal/alone"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/backup"
@@ -118,6 +119,7 @@ func (n *Node) wireGroup(state *engine.State) {
 		HasData:     func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },
 		StartLink:   func(dial sourcelink.Dialer) *sourcelink.Link { return sourcelink.Start(sourceDeps(n), dial) },
 		PauseWrites: n.pause.beginFor,
+		Impaired:    func() string { return n.impaired(command.Lookup([]byte("set"))) },
 	}
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }

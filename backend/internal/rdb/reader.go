@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"runtime"
+	"slices"
 	"strconv"
 
 	"holdfast/backend/resp"
@@ -102,7 +104,7 @@ func (r *reader) full(n int) ([]byte, error) {
 	for n > 0 {
 		from, more := len(r.buf), min(n, step)
 		if cap(r.buf) < from+more {
-			r.buf = append(r.buf, make([]byte, more)...)
+			r.buf = appendInSteps(make([]byte, 0, from+min(n, max(from, step))), r.buf)
 		}
 		r.buf = r.buf[:from+more]
 		got, err := io.ReadFull(r.in, r.buf[from:])
@@ -114,6 +116,16 @@ func (r *reader) full(n int) ([]byte, error) {
 	}
 	r.passed(r.buf)
 	return r.buf, nil
+}
+
+// appendInSteps is like append. The Go runtime cannot interrupt one long copy, so a garbage collection would stop the
+// whole process until its end, and the sentinels could take the node for dead.
+func appendInSteps(to, b []byte) []byte {
+	for to = slices.Grow(to, len(b)); len(b) > step; b = b[step:] {
+		to = append(to, b[:step]...)
+		runtime.Gosched()
+	}
+	return append(to, b...)
 }
 
 // passed adds bytes that were just read to the checksum and, if the value's raw bytes are being

@@ -323,7 +323,7 @@ func (w *Writer) blob(b []byte) {
 		}
 		return
 	}
-	w.buf = append(w.buf, b...)
+	w.buf = appendInSteps(w.buf, b)
 	w.note(len(b))
 	w.relieve()
 }

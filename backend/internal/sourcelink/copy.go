@@ -161,8 +161,7 @@ func (c *copier) add(k *rdb.Key) (err error) {
 	if k.Expires() {
 		expire = max(k.Expire, 1)
 	}
-	// The Go runtime cannot interrupt the copying of a growing buffer. A large one would keep the node from answering
-	// the sentinels, and the next master would fail at the same key.
+	// Growing a large buffer would keep the node from answering the sentinels, and the next master too.
 	if size := k.Memory(); size > largeKey {
 		if text, ok := k.Text(); ok {
 			return c.setLong(k, text, expire)

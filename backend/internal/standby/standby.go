@@ -32,6 +32,7 @@ type Deps struct {
 	Addrs     func() (own string, all []string) // of the group's nodes; all is empty until the sentinels have sent them
 	Confirmed func() uint64                     // the offset up to which the master may reveal its stream
 	Allow     func() error                      // the gate of release 0.3.0
+	Impaired  func() string                     // why the master would refuse writes even as a primary, or ""
 	HasData   func() bool
 	StartLink func(sourcelink.Dialer) *sourcelink.Link
 
@@ -82,6 +83,8 @@ func (c *Coordinator) report() protocol.SiteReport {
 	switch {
 	case c.Confirm.AloneVersion() != 0 && len(r.Nodes) > 1:
 		r.Obstacle = "no replica acknowledges the writes of the master " + r.Master
+	case r.State.IsStandby() && c.Impaired() != "":
+		r.Obstacle = "the master " + r.Master + " would refuse writes: " + c.Impaired()
 	case !r.Contact.Connected:
 		r.Obstacle = "the standby is not connected to its source"
 	case r.Contact.Lag > maxSwitchLag:
