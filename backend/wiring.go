@@ -119,6 +119,7 @@ func (n *Node) wireGroup(state *engine.State) {
 		HasData:     func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },
 		StartLink:   func(dial sourcelink.Dialer) *sourcelink.Link { return sourcelink.Start(sourceDeps(n), dial) },
 		PauseWrites: n.pause.beginFor,
+		Overfull:    n.memory.Overfull,
 		Impaired:    func() string { return n.impaired(command.Lookup([]byte("set"))) },
 	}
 	n.scripts.Learned = n.setup.ShareScript

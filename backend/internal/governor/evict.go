@@ -78,6 +78,15 @@ func (g *Governor) overMaxMemory() int64 {
 	return over
 }
 
+// Overfull reports whether enforcing maxmemory now would refuse writes, or evict more than a tenth of the limit. A
+// standby can get there, because it takes all that its source sends.
+func (g *Governor) Overfull() bool {
+	if g.evicts {
+		return g.overMaxMemory() > g.limit/10
+	}
+	return g.overMaxMemory() > 0
+}
+
 // BeforeCommand evicts keys before a command, and sets g.Full. Commands inside a script or transaction reuse
 // that result, because no eviction happens between them. For the same reason it frees memory in advance: when
 // memory is low, and the given number of bytes before a large transaction.

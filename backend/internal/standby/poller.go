@@ -132,7 +132,7 @@ func (p *poller) found(master string) {
 
 // noteResult records how a poll has ended. The engine lock is held.
 func (p *poller) noteResult(err error) {
-	if p.resumeWrites != nil {
+	if p.resumeWrites != nil && err == nil { // otherwise the pause runs to its limit
 		p.resumeWrites()
 		p.resumeWrites = nil
 	}

@@ -33,6 +33,7 @@ type Deps struct {
 	Confirmed func() uint64                     // the offset up to which the master may reveal its stream
 	Allow     func() error                      // the gate of release 0.3.0
 	Impaired  func() string                     // why the master would refuse writes even as a primary, or ""
+	Overfull  func() bool                       // the data exceeds maxmemory
 	HasData   func() bool
 	StartLink func(sourcelink.Dialer) *sourcelink.Link
 
@@ -85,6 +86,8 @@ func (c *Coordinator) report() protocol.SiteReport {
 		r.Obstacle = "no replica acknowledges the writes of the master " + r.Master
 	case r.State.IsStandby() && c.Impaired() != "":
 		r.Obstacle = "the master " + r.Master + " would refuse writes: " + c.Impaired()
+	case r.State.IsStandby() && c.Overfull():
+		r.Obstacle = "the data exceeds maxmemory, so the master " + r.Master + " would evict keys or refuse writes: raise it"
 	case !r.Contact.Connected:
 		r.Obstacle = "the standby is not connected to its source"
 	case r.Contact.Lag > maxSwitchLag:

@@ -138,6 +138,9 @@ func Stop(ctx context.Context, p *Pair) error {
 // leave makes the group forget its peer, and a server's login.
 func leave(ctx context.Context, g *Group, own protocol.SiteReport) error {
 	if own.Peer.IsServer() {
+		if _, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave, DryRun: true}); err != nil {
+			return err
+		}
 		if err := deleteWayBackUsers(ctx, g); err != nil {
 			return err
 		}

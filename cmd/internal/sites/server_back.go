@@ -69,7 +69,8 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 }
 
 func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
-	if _, attached, _ := formerUser(ctx, s); attached && s.isFenced() && !own.Promotion.Forced { // by a canceled switch
+	// A canceled switch may have left the server fenced. With another replication ID, it may have writes of its own.
+	if s.isFenced() && s.end().ID == own.End.ID {
 		if err := s.follow(ctx, own.Master); err != nil {
 			return err
 		}

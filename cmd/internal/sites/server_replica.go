@@ -21,6 +21,9 @@ func checkCanFollow(ctx context.Context, g *Group, s *server, master string) err
 	if _, err := s.do(ctx, "CONFIG", "SET", "replica-read-only", "yes"); err != nil { // no change, but attach needs the right
 		return err
 	}
+	if peer.CheckApplied(s.info) != nil {
+		return errors.New("it has counted errors as a replica, which would hide new ones: run CONFIG RESETSTAT there")
+	}
 	keyspace, err := g.Do(ctx, "INFO", "keyspace")
 	if err != nil {
 		return err
@@ -67,7 +70,7 @@ func checkTransport(ctx context.Context, g *Group, s *server, master string) err
 // checkFollows returns an error unless the server is a faithful replica of the group, and close behind.
 func checkFollows(ctx context.Context, s *server, own protocol.SiteReport) error {
 	if s.isFenced() { // by an interrupted command
-		return errors.New("it does not follow this group: holdfast promote makes it follow")
+		return errors.New("it does not follow this group: holdfast promote makes it follow, and replaces its data")
 	}
 	return cmp.Or(s.checkFence(ctx), peer.CheckApplied(s.info), awaitPoint(ctx, s, own.End))
 }

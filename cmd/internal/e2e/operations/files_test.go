@@ -193,7 +193,7 @@ func TestAdviceForIntactSnapshots(t *testing.T) {
 	for want, content := range map[string]string{
 		"databases":      snapshotOf("REDIS0011", "\xfe\x14\x00\x01a\x01b"),
 		"an array":       snapshotOf("REDIS0014", "\x1c\x01a\x00"),
-		"RDB version 15": snapshotOf("REDIS0015", "\x1e\x01a\x00"),
+		"RDB version 15": snapshotOf("REDIS0015", "\x28\x01a\x00"),
 		"RDB version 81": snapshotOf("VALKEY081", "\x18\x01a\x00"),
 		"version 8.2.1":  snapshotOf("REDIS0012", "\xfa\x09redis-ver\x058.2.1\x07\x01a\x81"+moduleID),
 	} {

@@ -52,6 +52,23 @@ func TestMoveBackOutlivesALateMaster(t *testing.T) {
 	}
 }
 
+func TestMoveBackKeepsTheServersOwnWrites(t *testing.T) {
+	m := startMove(t, "")
+	old, endpoint := m.server.Addr, m.group.Proxy()
+	m.run("follow "+old, 0, "is following")
+	m.run("promote", 0, "is the primary now")
+	m.awaitCopy(endpoint, old)
+	for _, request := range []string{"REPLICAOF NO ONE", "SET only here", "REPLICAOF 127.0.0.1 0"} {
+		m.await(old, request, "OK")
+	}
+	m.run("promote --back", 1, "replaces its data")
+	m.await(old, "GET only", "here")
+
+	m.await(m.group.Master().Addr, `HOLDFAST SITE {"action":"yield"}`, "fenced")
+	m.run("follow --stop", 1, "is fenced")
+	m.await(endpoint, "ACL DRYRUN holdfast-way-back PING", "OK")
+}
+
 // steppedMove reaches the server through a relay that can hold requests.
 type steppedMove struct {
 	*move
@@ -178,6 +195,9 @@ func (m *steppedMove) finish(command, primary, standby string) {
 		if mayCopy && (strings.Contains(stderr, "follow --replace") || strings.Contains(stderr, "stuck")) {
 			m.await(m.server.Addr, "REPLICAOF NO ONE", "OK")
 			m.copyAgain()
+		}
+		if mayCopy && strings.Contains(stderr, "holdfast promote makes it follow") {
+			m.run("promote", 0, "It copies this group")
 		}
 		return fmt.Errorf("%s", stderr)
 	})

@@ -147,6 +147,16 @@ func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
 	}
 }
 
+func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 1, 1)
+	a.awaitReply("OK", "SET", "k", "v")
+	for _, policy := range []string{"noeviction", "allkeys-lru"} {
+		b.awaitReply("OK", "CONFIG", "SET", "maxmemory", "1", "maxmemory-policy", policy)
+		b.awaitReply("exceeds maxmemory", siteCommand(protocol.SiteRequest{Action: protocol.SiteAsk})...)
+	}
+}
+
 func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
