@@ -186,7 +186,7 @@ func (l *loader) keyOrNewer(op byte) error {
 		return l.defineTemplate()
 	case op == opKeyMeta:
 		return l.skipKeyMeta()
-	case op >= leastOpcode && !knownVersion(l.info.Version):
+	case op >= leastOpcode && !knowsAllCodes(l.info.Version):
 		return l.unsupported(fmt.Sprintf("an unknown record (opcode %d) of RDB version %d", op, l.info.Version),
 			"Upgrade Holdfast, or copy the keys with ordinary commands")
 	case l.verifying:

@@ -22,7 +22,7 @@ func (l *loader) unsupportedType(kind byte) error {
 		what = "a module's value of type " + moduleType(id)
 	case kind == typeArray && l.info.Version >= arrayVersion && !l.fromValkey():
 		what = "an array"
-	case knownVersion(l.info.Version) && l.info.Version != readVersion: // Redis may add types to its latest version
+	case knowsAllCodes(l.info.Version):
 		return l.failf("a value of an unknown type (type %d)", kind)
 	default:
 		what = fmt.Sprintf("a value of an unknown type (type %d) of RDB version %d", kind, l.info.Version)

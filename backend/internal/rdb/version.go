@@ -33,6 +33,9 @@ func IsSnapshot(head []byte) bool {
 // knownVersion reports whether this package knows every type code of the given version.
 func knownVersion(version int) bool { return version <= readVersion || version == valkeyVersion }
 
+// knowsAllCodes reports whether an unknown type or opcode means damage. Redis may still add some to readVersion.
+func knowsAllCodes(version int) bool { return knownVersion(version) && version != readVersion }
+
 // fromValkey reports whether type codes and opcodes have the meanings that Valkey 9 gives them.
 func (l *loader) fromValkey() bool { return l.info.Version >= valkeyVersion }
 

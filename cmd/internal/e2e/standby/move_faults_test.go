@@ -197,7 +197,7 @@ func (m *steppedMove) finish(command, primary, standby string) {
 			m.copyAgain()
 		}
 		if mayCopy && strings.Contains(stderr, "holdfast promote makes it follow") {
-			m.run("promote", 0, "It copies this group")
+			m.run("promote", 0, "tries to copy this group")
 		}
 		return fmt.Errorf("%s", stderr)
 	})
