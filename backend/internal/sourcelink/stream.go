@@ -91,13 +91,15 @@ func (f follower) applyCommands(b *repl.Batch, commands []repl.Command) (err err
 			if torn, err = f.executeAll(commands[:size]); err == nil {
 				p = f.pointIn(b, commands[0].End, commands[size-1].DB)
 			}
+			if slices.ContainsFunc(commands[:size], isContent) {
+				f.lastWrite = p
+			}
 			commands = commands[size:]
 		}
 		if torn {
 			p.ID, err = "", fmt.Errorf("%w; a part of its transaction was applied, so only a new copy can continue", err)
 		}
 		f.record(p)
-		f.lastWrite = p
 		if err != nil {
 			err = f.stick(err.Error())
 		}
