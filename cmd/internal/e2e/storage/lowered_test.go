@@ -10,7 +10,8 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// The master crashes after it has acknowledged a write alone, and one replica returns before it.
+// The master crashes after it has acknowledged a write alone, and one replica returns before it. That replica
+// lacks a write that the other has confirmed. Otherwise it could be the last holder, which need not wait for the other.
 func TestALoweredGroupWaitsForItsMaster(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
@@ -21,8 +22,9 @@ func TestALoweredGroupWaitsForItsMaster(t *testing.T) {
 			master := g.whole()
 			replicas := slices.DeleteFunc(slices.Clone(g.nodes), func(n *harness.Service) bool { return n == master })
 			g.awaitField("holdfast_write_acks", func(n int) bool { return n == 1 }, master)
+			g.stop(replicas[0])
 			g.write(master, "shared", "kept")
-			g.stop(replicas...)
+			g.stop(replicas[1])
 			g.write(master, "alone", "kept")
 			master.Kill()
 
