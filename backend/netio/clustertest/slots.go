@@ -3,6 +3,9 @@ package clustertest
 import (
 	"slices"
 	"strconv"
+	"strings"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // Slot returns the slot of a key, as a server computes it.
@@ -29,6 +32,25 @@ func (c *Cluster) Key(master *Node, prefix string) string {
 	}
 	c.t.Fatalf("no key with the prefix %q belongs to %s", prefix, master.Addr)
 	return ""
+}
+
+// Unassign makes all running nodes forget the owner of a slot. One DELSLOTS for each is not enough: a node that has
+// forgotten the owner learns it again from a message that the owner sent before its own turn.
+func (c *Cluster) Unassign(slot int) {
+	c.t.Helper()
+	const drained = 3 // rounds in which such a message is sent, is read, and shows
+	clean := 0
+	testkit.Eventually(c.t, "no node knows an owner of the slot", func() bool {
+		clean++
+		for _, n := range c.Running() {
+			if _, err := n.Try("CLUSTER", "DELSLOTS", strconv.Itoa(slot)); err == nil {
+				clean = 0
+			} else if !strings.Contains(err.Error(), "already unassigned") {
+				c.t.Fatal(err)
+			}
+		}
+		return clean == drained
+	})
 }
 
 // Move is the migration of one slot.

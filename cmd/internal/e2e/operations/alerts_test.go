@@ -135,7 +135,7 @@ var alertStories = []alertStory{
 		s.proxy("cluster " + s.cluster.Seeds())
 	}, []alertStep{
 		{"a slot stays in transit", "ReshardingStuck", "", func(s *scene) { s.cluster.BeginMove(0, s.cluster.Nodes[1]) }},
-		{"a slot has no owner", "SlotsUnassigned", "ReshardingStuck", func(s *scene) { s.cluster.Each("CLUSTER", "DELSLOTS", "16383") }},
+		{"a slot has no owner", "SlotsUnassigned", "ReshardingStuck", func(s *scene) { s.cluster.Unassign(16383) }},
 		{"a replica is dead", "ShardWithoutReplica", "ReshardingStuck SlotsUnassigned", func(s *scene) {
 			s.cluster.SetNodeTimeout(time.Second)
 			s.cluster.Nodes[3].Kill()
