@@ -87,8 +87,7 @@ func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
 	force := testkit.DialRaw(t, harness.Local(master.Port))
 	force.Request(siteCommand(protocol.SiteRequest{Action: protocol.SiteForce})...)
 	master.AwaitLog(t, "The group is now primary")
-	time.Sleep(1500 * time.Millisecond) // for a poll in each direction
-	force.ExpectSilence()
+	force.Expect("-NOACKS") // write-acks-timeout is as long as several polls in each direction
 	if r := a.act(protocol.SiteGet); r.State != protocol.SitePrimary {
 		t.Errorf("an unconfirmed promotion has made the source %v", r.State)
 	}
