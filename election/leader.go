@@ -270,7 +270,7 @@ func (ld leader) ReportOutage(name string, o protocol.Outage, sentinel string, p
 }
 
 // SetFeatureLevel implements api.Leader. It retries while data needs a higher level, because the nodes
-// take a moment to report that the last of it is gone.
+// take a moment to report that the last of it is gone, and while a component has not reported its release.
 func (ld leader) SetFeatureLevel(name string, level protocol.FeatureLevel) error {
 	began := time.Now()
 	propose := func(l *loop, done func(error)) {
@@ -287,7 +287,8 @@ func (ld leader) SetFeatureLevel(name string, level protocol.FeatureLevel) error
 		l.commit(name, c, time.Now(), done)
 	}
 	for ; ; time.Sleep(tick) {
-		if err := ld.await(propose); !errors.Is(err, failover.ErrFeatureUsed) || time.Since(began) > nodeWait {
+		err := ld.await(propose)
+		if passing := errors.Is(err, failover.ErrFeatureUsed) || errors.Is(err, failover.ErrNoAnswer); !passing || time.Since(began) > nodeWait {
 			return err
 		}
 	}

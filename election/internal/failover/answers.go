@@ -36,6 +36,7 @@ type Answers struct {
 	repeats        repeats
 	newcomers      map[string]time.Time // when each unknown replica was first seen
 	lastDiskSwitch time.Time            // when this leader last started a switchover because of a disk failure
+	unansweredAt   time.Time            // since when only missing reports keep the feature level from rising
 }
 
 // NewAnswers returns the empty Answers of a newly elected leader.

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/version"
@@ -26,12 +27,16 @@ import (
 //  6. Each level above 1 stands for a release. Only an operator's command or setting raises it, the proxies
 //     must know it too, and it is never lowered.
 
-// introductionsFor is how long the members of a new group get to report their releases before clients
+// introductionsFor is how long the members of a group get to report their releases before clients
 // are told that one is missing.
 const introductionsFor = 2 * time.Second
 
 // ErrFeatureUsed is wrapped by the error for a feature level that may be too low for the data.
 var ErrFeatureUsed = errors.New("ERR the feature level cannot be lowered while hash fields may have a time to live")
+
+// ErrNoAnswer is wrapped by the error for a component that has not reported its release. It may be about to: a new
+// leader starts without reports.
+var ErrNoAnswer = errors.New("no answer")
 
 // SetFeatureLevel returns the command with which an operator changes the feature level. To lower it, the
 // nodes must have reported their data after the time at which the operator asked.
@@ -64,7 +69,7 @@ func (a *Answers) checkGate(g *group.Group, level protocol.FeatureLevel) error {
 	case older != nil:
 		return fmt.Errorf(needs+"upgrade %s", level.Capability(), strings.Join(older, ", "))
 	case silent != nil:
-		return fmt.Errorf(needs+"no answer from %s; start each, or forget it with SENTINEL RESET or SENTINEL RAFT REMOVE", level.Capability(), strings.Join(silent, ", "))
+		return fmt.Errorf(needs+"%w from %s; start each, or forget it with SENTINEL RESET or SENTINEL RAFT REMOVE", level.Capability(), ErrNoAnswer, strings.Join(silent, ", "))
 	}
 	return nil
 }
@@ -119,10 +124,8 @@ func (s *step) announceFeatures() {
 			return
 		}
 		features.Obstacle = why
-	} else if p := s.a.node(s.g.Master.Addr).probe; p != nil && p.Features.Wanted > features.Level {
-		if err := s.a.checkGate(s.g, p.Features.Wanted); err != nil {
-			features.Obstacle = strings.TrimPrefix(err.Error(), "ERR ")
-		}
+	} else if err := s.gateRefusal(); err != nil {
+		features.Obstacle = strings.TrimPrefix(err.Error(), "ERR ")
 	}
 	for _, addr := range s.g.Addrs() {
 		n := s.a.node(addr)
@@ -130,6 +133,22 @@ func (s *step) announceFeatures() {
 			s.call(addr, protocol.Request{Command: protocol.Features, Features: features})
 		}
 	}
+}
+
+// gateRefusal returns why the master cannot have the level that it wants. A missing report counts only after
+// introductionsFor, or an election would make a command fail with the advice to remove a healthy sentinel.
+func (s *step) gateRefusal() (err error) {
+	if p := s.a.node(s.g.Master.Addr).probe; p != nil && p.Features.Wanted > s.g.FeatureLevel {
+		err = s.a.checkGate(s.g, p.Features.Wanted)
+	}
+	if !errors.Is(err, ErrNoAnswer) {
+		s.a.unansweredAt = time.Time{}
+		return err
+	}
+	if s.a.unansweredAt = cmp.Or(s.a.unansweredAt, s.now); s.now.Sub(s.a.unansweredAt) < introductionsFor {
+		return nil
+	}
+	return err
 }
 
 // featureObstacle returns why the feature level cannot rise, or "". certain is false if the reason may only

@@ -191,6 +191,23 @@ func TestModelReleaseGate(t *testing.T) {
 	}
 }
 
+func TestGateGivesASentinelTimeToReport(t *testing.T) {
+	w := featureWorld(t, 1)
+	w.cast()
+	s := step{g: w.group(), a: w.leaders[0].a, now: w.now}
+	s.a.node(s.g.Master.Addr).probe.Features.Wanted = protocol.Release030Level
+	for i, c := range []struct {
+		version string
+		refused bool
+	}{{"", false}, {"", false}, {"", true}, {conf.Version, false}, {"", false}, {UnnamedVersion, true}} {
+		s.a.Versions = map[string]string{"sentinel s2": c.version}
+		if err := s.gateRefusal(); (err != nil) != c.refused {
+			t.Errorf("step %d, with the version %q: %v", i, c.version, err)
+		}
+		s.now = s.now.Add(introductionsFor / 2)
+	}
+}
+
 // The level of a release never falls, not even by a raise to level 1 that was proposed before it.
 func TestModelReleaseLevelStays(t *testing.T) {
 	w := featureWorld(t, 1)
