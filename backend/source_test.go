@@ -198,7 +198,8 @@ func TestIdleStandbyWritesAlmostNothing(t *testing.T) {
 	r.caughtUpWith(source)
 }
 
-// The standby has a heartbeat of the old master that the new one lacks.
+// The standby has a heartbeat of the old master that the new one lacks. Its link is cut meanwhile, so that the heartbeat
+// arrives in one batch with the last write.
 func TestStandbyContinuesAfterAFailoverOfRedis(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -206,16 +207,18 @@ func TestStandbyContinuesAfterAFailoverOfRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	old, next, sentinel, all := redis(t), redis(t), processOf(t, redistest.Start(t, file, "--sentinel")), found(t, 2, 1)
+	old.must("ACL SETUSER next on nopass +@all")
+	next.must("CONFIG SET masteruser next masterauth any")
 	next.follows(old)
 	sentinel.must(fmt.Sprintf("SENTINEL MONITOR m 127.0.0.1 %d 2", old.port))
 	nameNodes(all)
 	all[0].putSite(protocol.Site{State: protocol.SiteCopying, Peer: protocol.SitePeer{Addrs: []string{sentinel.addr()}, MasterName: "m"}})
 	all[0].caughtUpWith(old)
-	old.must("INCR n")
+	old.mustAll("ACL SETUSER default -psync", "CLIENT KILL TYPE replica USER default", "INCR n")
 	equal(t, old, next)
 	sentinel.mustAll("SENTINEL REMOVE m")
 	next.mustAll("REPLICAOF NO ONE", "INCR n")
-	old.must("PUBLISH __sentinel__:hello unseen")
+	old.mustAll("PUBLISH __sentinel__:hello unseen", "ACL SETUSER default +psync")
 	all[0].caughtUpWith(old)
 	sentinel.must(fmt.Sprintf("SENTINEL MONITOR m 127.0.0.1 %d 2", next.port))
 	old.wire().command("SHUTDOWN NOSAVE NOW")

@@ -2,6 +2,7 @@ package governor
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"holdfast/backend/internal/role"
@@ -78,10 +79,10 @@ func (g *Governor) overMaxMemory() int64 {
 	return over
 }
 
-// Overfull reports whether enforcing maxmemory now would refuse writes, or evict more than a tenth of the limit. A
-// standby can get there, because it takes all that its source sends.
+// Overfull reports whether enforcing maxmemory now could refuse writes, or evict more than a tenth of the limit. A
+// standby can get there, because it takes all that its source sends. A volatile policy may find nothing to evict.
 func (g *Governor) Overfull() bool {
-	if g.evicts {
+	if strings.HasPrefix(g.Config().MaxMemoryPolicy, "allkeys-") {
 		return g.overMaxMemory() > g.limit/10
 	}
 	return g.overMaxMemory() > 0

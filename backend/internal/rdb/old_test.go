@@ -428,3 +428,10 @@ func TestSnapshotsOfLaterVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownOpcodeOfTheNewestVersionIsNotDamage(t *testing.T) {
+	_, err := Load(bytes.NewReader(file(readVersion, []byte{210})), newStore(t))
+	if err == nil || !strings.Contains(err.Error(), "unknown record (opcode 210)") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -30,7 +30,7 @@ func IsSnapshot(head []byte) bool {
 	return bytes.HasPrefix(head, []byte(redisMagic)) || bytes.HasPrefix(head, []byte(valkeyMagic))
 }
 
-// knownVersion reports whether this package knows every type code of the given version.
+// knownVersion reports whether this package knows the format of the given version.
 func knownVersion(version int) bool { return version <= readVersion || version == valkeyVersion }
 
 // knowsAllCodes reports whether an unknown type or opcode means damage. Redis may still add some to readVersion.

@@ -77,7 +77,7 @@ func (p *poller) keepWayBack(own protocol.SiteReport, info resp.Info) (err error
 		host, port, _ := net.SplitHostPort(own.Master)
 		_, err = p.conn.Do(p.ctx, "REPLICAOF", host, port)
 	case upstream != own.Master && info["master_replid"] != own.End.ID:
-		err = errors.New("the server does not replicate this group: repeat holdfast promote, or give up the way back with holdfast follow --stop")
+		err = errors.New("the server does not replicate this group: repeat holdfast promote, which replaces its data, or give up the way back with holdfast follow --stop")
 	default:
 		err = cmp.Or(peer.CheckApplied(info), peer.CheckLink(info))
 	}

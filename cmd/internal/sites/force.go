@@ -34,17 +34,17 @@ func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
 
 // checkForce refuses a needless loss. It asks the other side, because a link to a dead site looks connected for a while.
 func checkForce(ctx context.Context, p *Pair, own protocol.SiteReport) error {
-	ready := own.State == protocol.SiteFollowing && own.Obstacle == ""
-	if !ready && own.State != protocol.SiteFenced {
+	following := own.State == protocol.SiteFollowing && own.Contact.Connected
+	if !following && own.State != protocol.SiteFenced {
 		return nil
 	}
 	other, err := askPeer(ctx, p, own)
 	switch {
 	case err != nil || other.State != protocol.SitePrimary: // it is lost, or takes no writes
-	case !ready:
+	case !following:
 		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", own.Peer)
 	case other.Obstacle == "":
-		return errors.New("the source runs, and a planned switch loses nothing: leave out --force")
+		return errors.New("the source runs, and a planned switch loses nothing: leave out --force, or stop the source first")
 	}
 	return ctx.Err()
 }

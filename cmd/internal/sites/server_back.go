@@ -57,12 +57,16 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 	if err := s.excludeOthers(ctx); err != nil {
 		return fenced, err
 	}
-	if s.obeys(fenced) {
-		return cancelYield(ctx, g, s, fenced.Pending)
+	promoted := s.info["master_replid2"] == fenced.End.ID
+	switch {
+	case s.isFenced() && promoted:
+		return fenced, fmt.Errorf("%[1]s was promoted and fenced again, and may have taken writes: keep the server's data with REPLICAOF NO ONE and CONFIG REWRITE there and holdfast follow --replace %[1]s, or keep this group's with holdfast promote --force", s.addr)
+	case s.obeys(fenced):
+		return cancelYield(ctx, g, s, fenced)
 	}
 	// A server that became a master by a restart may have older data of the same history, but has lost its login.
 	_, attached, _ := formerUser(ctx, s)
-	if !s.isMaster() || !attached || s.info["master_replid2"] != fenced.End.ID {
+	if !s.isMaster() || !attached || !promoted {
 		return fenced, fmt.Errorf("%[1]s may have taken writes, and one side has restarted or failed over during the switch: keep the server's data with holdfast follow --replace %[1]s, or stop it and keep this group's with holdfast promote --force", s.addr)
 	}
 	return resume(ctx, g, s, fenced.Pending)
@@ -76,7 +80,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 		}
 	}
 	if err := checkFollows(ctx, s, own); err != nil {
-		return fmt.Errorf("%s cannot take over: %w", s.addr, err)
+		return fmt.Errorf("this group takes the writes, because %s cannot take over: %w", s.addr, err)
 	}
 	const unfinished = "the switch is unfinished, and this group may be fenced; repeat the command: %w"
 	fenced, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteYield})
@@ -88,7 +92,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 	}
 	if failure := detachAt(ctx, g, s, fenced.End); failure != nil {
 		if s.obeys(fenced) {
-			if own, _ := cancelYield(ctx, g, s, fenced.Pending); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
+			if own, _ := cancelYield(ctx, g, s, fenced); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
 				return fmt.Errorf("the switch is canceled, and this group takes the writes: %w", failure)
 			}
 		}
@@ -131,9 +135,12 @@ func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error 
 	return cmp.Or(peer.CheckLink(s.info), fmt.Errorf("the server did not catch up with this group within %v; see its log and holdfast status", catchUpTime))
 }
 
-func cancelYield(ctx context.Context, g *Group, s *server, turn uint64) (protocol.SiteReport, error) {
-	own, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: turn})
-	if err == nil && own.State == protocol.SitePrimary {
+// cancelYield returns the writes to the group. A fenced server with another history stays fenced, because following
+// would erase any writes of its own.
+func cancelYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteReport) (protocol.SiteReport, error) {
+	own, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: fenced.Pending})
+	diverged := s.isFenced() && s.end().ID != fenced.End.ID && s.end().ID != own.End.ID
+	if err == nil && own.State == protocol.SitePrimary && !diverged {
 		err = s.follow(ctx, own.Master)
 	}
 	return own, err

@@ -70,7 +70,7 @@ func checkTransport(ctx context.Context, g *Group, s *server, master string) err
 // checkFollows returns an error unless the server is a faithful replica of the group, and close behind.
 func checkFollows(ctx context.Context, s *server, own protocol.SiteReport) error {
 	if s.isFenced() { // by an interrupted command
-		return errors.New("it does not follow this group: holdfast promote makes it follow, and replaces its data")
+		return errors.New("it does not follow this group, and may have writes of its own: holdfast promote makes it follow, and replaces its data")
 	}
 	return cmp.Or(s.checkFence(ctx), peer.CheckApplied(s.info), awaitPoint(ctx, s, own.End))
 }

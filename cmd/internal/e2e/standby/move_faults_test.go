@@ -67,6 +67,25 @@ func TestMoveBackKeepsTheServersOwnWrites(t *testing.T) {
 	m.await(m.group.Master().Addr, `HOLDFAST SITE {"action":"yield"}`, "fenced")
 	m.run("follow --stop", 1, "is fenced")
 	m.await(endpoint, "ACL DRYRUN holdfast-way-back PING", "OK")
+	m.run("promote --back", 1, "was promoted and fenced again")
+	m.await(endpoint, "SET k v", "READONLY")
+
+	m.await(old, "DEBUG CHANGE-REPL-ID", "OK") // nothing shows the promotion any more, as after a restart
+	m.run("promote --back", 1, "replaces its data")
+	m.await(old, "GET only", "here")
+	m.await(endpoint, "SET k v", "OK")
+}
+
+func TestMoveIsNotForcedPastAnObstacleOfTheStandby(t *testing.T) {
+	m := startMove(t, "")
+	m.run("follow "+m.server.Addr, 0, "is following")
+	m.await(m.group.Master().Addr, `HOLDFAST SITE {"action":"get"}`, `"connected":true`)
+	for _, c := range []struct{ setting, obstacle string }{{"maxmemory", "exceeds maxmemory"}, {"min-replicas-to-write", "NOREPLICAS"}} {
+		m.await(m.group.Master().Addr, "CONFIG SET "+c.setting+" 9", "OK")
+		m.run("promote", 1, c.obstacle)
+		m.run("promote --force", 1, "leave out --force")
+		m.await(m.group.Master().Addr, "CONFIG SET "+c.setting+" 0", "OK")
+	}
 }
 
 // steppedMove reaches the server through a relay that can hold requests.

@@ -83,11 +83,12 @@ func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
 	t.Parallel()
 	a, b := startBarePair(t, 1, 2)
 	master, replica := b.roles()
+	b.awaitReply("OK", "CONFIG", "SET", "write-acks-timeout", "2s") // longer than a poll in each direction
 	replica.Freeze(t)
 	force := testkit.DialRaw(t, harness.Local(master.Port))
 	force.Request(siteCommand(protocol.SiteRequest{Action: protocol.SiteForce})...)
 	master.AwaitLog(t, "The group is now primary")
-	force.Expect("-NOACKS") // write-acks-timeout is as long as several polls in each direction
+	force.Expect("-NOACKS")
 	if r := a.act(protocol.SiteGet); r.State != protocol.SitePrimary {
 		t.Errorf("an unconfirmed promotion has made the source %v", r.State)
 	}
@@ -149,10 +150,37 @@ func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
 func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
+	const size = 20 << 20
+	a.awaitReply(strconv.Itoa(size), "SETRANGE", "k", strconv.Itoa(size-1), "x")
+	b.awaitReply(strconv.Itoa(size), "STRLEN", "k")
+	for _, c := range []struct {
+		policy  string
+		percent int64 // of maxmemory that is used
+		want    string
+	}{
+		{"noeviction", 95, "following"}, {"noeviction", 105, "exceeds maxmemory"},
+		{"volatile-lru", 95, "following"}, {"volatile-lru", 105, "exceeds maxmemory"},
+		{"allkeys-lru", 105, "following"}, {"allkeys-lru", 120, "exceeds maxmemory"},
+	} {
+		memory := resp.ParseInfo(harness.MustDo(t, b.addrs[0], "INFO", "memory"))
+		used := memory.Int("used_memory") - memory.Int("mem_not_counted_for_evict")
+		b.awaitReply("OK", "CONFIG", "SET", "maxmemory", fmt.Sprint(used*100/c.percent), "maxmemory-policy", c.policy)
+		b.awaitReply(c.want, siteCommand(protocol.SiteRequest{Action: protocol.SiteAsk, DryRun: true})...)
+	}
+}
+
+func TestPairHoldsWritesAfterARestartWhilePollsFail(t *testing.T) {
+	t.Parallel()
+	a, b := startBarePair(t, 1, 1)
+	a.reload("appendonly yes")
+	a.awaitReply("aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0", "INFO", "persistence")
+	a.nodes[0].Kill()
+	b.nodes[0].Kill()
+	began := time.Now()
+	a.nodes[0].Start(t)
 	a.awaitReply("OK", "SET", "k", "v")
-	for _, policy := range []string{"noeviction", "allkeys-lru"} {
-		b.awaitReply("OK", "CONFIG", "SET", "maxmemory", "1", "maxmemory-policy", policy)
-		b.awaitReply("exceeds maxmemory", siteCommand(protocol.SiteRequest{Action: protocol.SiteAsk})...)
+	if held := time.Since(began); held < 3*time.Second {
+		t.Errorf("the primary took a write %v after its start, without an answer from its standby", held)
 	}
 }
 
