@@ -22,7 +22,7 @@ type poller struct {
 	addr string
 
 	began        time.Time
-	resumeWrites func() // set while writes wait for the first poll
+	resumeWrites func() // set while writes wait for the peer's first answer
 }
 
 func (p *poller) run() {
