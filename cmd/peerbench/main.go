@@ -12,7 +12,7 @@
 //
 // The subcommand serve measures what people run: three machines of holdfast serve (machines.go) under loads
 // that last for seconds (sustained.go). Only one system runs at a time, and it is started again for every turn.
-// The subcommand scale uses the same machines.
+// The subcommands scale and worst use the same machines.
 //
 // The subcommand failover makes the master fail under a verified load, and counts what the clients notice and
 // lose. Its systems (failover_systems.go) run in network namespaces (network.go), so that one can be cut off.
@@ -50,13 +50,14 @@ func command() *cobra.Command {
   peerbench serve                   # three machines of holdfast serve beside your redis-server
   peerbench failover                # what clients notice and lose when the master dies
   peerbench scale                   # the same machines with ten times the keys, clients and subscribers
+  peerbench worst                   # the longest wait of a small client while something large happens
   peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
   peerbench node --loads 'set-*'    # a node alone beside the server alone
   peerbench cluster --shards 3,30   # the proxy in front of a Redis Cluster
   peerbench fresh                   # fresh reads, beside reads at the master
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`
-	cmd.AddCommand(serveCommand(), scaleCommand(), failoverCommand())
+	cmd.AddCommand(serveCommand(), scaleCommand(), worstCommand(), failoverCommand())
 	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), freshCommand(), lockCommand(), idleCommand(), plotCommand())
 	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	return cmd
