@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"testing"
@@ -30,6 +31,7 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 		var loads []*load.Verified
 		backup := fmt.Sprintf("backup-url = %q\nbackup-retention = \"30d\"\n", t.TempDir())
 		moveTo := func(program string) {
+			everywhere := all.pushAtEveryMachine()
 			for _, s := range all {
 				loads = append(loads, all.underLoad(s.ip+" changes to "+program+", and the master is killed", s, func() {
 					if s.write("holdfast.toml", ""); program != released {
@@ -39,17 +41,65 @@ func TestServeUpgradeAndDowngrade(t *testing.T) {
 					all.failOver()
 				}))
 			}
+			t.Logf("the clients of all machines saw %v", everywhere.Stop().Errors)
+			loads = append(loads, everywhere)
+			all.auditEveryMachine(loads)
 		}
 		moveTo(harness.Program())
 		all.each(all.awaitFreshReads)
 		loads = append(loads, all.underLoad("a machine is added and removed", nil, func() { all.addAndRemove(hub) }))
 		moveTo(released)
 		all.each(all.awaitFreshReads)
+	})
+}
+
+// pushAtEveryMachine starts a client at each endpoint. Unlike those of underLoad, it also writes while its own machine
+// stops and starts, so it may see errors.
+func (all servers) pushAtEveryMachine() *load.Verified {
+	v, err := load.StartVerified(all[0].t.Context(), load.VerifiedOptions{
+		Login: load.Login{Password: servePassword}, Addrs: all.addrs(":6380"), Clients: len(all), PushOnly: true,
+		Interval: 20 * time.Millisecond, Prefix: fmt.Sprint("load", harness.LoadID.Add(1)),
+	})
+	all[0].must(err)
+	return v
+}
+
+// digestOfLoads is a script that hashes the lists and strings of all loads.
+const digestOfLoads = `local keys, sum = redis.call('KEYS', 'load*'), ''
+table.sort(keys)
+for _, key in ipairs(keys) do
+	local value = redis.call('TYPE', key).ok == 'list' and redis.call('LRANGE', key, 0, -1) or redis.call('GET', key)
+	sum = redis.sha1hex(cjson.encode({sum, key, value}))
+end
+return #keys .. ' keys, ' .. sum`
+
+// auditEveryMachine audits stopped loads at each endpoint. One node may answer all those reads, so it also compares
+// the nodes.
+func (all servers) auditEveryMachine(loads []*load.Verified) {
+	t := all[0].t
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for _, s := range all {
+		var acknowledged int64
 		for i, v := range loads {
-			if audit := all.audit(v); !audit.Clean() {
-				t.Errorf("at the end, the writes of step %d: %v", i+1, audit)
+			audit, err := v.AuditAt(ctx, s.ip+":6380")
+			if s.must(err); !audit.Clean() || audit.Acknowledged == 0 {
+				t.Fatalf("load %d at %s: %v", i+1, s.ip, audit)
+			}
+			acknowledged += audit.Acknowledged
+		}
+		t.Logf("%s has all %d acknowledged pushes and increments", s.ip, acknowledged)
+	}
+	digest := func(s *server) string { return s.await(":6379", "EVAL_RO", digestOfLoads, "0") }
+	harness.Await(t, 20*time.Second, "all nodes have the same data", func() error {
+		want := digest(all[0])
+		for _, s := range all[1:] {
+			if got := digest(s); got != want {
+				return fmt.Errorf("%s has %s, and %s has %s", s.ip, got, all[0].ip, want)
 			}
 		}
+		t.Logf("each node has %s", want)
+		return nil
 	})
 }
 
