@@ -209,7 +209,7 @@ func (d *Dict) Remove(e Ref) {
 func (d *Dict) Unlink(e Ref) {
 	link, t := d.locate(e)
 	*link = d.at(e).next
-	d.tables[t].used--
+	t.used--
 	d.shrink()
 }
 
@@ -217,20 +217,25 @@ func (d *Dict) hash(key []byte) uint64 { return d.a.hashKey.hash(key) }
 
 func (d *Dict) at(e Ref) *entry { return (*entry)(d.a.ptr(e)) }
 
-// find searches both tables for key. Buckets that a rehash has moved are empty.
+// home returns the table and the bucket for the hash h. The Dict must have a table.
+func (d *Dict) home(h uint64) (t *table, bucket *Ref) {
+	if t = &d.tables[0]; int(h&uint64(len(t.buckets)-1)) < d.moved {
+		t = &d.tables[1]
+	}
+	return t, &t.buckets[h&uint64(len(t.buckets)-1)]
+}
+
 func (d *Dict) find(h uint64, key []byte) Ref {
-	for t := range d.tables {
-		b := d.tables[t].buckets
-		if len(b) == 0 {
-			return 0
+	if len(d.tables[0].buckets) == 0 {
+		return 0
+	}
+	_, bucket := d.home(h)
+	for e := *bucket; e != 0; {
+		en := d.at(e)
+		if int(en.klen) == len(key) && string(d.Key(e)) == string(key) {
+			return e
 		}
-		for e := b[h&uint64(len(b)-1)]; e != 0; {
-			en := d.at(e)
-			if int(en.klen) == len(key) && string(d.Key(e)) == string(key) {
-				return e
-			}
-			e = en.next
-		}
+		e = en.next
 	}
 	return 0
 }
@@ -243,11 +248,7 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 	if e == 0 {
 		return 0
 	}
-	t := &d.tables[0]
-	if d.moved >= 0 {
-		t = &d.tables[1]
-	}
-	b := &t.buckets[h&uint64(len(t.buckets)-1)]
+	t, b := d.home(h)
 	*d.at(e) = entry{next: *b, meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
 	copy(d.Key(e), key)
 	*b = e
@@ -261,17 +262,10 @@ func (d *Dict) linkTo(e Ref) *Ref {
 	return link
 }
 
-func (d *Dict) locate(e Ref) (link *Ref, t int) {
-	h := d.hash(d.Key(e))
-	for t := range d.tables {
-		b := d.tables[t].buckets
-		if len(b) == 0 {
-			break
-		}
-		for link := &b[h&uint64(len(b)-1)]; *link != 0; link = &d.at(*link).next {
-			if *link == e {
-				return link, t
-			}
+func (d *Dict) locate(e Ref) (link *Ref, t *table) {
+	for t, link = d.home(d.hash(d.Key(e))); *link != 0; link = &d.at(*link).next {
+		if *link == e {
+			return link, t
 		}
 	}
 	panic("types: entry does not belong to this Dict")

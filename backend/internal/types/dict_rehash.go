@@ -1,8 +1,9 @@
 package types
 
 // A Dict grows and shrinks by incremental rehashing, as in Redis's dict.c: each operation moves a few
-// buckets to a second table. Until the rehash is complete, an entry may be in either table, and new
-// entries go to the second.
+// buckets to a second table. A new entry goes to the second table only if its bucket has moved. So a lookup searches
+// one bucket, and the second table's pages come into use one after the other. Otherwise each of the first thousands of
+// operations on a large table would cause a page fault.
 
 // stepsAhead is the number of buckets that a rehash step prefetches for itself and the following steps.
 const stepsAhead = 8
@@ -30,9 +31,8 @@ func (d *Dict) Rehash(n int) bool {
 // warmMoving prefetches the entries of the next n buckets to rehash. In a large table, cache misses
 // dominate the cost of moving them.
 func (d *Dict) warmMoving(n int) {
-	var chains [warmBuckets]Ref
-	n = copy(chains[:n], d.tables[0].buckets[d.moved:])
-	d.touch(chains[:n])
+	rest := d.tables[0].buckets[d.moved:]
+	d.warmFirst(rest[:min(n, len(rest))])
 }
 
 // Pause stops rehashing until Resume, so that entries keep their places while

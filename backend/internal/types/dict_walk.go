@@ -49,6 +49,9 @@ func (d *Dict) visitBucket(buckets []Ref, cursor uint64, visit func(e Ref)) {
 // outstanding cache misses, while the data still fits in the L1 cache.
 const warmBuckets = 64
 
+// cachedBuckets is the size up to which a table that is read again and again stays in the CPU caches.
+const cachedBuckets = 1 << 14
+
 // Warm prefetches the entries that a Scan at cursor visits next and returns the number of buckets
 // covered. Scanning a table larger than the CPU caches costs several sequential misses per entry;
 // prefetching overlaps them, which is several times faster. Warm changes nothing, and does nothing
@@ -68,23 +71,25 @@ func (d *Dict) Warm(cursor uint64) (buckets int) {
 }
 
 // WarmKeys prefetches the entries of up to warmBuckets keys that are about to be looked up, and returns
-// how many keys it covered. During a rehash it covers both tables.
+// how many keys it covered. The Dict must not be empty.
 func (d *Dict) WarmKeys(keys [][]byte) int {
 	keys = keys[:min(len(keys), warmBuckets)]
-	var hashes [warmBuckets]uint32
+	var buckets [warmBuckets]*Ref
 	for i, key := range keys {
-		hashes[i] = uint32(d.hash(key))
+		_, buckets[i] = d.home(d.hash(key))
 	}
-	for t := range d.tables {
-		if b := d.tables[t].buckets; len(b) > 0 {
-			var chains [warmBuckets]Ref
-			for i := range keys { // a loop this short lets all its cache misses overlap
-				chains[i] = b[hashes[i]&uint32(len(b)-1)]
-			}
-			d.touch(chains[:len(keys)])
-		}
+	var chains [warmBuckets]Ref
+	for i := range keys { // a loop this short lets all its cache misses overlap
+		chains[i] = *buckets[i]
 	}
+	d.touch(chains[:len(keys)])
 	return len(keys)
+}
+
+// warmFirst prefetches the entries of the first warmBuckets of the given buckets.
+func (d *Dict) warmFirst(buckets []Ref) {
+	var chains [warmBuckets]Ref
+	d.touch(chains[:copy(chains[:], buckets)])
 }
 
 // touch loads the entries of the given bucket chains into the CPU cache, by reading the header and the
@@ -122,7 +127,11 @@ func nextCursor(cursor uint64, buckets int) uint64 {
 // call SetMeta, but must not otherwise change the Dict.
 func (d *Dict) Each(visit func(e Ref) bool) {
 	for t := range d.tables {
-		for _, e := range d.tables[t].buckets {
+		buckets := d.tables[t].buckets
+		for i, e := range buckets {
+			if i%warmBuckets == 0 && len(buckets) > cachedBuckets {
+				d.warmFirst(buckets[i:])
+			}
 			for e != 0 {
 				next := d.at(e).next
 				if !visit(e) {
@@ -277,6 +286,9 @@ func (d *Dict) ClearStep(n int) bool {
 	for t := range d.tables {
 		tb := &d.tables[t]
 		for len(tb.buckets) > 0 && n > 0 {
+			if len(tb.buckets)%warmBuckets == 0 {
+				d.warmFirst(tb.buckets[len(tb.buckets)-warmBuckets:])
+			}
 			last := len(tb.buckets) - 1
 			for e := tb.buckets[last]; e != 0; n-- {
 				next := d.at(e).next
