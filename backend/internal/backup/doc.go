@@ -15,7 +15,7 @@
 //     time, it counts a gap and begins again with a snapshot. So does a master that finds a part of
 //     its chain lost. A master that stops or steps down first uploads what is confirmed.
 //  5. A snapshot goes to a temporary file, so that a slow store delays no other snapshot. It is uploaded once its
-//     offset is confirmed, and after the segments that lead to it.
+//     offset is confirmed, and after the segments that lead to it. It is paced while nobody waits for it.
 //  6. After each snapshot, and while uploads or deletions fail, the master deletes its own group's expired objects.
 //  7. Every node checks now and then that it reaches the store and sees the master's objects (storeCheck).
 //  8. A master prunes nothing beside a second writer, or on copied disks, until the operator decides (branchWatch).

@@ -118,6 +118,7 @@ func (t *term) maySnapshot() bool {
 func (t *term) storeSnapshot() {
 	f := &snapshotFile{body: t.newSpool(0)}
 	defer f.body.close()
+	f.body.pacer.urgent = t.urgency(f)
 	stored := t.write(f) && t.awaitSegments(f) && t.send(f)
 	t.locked(func() { t.noteResult(f, stored) })
 }
@@ -165,7 +166,7 @@ func (t *term) cut(f *snapshotFile) rdb.Info {
 func (t *term) noteWritten(f *snapshotFile, err error, abandoned bool) {
 	s, took := &t.snapshots, time.Duration(0)
 	if f.chain != nil {
-		took = time.Since(f.taken)
+		took = time.Since(f.taken) - f.body.pacer.paused
 	}
 	switch s.cancel = nil; {
 	case err == nil:

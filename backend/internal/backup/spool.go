@@ -21,6 +21,8 @@ type spool struct {
 	memory int64 // the limit
 	tmpfs  int64 // the largest size of the file if dir is in memory
 
+	pacer pacer // paces nothing unless its field urgent is set
+
 	size int64
 	head []byte
 	file *os.File // has everything, once it exists
@@ -33,6 +35,7 @@ func (u *Uploader) newSpool(memory uint64) *spool {
 
 // Write implements io.Writer.
 func (s *spool) Write(p []byte) (int, error) {
+	s.pacer.pace(len(p), pacedWriteRate)
 	s.size += int64(len(p))
 	if s.file == nil && s.size <= s.memory {
 		s.head = append(s.head, p...)
@@ -74,6 +77,7 @@ func (s *spool) makeRoom(n int) (err error) {
 
 // ReadAt implements io.ReaderAt.
 func (s *spool) ReadAt(p []byte, offset int64) (int, error) {
+	s.pacer.pace(len(p), pacedReadRate)
 	if s.file != nil {
 		return s.file.ReadAt(p, offset)
 	}

@@ -66,6 +66,7 @@ type Snapshotter struct {
 	engine   Engine
 	turn     chan struct{} // semaphore that the running snapshot holds
 	replicas atomic.Int32  // number of running or queued snapshots for replicas
+	takers   atomic.Int32  // number of all running or queued snapshots
 	progress progress
 }
 
@@ -74,6 +75,9 @@ func New(e Engine) *Snapshotter { return &Snapshotter{engine: e, turn: make(chan
 
 // Busy reports whether a snapshot is being taken.
 func (s *Snapshotter) Busy() bool { return len(s.turn) > 0 }
+
+// Queued reports whether a snapshot waits for another.
+func (s *Snapshotter) Queued() bool { return s.takers.Load() > 1 }
 
 // ForReplicas reports whether a replica waits for a snapshot.
 func (s *Snapshotter) ForReplicas() bool { return s.replicas.Load() > 0 }
@@ -90,6 +94,8 @@ func (s *Snapshotter) TakeForReplica(ctx context.Context, enc Encoder, cut func(
 // with the engine lock held, to get the snapshot's header. The snapshot contains the data as it was
 // during that call.
 func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info, w io.Writer) error {
+	s.takers.Add(1)
+	defer s.takers.Add(-1)
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
