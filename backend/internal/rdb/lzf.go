@@ -29,6 +29,8 @@ type packer struct {
 	seen  [1 << packHash]uint32
 	start uint32 // position at which the current string begins
 	out   []byte // output of the last call of pack; reused by the next call
+
+	misses [33]uint // for each bit length of a size, the strings since the last one that became shorter
 }
 
 // pack compresses one string; the result is valid until the next call.

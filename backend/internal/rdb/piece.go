@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 )
 
@@ -17,6 +18,10 @@ type span struct{ from, to uint32 }
 
 // packFrom is the minimum length of a string that is compressed (rdb.c, rdbSaveRawString).
 const packFrom = 21
+
+// Trying to compress tokens, hashes or compressed data would take a quarter of a snapshot's time. So after maxMisses
+// such strings in a row, only a sample of those of similar size is tried, until one becomes shorter.
+const maxMisses, sampleEvery = 256, 31
 
 // Empty returns the piece without its content, for reuse.
 func (p Piece) Empty() Piece { return Piece{p.Bytes[:0], p.texts[:0]} }
@@ -37,10 +42,15 @@ func (w *Writer) pack(p Piece) []byte {
 	at, done := 0, 0 // write offset and read offset
 	for _, s := range p.texts {
 		text := p.Bytes[s.from:s.to]
+		misses := &w.packer.misses[bits.Len32(s.to-s.from)]
+		if *misses++; *misses > maxMisses && *misses%sampleEvery != 0 {
+			continue
+		}
 		packed := w.packer.pack(text)
 		if 1+lengthSize(len(packed))+len(packed) >= len(text) {
 			continue // compression does not make it shorter
 		}
+		*misses = 0
 		head := int(s.from) - lengthSize(len(text))
 		at += copy(p.Bytes[at:], p.Bytes[done:head])
 		// The compressed form is shorter than the original, so it overwrites no unread bytes.
