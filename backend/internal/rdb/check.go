@@ -47,18 +47,18 @@ func eachKey(in io.Reader, limits types.Limits, strict bool, visit func(l *loade
 	scratch.SetLimits(limits)
 	l := newLoader(in, scratch)
 	l.strict = strict
-	var refused error
-	l.stored = func(began, expire int64) {
-		v, ok := l.db.Look(l.name)
-		if !ok {
-			return // an empty collection; loaders drop it
+	l.visit = func(it item, began, expire int64) error {
+		if it.kind == store.None {
+			return nil // an empty collection; loaders drop it
 		}
-		refused = visit(l, v, began, expire)
-		l.db.Delete(l.name)
-		for scratch.Tidy(tidyStep) {
+		err := visit(l, scratch.ValueOf(it.kind, it.bytes, it.root), began, expire)
+		if it.drop(scratch); it.placed {
+			l.db.Delete(l.name)
 		}
+		for (it.placed || it.kind != store.String) && scratch.Tidy(tidyStep) {
+		}
+		return err
 	}
-	l.watch.Each = func() error { return refused }
 	err = l.load()
 	return l.info, l.at, err
 }

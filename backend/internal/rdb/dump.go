@@ -1,10 +1,12 @@
 package rdb
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 
 	"holdfast/backend/internal/store"
 )
@@ -66,6 +68,22 @@ type Undumping struct {
 	Watch    Watch
 }
 
+// undumper is the state of Undump, which would take longer to allocate than a small value to decode.
+type undumper struct {
+	body     bytes.Reader
+	buffered bufio.Reader
+	reader   reader
+	loader   loader
+}
+
+var undumpers = sync.Pool{New: func() any { return new(undumper) }}
+
+// release keeps only the buffers to which no value refers.
+func (u *undumper) release() {
+	u.body, u.reader, u.loader = bytes.Reader{}, reader{}, loader{cassette: tape{last: u.loader.cassette.last}}
+	undumpers.Put(u)
+}
+
 // Undump decodes a DUMP payload into the memory of store s. The value belongs to no key until the
 // caller calls Put on the result, and the payload must not change before then. For an invalid payload
 // the error is ErrDumpVersion, or wraps ErrDumpData and says what is wrong. As in Redis, an empty
@@ -76,9 +94,13 @@ func Undump(s *store.Store, payload []byte, how Undumping) (Undumped, error) {
 	if err != nil || len(body) == 0 {
 		return Undumped{}, ErrDumpVersion
 	}
-	const ahead = 512 // a small buffer suffices, since the payload is in memory
-	l := loader{reader: newReader(bytes.NewReader(body[1:]), ahead), into: s, strict: how.Deep, name: how.Key}
-	l.watch, l.end = how.Watch, int64(len(body)-1)
+	u := undumpers.Get().(*undumper)
+	defer u.release()
+	u.body.Reset(body[1:])
+	u.buffered.Reset(&u.body)
+	u.reader = reader{in: &u.buffered, watch: how.Watch, end: int64(len(body) - 1)}
+	l := &u.loader
+	l.reader, l.into, l.strict, l.name = &u.reader, s, how.Deep, how.Key
 	l.info.Version = payloadVersion(payload)
 	it, err := l.dumped(body[0])
 	if l.denied != nil {

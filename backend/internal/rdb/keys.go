@@ -16,7 +16,6 @@ type Key struct {
 
 	expires bool // math.MaxInt64 is also a valid expiry time
 	value   store.Value
-	db      *store.DB
 }
 
 // Keys reads a snapshot and calls visit with each key, encoded as by a node with the given limits. Unlike
@@ -24,7 +23,7 @@ type Key struct {
 func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
 	var k Key
 	return eachKey(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
-		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, expires: expire != store.NoExpire, value: v, db: l.db}
+		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, expires: expire != store.NoExpire, value: v}
 		if !k.expires {
 			k.Expire = math.MaxInt64
 		}
@@ -66,10 +65,7 @@ func (k *Key) Text() (text []byte, ok bool) { return k.value.Bytes, k.value.Type
 func (k *Key) AppendDump(out []byte) ([]byte, error) { return AppendDump(out, k.value) }
 
 // Memory returns the bytes that the key takes in a node, as MEMORY USAGE does.
-func (k *Key) Memory() int {
-	bytes, _ := k.db.MemoryUsage(k.Name, 0)
-	return bytes
-}
+func (k *Key) Memory() int { return k.value.MemoryAt(k.Name, k.expires) }
 
 // Encoding returns the encoding of a collection, as OBJECT ENCODING names it, and the number of its elements.
 func (k *Key) Encoding() (name string, elements int) {

@@ -64,8 +64,7 @@ func (l *loader) atEnd() error {
 }
 
 func newLoader(in io.Reader, into *store.Store) *loader {
-	return &loader{reader: newReader(in, readAhead), into: into, db: into.DB(0), expire: store.NoExpire,
-		stored: func(int64, int64) {}, templates: map[uint64]template{}}
+	return &loader{reader: newReader(in, readAhead), into: into, db: into.DB(0), expire: store.NoExpire, templates: map[uint64]template{}}
 }
 
 func (l *loader) load() error {
@@ -91,10 +90,10 @@ type loader struct {
 	info   Info
 	into   *store.Store
 	db     *store.DB
-	expire int64                     // expiry of the next key
-	name   []byte                    // name of the current key
-	field  []byte                    // name of the hash field that was read last
-	stored func(began, expire int64) // called after a key is stored, with its start offset in the file and its expiry
+	expire int64                                    // expiry of the next key
+	name   []byte                                   // name of the current key
+	field  []byte                                   // name of the hash field that was read last
+	visit  func(it item, began, expire int64) error // if not nil, gets each value in place of the store, with its offset in the file
 
 	templates map[uint64]template // the hash templates that the snapshot has defined, by ID
 
@@ -293,7 +292,7 @@ func (l *loader) key(kind byte) error {
 		return err
 	}
 	l.name = append(l.name[:0], b...)
-	if l.db.Has(l.name) {
+	if l.visit == nil && l.db.Has(l.name) {
 		return l.failf("duplicate key %.64q", l.name)
 	}
 	expire := l.expire
@@ -315,10 +314,12 @@ func (l *loader) key(kind byte) error {
 	case store.None:
 		l.info.Empty = append(l.info.Empty, string(l.name))
 	}
+	if l.visit != nil {
+		return l.visit(it, began, expire)
+	}
 	if err := it.put(l.db, l.name, expire); err != nil {
 		return err
 	}
-	l.stored(began, expire)
 	return l.behindKey()
 }
 

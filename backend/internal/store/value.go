@@ -93,6 +93,23 @@ func (v *Value) clone() types.Root {
 	return c.Root()
 }
 
+// ValueOf returns a Value that belongs to no key: a string, or a collection in the store's Space.
+func (s *Store) ValueOf(t Type, text []byte, root types.Root) Value {
+	return Value{Type: t, Bytes: text, Root: root, space: s.heap.space}
+}
+
+// MemoryAt returns what DB.MemoryUsage would if the value were stored at a new key.
+func (v *Value) MemoryAt(key []byte, expires bool) int {
+	entry := types.EntryHeader + len(key) + len(v.Bytes)
+	if v.Type != String {
+		entry += rootSize
+	}
+	if expires {
+		entry += trailerSize
+	}
+	return types.BlockSize(entry) + Sizes().Bucket + v.memory(0)
+}
+
 // memory returns the size of a collection in bytes, not counting its key's entry in the keyspace.
 func (v *Value) memory(samples int) int {
 	switch v.Type {

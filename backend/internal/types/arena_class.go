@@ -43,6 +43,14 @@ func classSize(c int) int {
 	return (128 << group) * (5 + step) / 4
 }
 
+// BlockSize returns the capacity of the block that Alloc returns for n bytes.
+func BlockSize(n int) int {
+	if n > maxSmall {
+		return int(pagesFor(n)) << pageShift
+	}
+	return classSize(classOf(n))
+}
+
 // classOf returns the smallest class whose blocks hold n bytes, n <= maxSmall.
 func classOf(n int) int {
 	if n <= 128 {
