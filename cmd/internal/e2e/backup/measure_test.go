@@ -29,6 +29,7 @@ import (
 var (
 	keyCount     = flag.Int("backup.keys", 0, "measure the cost of the backup and of a restore with this many keys, such as 10000000")
 	window       = flag.Duration("backup.window", 10*time.Second, "length of each measured window; a multiple of backup-interval")
+	roundCount   = flag.Int("backup.rounds", 5, "number of measured snapshots and restores")
 	segmentCount = flag.Int("backup.segments", 0, "measure restores of this many segments, such as 300, and of ten times as many")
 )
 
@@ -41,21 +42,40 @@ const (
 // TestMeasureCost compares two default groups with the same data, of which one backs up. They take the load in turns,
 // so that both see the same machine. The test reports ratios, and does not judge them.
 func TestMeasureCost(t *testing.T) {
+	_, with, without := startPair(t)
+	measureSteady(t, with, without)
+}
+
+// TestMeasureSnapshotAndRestore compares the same groups during scheduled snapshots, and then restores the last one with
+// the writes after it. It reports the medians of interleaved rounds.
+func TestMeasureSnapshotAndRestore(t *testing.T) {
+	s, with, without := startPair(t)
+	inRounds(t, "the master's CPU during a snapshot, to none", func() float64 { return measureSnapshot(t, with, without) })
+	without.Stop()
+	with.Stop()
+	measureRestores(s, s.list()[0].End, downloadAsAppendOnly(s))
+}
+
+func inRounds(t *testing.T, what string, ratio func() float64) {
+	ratios := make([]float64, *roundCount)
+	for i := range ratios {
+		ratios[i] = ratio()
+	}
+	t.Logf("%s: median %.2f of %.2f", what, slices.Sorted(slices.Values(ratios))[len(ratios)/2], ratios)
+}
+
+func startPair(t *testing.T) (_ *store, with, without *harness.Cluster) {
 	if *keyCount == 0 {
 		t.Skip("a measurement: run it with -backup.keys")
 	}
 	s, data := startStore(t), writeDataSet(t)
-	with := startWithData(t, data, "--backup-url "+s.url+" --backup-credentials "+s.Credentials)
-	without := startWithData(t, data, "")
+	with = startWithData(t, data, "--backup-url "+s.url+" --backup-credentials "+s.Credentials)
+	without = startWithData(t, data, "")
 	awaitInfo(t, with.Master().Addr, "the first snapshot is stored", func(info map[string]string) bool { return info["holdfast_backup_state"] == "ok" })
-
-	measureSteady(t, with, without)
-	files := downloadAsAppendOnly(s)
-	position := s.list()[0].End
-	measureSnapshot(t, with, without)
-	with.Stop()
-	without.Stop()
-	measureRestores(s, position, files)
+	for _, group := range []*harness.Cluster{with, without} {
+		new(cost).measure(t.Context(), group, *window/5) // warm-up
+	}
+	return s, with, without
 }
 
 // writeDataSet writes a snapshot with the keys of load's SET. Its values cannot be compressed.
@@ -156,9 +176,6 @@ func report(t *testing.T, what string, with, without *cost) {
 func measureSteady(t *testing.T, with, without *harness.Cluster) {
 	costs := map[*harness.Cluster]*cost{with: {}, without: {}}
 	order := []*harness.Cluster{with, without}
-	for _, group := range order {
-		new(cost).measure(t.Context(), group, *window/5) // warm-up
-	}
 	cpuBefore := masterCPU(order)
 	for range steadyWindows {
 		for _, group := range order {
@@ -184,9 +201,11 @@ func masterCPU(groups []*harness.Cluster) map[*harness.Cluster]time.Duration {
 	return used
 }
 
-// measureSnapshot has a window from the beginning of a snapshot to the end of its upload, and an equally long one
-// for the other group.
-func measureSnapshot(t *testing.T, with, without *harness.Cluster) {
+// measureSnapshot has a window from the beginning of a snapshot to the end of its upload, and half of
+// -backup.window for the other group.
+func measureSnapshot(t *testing.T, with, without *harness.Cluster) (ratio float64) {
+	var a, b cost
+	b.measure(t.Context(), without, *window/2)
 	const field = "holdfast_backup_last_snapshot_time"
 	master := with.Master().Addr
 	previous := infoAt(t, master)[field]
@@ -202,19 +221,23 @@ func measureSnapshot(t *testing.T, with, without *harness.Cluster) {
 	}()
 	age := time.Since(time.Unix(integer(previous), 0)).Truncate(time.Second) - time.Second
 	harness.MustDo(t, master, "CONFIG", "SET", "backup-snapshot-interval", age.String()) // one is due now, and no second one soon
-	var a, b cost
+	awaitInfo(t, master, "the snapshot begins", func(info map[string]string) bool {
+		return info["current_save_keys_total"] != "0" || info[field] != previous
+	})
+	harness.MustDo(t, master, "CONFIG", "SET", "backup-snapshot-interval", "24h")
 	a.measure(ctx, with, 0)
 	<-watched
-	harness.MustDo(t, master, "CONFIG", "SET", "backup-snapshot-interval", "24h")
-	b.measure(t.Context(), without, a.elapsed)
 	report(t, "during a snapshot", &a, &b)
+	t.Logf("the snapshot takes %.1f s, in which the master uses %.1f CPU seconds, %.1f more than without it",
+		a.elapsed.Seconds(), a.cpu.Seconds(), (a.cores()-b.cores())*a.elapsed.Seconds())
+	return a.cores() / b.cores()
 }
 
-// downloadAsAppendOnly returns the path of an append-only directory with the backup's only snapshot and the commands
+// downloadAsAppendOnly returns the path of an append-only directory with the backup's last snapshot and the commands
 // after it.
 func downloadAsAppendOnly(s *store) string {
-	objects := s.objects()
-	snapshot := objects[slices.IndexFunc(objects, object.isSnapshot)]
+	objects, snapshots := s.objects(), s.snapshots()
+	snapshot := snapshots[len(snapshots)-1]
 	decoder, err := zstd.NewReader(nil)
 	s.must(err)
 	defer decoder.Close()
@@ -254,24 +277,34 @@ func measureRestores(s *store, position, files string) {
 	t := s.t
 	node := harness.NewService(t, "node", t.TempDir(), freeport.Port(t), "appendonly yes", `save ""`)
 	s.must(errors.Join(os.Mkdir(node.Dir(), 0o700), os.Rename(files, filepath.Join(node.Dir(), "appendonlydir"))))
-	loading := timed(func() {
-		node.Start(t)
-		awaitInfo(t, address(node), "the node has loaded the files", func(info map[string]string) bool { return info["loading"] == "0" })
+	checkKeys := func(addr string) {
+		if keys := harness.MustDo(t, addr, "DBSIZE"); keys != strconv.Itoa(*keyCount) {
+			t.Errorf("%s has %s keys", addr, keys)
+		}
+	}
+	var loading time.Duration
+	inRounds(t, "a restore into a running group, to loading the files", func() float64 {
+		loading = timed(func() {
+			node.Start(t)
+			awaitInfo(t, address(node), "the node has loaded the files", func(info map[string]string) bool { return info["loading"] == "0" })
+		})
+		checkKeys(address(node))
+		node.Kill()
+
+		dir := t.TempDir()
+		defer os.RemoveAll(dir)
+		empty := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), "")
+		defer empty.Stop()
+		toGroup := s.timeRestore("--to", position, "-p", strconv.Itoa(empty.Opts.ProxyPort))
+		checkKeys(empty.Master().Addr)
+		for _, n := range empty.State().Nodes {
+			harness.MustDo(t, n.Addr, "CONFIG", "SET", "save", "") // so that it stops sooner
+		}
+		t.Logf("a restore into a running group takes %v, and loading the same files %v", toGroup, loading)
+		return toGroup.Seconds() / loading.Seconds()
 	})
-	if keys := harness.MustDo(t, address(node), "DBSIZE"); keys != strconv.Itoa(*keyCount) {
-		t.Errorf("the node has loaded %s keys", keys)
-	}
-	node.Kill()
-
 	toFile := s.timeRestore("--to", position, "--output", s.output)
-	t.Logf("a restore to a file takes %v, and loading the same files %v: ratio %.2f", toFile, loading, toFile.Seconds()/loading.Seconds())
-
-	empty := harness.StartCluster(t, "")
-	toGroup := s.timeRestore("--to", position, "-p", strconv.Itoa(empty.Opts.ProxyPort))
-	if keys := harness.MustDo(t, empty.Master().Addr, "DBSIZE"); keys != strconv.Itoa(*keyCount) {
-		t.Errorf("the group has %s keys", keys)
-	}
-	t.Logf("a restore into a running group takes %v: ratio %.2f", toGroup, toGroup.Seconds()/loading.Seconds())
+	t.Logf("a restore to a file takes %v: ratio %.2f", toFile, toFile.Seconds()/loading.Seconds())
 }
 
 // TestMeasureSegments restores a backup with a number of segments, and one with ten times as many, in turns. Each
