@@ -130,7 +130,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			n.pause.freePausedLink(s, x)
 			break
 		}
-		if took >= expected && took+size < len(in) { // more requests follow
+		if took >= expected && took+2*size <= len(in) { // another request follows, and is probably complete
 			expected = took + n.prefetchRequests(s, in[took:])
 		}
 		took += size

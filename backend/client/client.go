@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -182,8 +183,9 @@ func (c *Conn) Receive(ctx context.Context) (resp.Value, error) {
 	if err := c.Flush(ctx); err != nil {
 		return resp.Value{}, err
 	}
-	release := c.setDeadline(ctx)
-	defer release()
+	if !bytes.HasPrefix(c.received[c.consumed:], []byte("+OK\r\n")) { // in a long pipeline, the deadline would cost more than such a reply
+		defer c.setDeadline(ctx)()
+	}
 	for {
 		v, err := c.readFrame()
 		if err != nil {

@@ -97,6 +97,25 @@ func TestCompressedSnapshotsSayTheSame(t *testing.T) {
 	}
 }
 
+func TestCompressionResumesAfterIncompressibleStrings(t *testing.T) {
+	w := NewWriter(true)
+	uncompressed := func(text []byte, times int) (n int) {
+		for range times {
+			if w.blob(text); len(w.Seal(w.Take(Piece{}), false)) > len(text) {
+				n++
+			}
+		}
+		return n
+	}
+	uncompressed([]byte(incompressible(40)), 2*maxMisses)
+	if n := uncompressed(make([]byte, 400), 100); n != 0 {
+		t.Errorf("%d strings of another size were skipped", n)
+	}
+	if n := uncompressed(make([]byte, 40), 100); n == 0 || n >= sampleEvery {
+		t.Errorf("%d strings of the same size were skipped", n)
+	}
+}
+
 func TestLengthSize(t *testing.T) {
 	for _, n := range []int{0, 63, 64, 16383, 16384, 1 << 30, 1 << 32} {
 		if got, want := lengthSize(n), len(appendLength(nil, uint64(n))); got != want {

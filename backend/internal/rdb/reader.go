@@ -27,7 +27,7 @@ const faultAt = "Internal error in RDB reading offset %d"
 type reader struct {
 	in  *bufio.Reader
 	at  int64
-	end int64 // size of the input in bytes, or 0 if unknown
+	end int64 // size of a DUMP payload in bytes; 0 for a snapshot
 	sum uint64
 	buf []byte // holds the string that was read last
 
@@ -131,7 +131,9 @@ func appendInSteps(to, b []byte) []byte {
 // passed adds bytes that were just read to the checksum and, if the value's raw bytes are being
 // recorded, to r.tape.
 func (r *reader) passed(b []byte) {
-	r.sum = crc64(r.sum, b)
+	if r.end == 0 { // unseal has checked a payload
+		r.sum = crc64(r.sum, b)
+	}
 	if r.tape != nil {
 		r.tape.record(b...)
 	}
