@@ -131,6 +131,17 @@ func msetnx(c *Ctx) {
 	}
 }
 
+// pairsAhead is the number of pairs whose keys are prefetched together.
+const pairsAhead = 64
+
+func (c *Ctx) prefetchPairs(pairs [][]byte) {
+	keys := make([][]byte, 0, pairsAhead)
+	for i := range min(len(pairs)/2, pairsAhead) {
+		keys = append(keys, pairs[2*i])
+	}
+	c.DB.Prefetch(keys)
+}
+
 // setPairs stores the request's key-value pairs. If the store fills up midway, the pairs already stored
 // remain and only they are replicated, since the whole request would give a replica different data.
 func (c *Ctx) setPairs() bool {
@@ -139,6 +150,9 @@ func (c *Ctx) setPairs() bool {
 		return false
 	}
 	for i := 1; i < len(c.Args); i += 2 {
+		if i%(2*pairsAhead) == 1 {
+			c.prefetchPairs(c.Args[i:])
+		}
 		if !c.setString(c.Args[i], c.Args[i+1], store.NoExpire, "set", len(c.Out)) {
 			for j := 1; j < i; j += 2 {
 				c.Propagate(wordSet, c.Args[j], c.Args[j+1])
