@@ -20,6 +20,7 @@ type trial struct {
 	atReplicas float64 // the share of the keyspace hits that replicas had; set by deployment.measure
 
 	// Set by deployment.sustain.
+	busiest float64 // CPU seconds per request of the process that used most
 	written float64 // bytes written to disk per request
 	memory  int64   // the highest sample of the proportional set size of all processes, in bytes
 }

@@ -12,7 +12,7 @@
 //
 // The subcommand serve measures what people run: three machines of holdfast serve (machines.go) under loads
 // that last for seconds (sustained.go). Only one system runs at a time, and it is started again for every turn.
-// The subcommands scale and worst use the same machines.
+// The subcommands scale, busy and worst use the same machines.
 //
 // The subcommand failover makes the master fail under a verified load, and counts what the clients notice and
 // lose. Its systems (failover_systems.go) run in network namespaces (network.go), so that one can be cut off.
@@ -50,6 +50,7 @@ func command() *cobra.Command {
   peerbench serve                   # three machines of holdfast serve beside your redis-server
   peerbench failover                # what clients notice and lose when the master dies
   peerbench scale                   # the same machines with ten times the keys, clients and subscribers
+  peerbench busy                    # the same machines while other processes keep every core busy
   peerbench worst                   # the longest wait of a small client while something large happens
   peerbench group --server valkey-server   # beside HAProxy and a master with two replicas
   peerbench node --loads 'set-*'    # a node alone beside the server alone
@@ -57,7 +58,7 @@ func command() *cobra.Command {
   peerbench fresh                   # fresh reads, beside reads at the master
   peerbench memory                  # resident size of the same keys, beside redis-server's
   peerbench scripts                 # Lua scripts, beside redis-server`
-	cmd.AddCommand(serveCommand(), scaleCommand(), worstCommand(), failoverCommand())
+	cmd.AddCommand(serveCommand(), scaleCommand(), busyCommand(), worstCommand(), failoverCommand())
 	cmd.AddCommand(groupCommand(), nodeCommand(), clusterCommand(), freshCommand(), lockCommand(), idleCommand(), plotCommand())
 	cmd.AddCommand(memoryCommand(), fieldsCommand(), commandsCommand(), snapshotCommand(), replicationCommand(), scriptsCommand())
 	return cmd

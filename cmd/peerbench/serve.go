@@ -189,7 +189,7 @@ func printInterim(rows ...[]string) {
 }
 
 // serveReport holds the tables of peerbench serve.
-type serveReport struct{ rates, latencies, costs table }
+type serveReport struct{ rates, latencies, costs, capacity table }
 
 func newServeReport(cs []contender) *serveReport {
 	header, order := []string{"load", "requests/s"}, cs[holdfastSide].title
@@ -203,6 +203,8 @@ func newServeReport(cs []contender) *serveReport {
 		latencies: table{caption: "Latency in ms, as " + order + ":", header: []string{"load", "p99", "worst"}},
 		costs: table{caption: "Costs of all server processes, in the same order:",
 			header: []string{"load", "CPU per request, µs", "disk per request, bytes", "peak memory (PSS), MB"}},
+		capacity: table{caption: "The busiest process, in the same order:",
+			header: []string{"load", "CPU per request, µs", "computed: thousand requests/s that fill one core"}},
 	}
 }
 
@@ -225,10 +227,13 @@ func (r *serveReport) add(title string, o outcome) [][]string {
 	costs := []string{title, o.sideBySide("%.1f", cpuMicros),
 		o.sideBySide("%.0f", func(t trial) float64 { return t.written }),
 		o.sideBySide("%.0f", func(t trial) float64 { return float64(t.memory) / (1 << 20) })}
+	capacity := []string{title, o.sideBySide("%.1f", func(t trial) float64 { return t.busiest * 1e6 }),
+		o.sideBySide("%.0f", func(t trial) float64 { return 1e-3 / t.busiest })}
 	r.rates.add(rates...)
 	r.latencies.add(latencies...)
 	r.costs.add(costs...)
-	return [][]string{rates, latencies, costs}
+	r.capacity.add(capacity...)
+	return [][]string{rates, latencies, costs, capacity}
 }
 
 // sideBySide returns one cell with the median of f for each system, Holdfast's first.
@@ -246,4 +251,5 @@ func (r *serveReport) print(w io.Writer) {
 	r.rates.print(w)
 	r.latencies.print(w)
 	r.costs.print(w)
+	r.capacity.print(w)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,7 @@ func sustainedTrials(cost int64, rates ...int64) (all []trial) {
 	latency.RecordValue(100 * cost)
 	for _, rate := range rates {
 		all = append(all, trial{Result: &load.Result{Succeeded: rate, Elapsed: time.Second, Latency: latency, Slowest: time.Duration(cost) * time.Second},
-			cpu: usage{masterRole: float64(cost) / 1e6}, written: float64(10 * cost), memory: cost << 20})
+			cpu: usage{masterRole: float64(cost) / 1e6}, busiest: float64(cost) / 2e6, written: float64(10 * cost), memory: cost << 20})
 	}
 	return all
 }
@@ -40,7 +41,8 @@ func TestTablesAndPlotOfServe(t *testing.T) {
 	wantTexts(t, out.String(), "| GET | 1,500 | 1.50 (0.50–2.00) | 3.00 (2.00–4.00) | 1.00 (1.00–1.00) |",
 		"Holdfast / server asked directly / server behind HAProxy / released build",
 		"| GET | 0.20 / 0.10 / 0.30 / 0.40 | 2000 / 1000 / 3000 / 4000 |",
-		"| GET | 2.0 / 1.0 / 3.0 / 4.0 | 20 / 10 / 30 / 40 | 2 / 1 / 3 / 4 |")
+		"| GET | 2.0 / 1.0 / 3.0 / 4.0 | 20 / 10 / 30 / 40 | 2 / 1 / 3 / 4 |",
+		"| GET | 1.0 / 0.5 / 1.5 / 2.0 | 1000 / 2000 / 667 / 500 |")
 
 	p, err := parsePlot(out.String())
 	if want := (&plot{[]string{"asked directly", "behind HAProxy"}, []string{"GET"}, [][]float64{{1.5, 3}}}); !reflect.DeepEqual(p, want) {
@@ -89,6 +91,31 @@ func TestServeSaysWhatItLeavesOut(t *testing.T) {
 	wantTexts(t, out.String(), "left out: the server behind HAProxy", "left out: the loads with TLS")
 	if names := loadNames(o.loads); strings.Contains(names, "tls") || len(o.contenders(o.loads[0])) != 2 {
 		t.Errorf("loads %s on %d systems", names, len(o.contenders(o.loads[0])))
+	}
+}
+
+func TestBusiestProcessIsJudgedByTheTrialAlone(t *testing.T) {
+	if got := (processTimes{1: 101, 2: 8, 4: 3}).mostSince(processTimes{1: 100, 2: 2, 3: 50}); got != 6 {
+		t.Errorf("got %d, want 6", got)
+	}
+}
+
+func TestEachCoreIsOccupied(t *testing.T) {
+	d := &deployment{dir: t.TempDir()}
+	defer d.close()
+	if err := d.occupyCores(); err != nil {
+		t.Fatal(err)
+	}
+	cores := map[string]bool{}
+	for _, p := range d.procs {
+		list, err := procField("/proc/"+itoa(p.PID)+"/status", "Cpus_allowed_list")
+		if err != nil {
+			t.Fatal(err)
+		}
+		cores[list] = true
+	}
+	if len(cores) != runtime.NumCPU() {
+		t.Errorf("loops run on %v, of %d cores", cores, runtime.NumCPU())
 	}
 }
 

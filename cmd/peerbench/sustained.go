@@ -92,7 +92,8 @@ func (d *deployment) sustain(ctx context.Context, l sustainedLoad, duration time
 	})
 }
 
-// observe is runTrial with the checks of checkTrial. It also measures the writes to disk and the memory.
+// observe is runTrial with the checks of checkTrial. It also measures the busiest process, the writes to disk and the
+// memory.
 func (d *deployment) observe(duration time.Duration, send func() (*load.Result, error)) (trial, error) {
 	before, infoErr := d.info("default")
 	writtenBefore, err := d.written()
@@ -100,7 +101,9 @@ func (d *deployment) observe(duration time.Duration, send func() (*load.Result, 
 		return trial{}, err
 	}
 	peak := d.sampleMemory(duration / memorySamples)
+	began := d.processTimes()
 	t, err := runTrial(send, d)
+	busiest := d.processTimes().mostSince(began)
 	written, writtenErr := d.written()
 	t.memory = peak()
 	after, infoErr := d.info("default")
@@ -110,6 +113,7 @@ func (d *deployment) observe(duration time.Duration, send func() (*load.Result, 
 	if t.Succeeded == 0 {
 		return t, errors.New("no request was sent: raise --duration")
 	}
+	t.busiest = busiest.Seconds() / float64(t.Succeeded)
 	t.written = float64(written-writtenBefore) / float64(t.Succeeded)
 	return t, checkTrial(before, after)
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"holdfast/cmd/internal/child"
 )
 
 // usage is CPU time in seconds, indexed by the role of the processes: proxy, master, replica or
@@ -58,4 +60,25 @@ func usageOf(ds []*deployment) ([]usage, error) {
 		}
 	}
 	return used, nil
+}
+
+// processTimes is the CPU time of each process by its ID, without that of its children.
+type processTimes map[int]time.Duration
+
+func (d *deployment) processTimes() processTimes {
+	times := processTimes{}
+	for _, p := range d.procs {
+		for _, pid := range family(p.PID) {
+			times[pid], _ = child.CPU(pid) // the child of a rewrite may have exited
+		}
+	}
+	return times
+}
+
+// mostSince returns the most time that one process has used since an earlier reading.
+func (t processTimes) mostSince(earlier processTimes) (most time.Duration) {
+	for pid, used := range t {
+		most = max(most, used-earlier[pid])
+	}
+	return most
 }
