@@ -36,6 +36,7 @@ type readRounds struct {
 
 	gathering freshness.Gathering
 	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
+	readiedAt uint32       // when keepReplicasReady last acted, in ms since the proxy started
 }
 
 // roundMember is a client whose next read waits for a round.
@@ -80,6 +81,7 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 			return true, false
 		}
 	case policy == route.PreferReplica && c.current == nil && !c.loop.readCost.FavorsReplica(spec.cmd, pool.master.fifo.len()):
+		r.keepReplicasReady()
 	default:
 		possible, known := r.arePossible()
 		if possible {
@@ -91,6 +93,15 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 	}
 	c.reads.waitingSince = 0
 	return false, c.current == nil && c.send(pool.master, spec, route.Read, freshness.NoKeys, frame)
+}
+
+// keepReplicasReady connects to the replicas while the master answers all reads. Otherwise the first slow read would
+// find none, and block the master.
+func (r *readRounds) keepReplicasReady() {
+	if now := r.pool.loop.engine.clock.coarse(); r.pool.shard.term == 0 && (r.readiedAt == 0 || now-r.readiedAt > wantEvery) {
+		r.readiedAt = now
+		r.pool.learnAboutReplicas(&freshness.Requirement{})
+	}
 }
 
 // arePossible reports whether the master serves, and all nodes know the commands of a round. known is false while

@@ -183,6 +183,22 @@ func TestOnlyCostlyFreshReadsGoToReplicas(t *testing.T) {
 	}
 }
 
+func TestSmallFreshReadsKeepAReplicaReady(t *testing.T) {
+	t.Parallel()
+	g, c := startFreshGroup(t, "prefer-replica")
+	testkit.Eventually(t, "the replica could take a slow read", func() bool {
+		c.want("old", "GET", "k")
+		return g.p.sumLoops(func(l *loop) (ready int) {
+			for pool := range l.pools {
+				if len(pool.replicas) > 0 && pool.replicas[0].ready() {
+					ready++
+				}
+			}
+			return ready
+		}) > 0
+	})
+}
+
 func TestMasterAnswersUntilAllNodesKnowRounds(t *testing.T) {
 	for _, earlier := range []int{0, 1, 2} {
 		t.Run([]string{"master", "first replica", "second replica"}[earlier], func(t *testing.T) {
