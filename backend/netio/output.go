@@ -65,6 +65,20 @@ func (c *Conn) Forward(from *Conn, p []byte) {
 	c.markDirty()
 }
 
+// WriteBuffers is like Write for each of the buffers, which must not be empty. It takes them over instead of copying them.
+func (c *Conn) WriteBuffers(buffers [][]byte) {
+	for _, b := range buffers {
+		if c.closed || c.closing || c.frozen || c.strict {
+			c.Write(b)
+			continue
+		}
+		c.loop.aboutToWrite()
+		c.writeBuffer()
+		c.sending.add(b, b)
+		c.markDirty()
+	}
+}
+
 // flush writes the output buffer, then runs the actions that were waiting for the output to be sent.
 func (c *Conn) flush() {
 	if c.closed || c.frozen && !c.dropsOutput {

@@ -149,7 +149,7 @@ func (nq *nodeQueue) freeze(blocked int) bool {
 		return nq.fifo.len() == 0 && (nq.isDown() || nq.mirror == nil && !nq.broadcast.any())
 	}
 	idle := qc.takesRequests() && nq.graceTimer == nil && nq.lost == nil && !nq.restorer.Missing() &&
-		nq.fifo.len() <= blocked && !qc.large.discarding && qc.nc.Unsent() == 0
+		nq.fifo.len() <= blocked && !qc.large.inPieces && qc.nc.Unsent() == 0
 	if !idle || !nq.loop.engine.server.Relay(qc.nc) {
 		qc.nc.Thaw()
 		return false

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
@@ -98,36 +99,59 @@ func takesDirectReplies(c *client) bool {
 // largeReply is the state of an incomplete reply or message of more than readSize bytes.
 type largeReply struct {
 	recipients []*client // the clients that the reply is for; nil if no large reply is arriving
-	discarding bool
-	isMessage  bool // the data is an unsolicited message, not the reply to a request
+	inPieces   bool      // the reply is taken out of the connection's input as it arrives
+	pieces     [][]byte  // the pooled buffers that hold what was taken; nil if it is discarded
+	size       int       // the bytes in pieces
+	isMessage  bool      // the data is an unsolicited message, not the reply to a request
 }
 
 var errDiscarded = appendError("ERR the reply was discarded because its client is closed")
 
-// limitLargeReply checks a partly received large reply against its recipients' output and memory
-// limits. If no recipient remains open, it starts to discard the reply. It returns the number of bytes
-// discarded.
-func (qc *queueConn) limitLargeReply(partial []byte) int {
-	recipients, isMessage, known := qc.nodeQueue.recipientsOf(partial)
-	if !known {
+// No header gives the size of a collection. From piecesFrom bytes on, its reply is collected in buffers of pieceSize,
+// because copying it into ever larger buffers would stall all clients of the loop.
+const piecesFrom, pieceSize = 2 << 20, 256 << 10
+
+// takeLargeReply handles a partly received large reply, and returns the number of bytes consumed.
+func (qc *queueConn) takeLargeReply(partial []byte) int {
+	qc.limitLargeReply(partial, len(partial))
+	if len(partial) >= piecesFrom && bytes.ContainsAny(partial[:1], "*%~") && !qc.large.inPieces && qc.passesThrough(partial) {
+		qc.large.inPieces, qc.large.pieces = true, [][]byte{bufpool.Get(pieceSize)}
+	}
+	if !qc.large.inPieces {
 		return 0
 	}
+	return qc.takePiece(partial)
+}
+
+// passesThrough reports whether the reply that begins with head goes to a client's connection without being read.
+func (qc *queueConn) passesThrough(head []byte) bool {
+	nq := qc.nodeQueue
+	return nq != nil && nq.loop.cluster == nil && !qc.mayBeSpecial(head) && nq.fifo.headIsPlain() &&
+		nq.fifo.peek().kind != kindBlocking && takesDirectReplies(nq.fifo.peek().client)
+}
+
+// limitLargeReply checks a large reply, of which size bytes have arrived, against its recipients' output and memory
+// limits. partial is its beginning. If no recipient remains open, the reply is discarded from now on.
+func (qc *queueConn) limitLargeReply(partial []byte, size int) {
+	recipients, isMessage, known := qc.nodeQueue.recipientsOf(partial)
+	if !known {
+		return
+	}
 	for _, c := range recipients {
-		if hard := outputLimit(c).Hard; hard > 0 && int64(len(partial)) >= hard {
-			dropForOutput(c, int64(len(partial)))
+		if hard := outputLimit(c).Hard; hard > 0 && int64(size) >= hard {
+			dropForOutput(c, int64(size))
 		}
 	}
 	audit := &qc.nodeQueue.loop.memory
 	qc.large.recipients, audit.receiving[qc] = recipients, struct{}{}
 	audit.spend(readSize)
 	if slices.ContainsFunc(recipients, func(c *client) bool { return !c.closed }) {
-		return 0
+		return
 	}
-	if nq := qc.nodeQueue; nq.broadcast != nil && isMessage {
+	if nq := qc.nodeQueue; nq != nil && nq.broadcast != nil && isMessage {
 		nq.countMessage(partial) // a replay must not begin with it, nor repeat a later message in its place
 	}
-	qc.large = largeReply{discarding: true, isMessage: isMessage}
-	return qc.discardReply(partial)
+	qc.large = largeReply{inPieces: true, isMessage: isMessage}
 }
 
 // recipientsOf returns the clients that will receive a reply or message, given its first bytes in
@@ -159,17 +183,44 @@ func (nq *nodeQueue) recipientsOf(partial []byte) (recipients []*client, isMessa
 // isMuted reports whether CLIENT REPLY has turned the reply off, and the proxy does not need it either.
 func (e *entry) isMuted() bool { return e.noReply && e.client != nil && e.extra == nil }
 
-// discardReply skips the leading bytes of the input that belong to the reply being discarded, and
-// returns how many it skipped.
-func (qc *queueConn) discardReply(in []byte) int {
+// takePiece keeps or discards the leading bytes of the input that belong to the large reply, and returns their number.
+func (qc *queueConn) takePiece(in []byte) int {
 	n, done, err := qc.parser.Skip(in)
-	if err != nil {
+	qc.large.keep(in[:n])
+	switch {
+	case err != nil:
 		qc.fail(qc.addr + " sent an invalid reply: " + err.Error())
-	} else if done {
-		if !qc.large.isMessage {
-			qc.deliverSpecial(errDiscarded)
-		}
+	case done:
+		qc.deliverPieces()
 		qc.large, qc.positionIsNew = largeReply{}, false
+	case qc.large.pieces != nil:
+		qc.limitLargeReply(qc.large.pieces[0], qc.large.size)
 	}
 	return n
+}
+
+// keep appends b to the pieces, unless the reply is discarded.
+func (r *largeReply) keep(b []byte) {
+	for r.pieces != nil && len(b) > 0 {
+		last := &r.pieces[len(r.pieces)-1]
+		n := min(len(b), cap(*last)-len(*last))
+		if *last, b, r.size = append(*last, b[:n]...), b[n:], r.size+n; len(b) > 0 {
+			r.pieces = append(r.pieces, bufpool.Get(pieceSize))
+		}
+	}
+}
+
+func (qc *queueConn) deliverPieces() {
+	switch r := &qc.large; {
+	case r.isMessage:
+	case r.pieces == nil:
+		qc.deliverSpecial(errDiscarded)
+	case qc.passesThrough(r.pieces[0]):
+		c := qc.nodeQueue.fifo.peek().client
+		c.conn.WriteBuffers(r.pieces)
+		c.totals.NetOut += uint64(r.size)
+		qc.deliverReply(nil)
+	default: // the client's state has changed while the reply arrived
+		qc.deliverSpecial(bytes.Join(r.pieces, nil))
+	}
 }

@@ -48,6 +48,31 @@ func TestRecycledBuffersKeepValuesApart(t *testing.T) {
 	}
 }
 
+func TestLargeCollectionIsNotCopiedAsItGrows(t *testing.T) {
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr, "--event-loops", "1")
+	const elements = 8 * piecesFrom / 10_000
+	value := labelled(0, 10_000)
+	request := resp.AppendCommand([]byte("INCR n\r\n"), "EVAL", "local t = {} for i = 1, ARGV[2] do t[i] = ARGV[1] end return t", "0", value, itoa(elements))
+	want := fmt.Appendf(nil, ":1\r\n*%d\r\n%s+PONG\r\n:2\r\n", elements, bytes.Repeat(resp.AppendBulkString(nil, value), elements))
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(patience))
+	got := make([]byte, len(want))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	fmt.Fprintf(c, "%sPING\r\nINCR n\r\n", request)
+	if n, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("got %d bytes, %.40q, %v", n, got, err)
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > 2*len(want) {
+		t.Errorf("%d bytes were allocated for a reply of %d", allocated, len(want))
+	}
+}
+
 func TestLargeValuesTakeNoFreshMemory(t *testing.T) {
 	const size, rounds = 1_000_000, 16
 	_, addr := startProxy(t, "--master", redistest.Start(t).Addr)

@@ -271,7 +271,7 @@ func (m *memoryAudit) arrivingBytes() map[*client]int {
 			continue
 		}
 		for _, c := range qc.large.recipients {
-			sizes[c] += qc.nc.Unread()
+			sizes[c] += qc.nc.Unread() + qc.large.size
 		}
 	}
 	return sizes

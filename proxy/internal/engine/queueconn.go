@@ -103,8 +103,8 @@ func (qc *queueConn) Data(_ *netio.Conn, in []byte) int {
 // consume processes the complete replies in the input, and returns their size.
 func (qc *queueConn) consume(in []byte) int {
 	off := 0
-	if qc.large.discarding && qc.nodeQueue != nil {
-		if off = qc.discardReply(in); qc.large.discarding {
+	if qc.large.inPieces && qc.nodeQueue != nil {
+		if off = qc.takePiece(in); qc.large.inPieces {
 			return off
 		}
 	}
@@ -126,12 +126,12 @@ func (qc *queueConn) consume(in []byte) int {
 		off += qc.deliver(in[off:])
 	}
 	if len(in)-off > readSize && qc.nodeQueue != nil && qc.open {
-		off += qc.limitLargeReply(in[off:])
+		off += qc.takeLargeReply(in[off:])
 	}
 	if qc.nodeQueue == nil {
 		return len(in)
 	}
-	if have := len(in) - off; have > 0 && !qc.large.discarding {
+	if have := len(in) - off; have > 0 && !qc.large.inPieces {
 		qc.nodeQueue.loop.memory.expect(qc.nc, max(have, qc.parser.Expected()))
 	}
 	return off
@@ -316,8 +316,8 @@ func (qc *queueConn) deliverReply(frame []byte) {
 		frame, stuck = x.exec.Reply(frame, e.repliesLeft, x.commands())
 	}
 	if done {
-		if len(frame) >= nq.loop.meter.Threshold {
-			nq.loop.meter.noteReply(nq, len(frame))
+		if size := max(len(frame), qc.large.size); size >= nq.loop.meter.Threshold {
+			nq.loop.meter.noteReply(nq, size)
 		}
 		if qc.shard.term != 0 {
 			qc.noteWrite(e)

@@ -36,7 +36,7 @@ func (g *roleGate) pass(qc *queueConn, in []byte) int {
 	switch nq := qc.nodeQueue; {
 	case nq == nil || !qc.open || !nq.leadsToMaster() || !qc.node.role.Needed() || !hasWriteInFlight(&nq.fifo):
 		g.confirmed = len(in)
-	case g.confirmed == 0 && !qc.large.discarding && bytes.HasPrefix(in, []byte("-")):
+	case g.confirmed == 0 && !qc.large.inPieces && bytes.HasPrefix(in, []byte("-")):
 		// An error acknowledges nothing. A demoted master sends one to a blocked pop, and then closes the connection.
 		g.confirmed = bytes.IndexByte(in, '\n') + 1
 	}
