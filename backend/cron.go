@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/repl"
@@ -35,7 +36,9 @@ func (n *Node) cron() {
 		case <-n.Tasks.Context().Done():
 			return
 		case <-n.memory.EvictMore:
+			pacer := engine.NewPacer()
 			n.evictNow()
+			pacer.Rest(25)
 			continue
 		case <-timer.C:
 		case <-rested:
@@ -132,7 +135,7 @@ func (n *Node) everySecond() {
 // the given time budget. It releases the engine lock between steps, so that commands can run.
 func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 	cycle, expiring, tidying, first := e.cycle(), true, true, true
-	for began := time.Now(); expiring || tidying; {
+	for pacer := engine.NewPacer(); expiring || tidying; pacer.Rest(e.share) {
 		n.Mu.Lock()
 		if n.Stopped || n.CronPaused {
 			n.Mu.Unlock()
@@ -143,7 +146,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.pauseForDisk()
 		n.alone.Update()
 		n.hz.Store(int32(cronFrequency(n.Config(), len(n.clients.all))))
-		took := time.Since(began)
+		took := pacer.Worked()
 		if tidying {
 			n.rest.untidy = n.tidy()
 			tidying = n.rest.untidy && took < budget

@@ -14,6 +14,7 @@ import (
 type effort struct {
 	sample     int           // number of keys examined before the cycle decides whether to move on to the next database
 	acceptable int           // percentage of expired keys in a sample that is tolerated without further work
+	share      int           // percentage of the time that cycles in cron ticks may take
 	slow       time.Duration // how long a cycle in a cron tick may take
 	fast       time.Duration // time limit of a fast cycle, which runs between two cron ticks
 }
@@ -25,6 +26,7 @@ func effortOf(setting, hz int) effort {
 	return effort{
 		sample:     20 + 5*more,
 		acceptable: 10 - more,
+		share:      share,
 		slow:       time.Second / time.Duration(hz) * time.Duration(share) / 100,
 		fast:       time.Millisecond + time.Duration(more)*250*time.Microsecond,
 	}

@@ -144,7 +144,7 @@ func (c *Compactor) ResetStats() { c.past = 0 }
 func (c *Compactor) Turn(period time.Duration) {
 	began := time.Now()
 	var spent time.Duration
-	c.inSteps(func() (more bool) {
+	c.inSteps(max(c.Config().DefragCycleMin, c.Config().DefragCycleMax), func() (more bool) {
 		now := time.Now()
 		budget := period * time.Duration(c.plan(now)) / 100
 		if budget == 0 {
@@ -164,7 +164,7 @@ func (c *Compactor) Turn(period time.Duration) {
 func (c *Compactor) decay() {
 	const part = 1 << 20
 	var returned int64
-	c.inSteps(func() (more bool) {
+	c.inSteps(25, func() (more bool) {
 		if spare := c.Store.SpareMemory(); spare <= part || 3*returned >= spare {
 			return false
 		}
@@ -173,15 +173,16 @@ func (c *Compactor) decay() {
 	})
 }
 
-// inSteps calls step with the engine lock held until it returns false.
-func (c *Compactor) inSteps(step func() (more bool)) {
-	for ; ; runtime.Gosched() { // yield, so that a waiting command can take the lock
+// inSteps calls step with the engine lock held until it returns false, for about that percentage of the time.
+func (c *Compactor) inSteps(percent int, step func() (more bool)) {
+	for pacer := engine.NewPacer(); ; pacer.Rest(percent) {
 		c.Mu.Lock()
 		more := !c.Stopped && !c.CronPaused && step()
 		c.Mu.Unlock()
 		if !more {
 			return
 		}
+		runtime.Gosched() // lets a waiting command take the lock even if there is no rest
 	}
 }
 

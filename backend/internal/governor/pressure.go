@@ -120,7 +120,7 @@ func (g *Governor) Force(need int64) bool {
 func (g *Governor) Demand(need int64) error {
 	if !g.Guard.Bears(need) {
 		began := time.Now()
-		g.Compactor.inSteps(func() (more bool) {
+		g.Compactor.inSteps(100, func() (more bool) {
 			return time.Since(began) < maxRelief && !g.Guard.Bears(need) && g.freeSome(1, math.MaxInt64)
 		})
 	}
