@@ -38,7 +38,7 @@ var proxyTable = []Directive{
 	{Name: "connect-timeout", Type: Duration, Default: "1s", Min: 10, Max: 60_000, In: Proxy, Flags: Mutable, Doc: "how long it may take to connect to a node"},
 	{Name: "tcp-user-timeout", Type: Duration, Default: "5s", Max: 300_000, In: Proxy, Doc: "a connection to a node is given up when the node's machine has acknowledged no packet for this time; 0: the kernel decides"},
 
-	{Name: "cpu-scheduling", Type: Enum, Default: "batch", Enum: []string{"batch", "normal"}, In: Proxy, Doc: "how the kernel schedules the proxy. batch: it never interrupts a running process for the proxy, which then handles more requests at a time, at less cost; normal: as any other process"},
+	{Name: "cpu-scheduling", Type: Enum, Default: "normal", Enum: []string{"batch", "normal"}, In: Proxy, Doc: "how the kernel schedules the proxy. normal: as any other process; batch: it never interrupts a running process for the proxy, which saves a little CPU time, but delays requests by milliseconds while all cores are busy"},
 	{Name: "client-max-pipeline", Type: Int, Default: "10000", Min: 1, Max: maxInt32, In: Proxy, Flags: Mutable, Doc: "maximum number of requests in flight per client. Further requests wait, so that other clients get their turn"},
 	{Name: "client-high-water", Type: Size, Default: "1mb", Min: 1 << 10, In: Proxy, Flags: Mutable, Doc: "how many bytes of waiting requests the proxy takes from one client. It leaves the rest in the socket until nodes have answered some"},
 	{Name: "client-rate-limit", Type: Int, Default: "0", Max: maxInt32, In: Proxy, Flags: Mutable, Doc: "maximum requests per second per client. Further requests wait. 0: no limit"},

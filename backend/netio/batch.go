@@ -14,12 +14,23 @@ import (
 // Batch switches all threads of the process to SCHED_BATCH (sched(7)), so that arriving input no longer
 // preempts a running process. Otherwise the process would wake for each small piece of input, at the cost of
 // a context switch, a loop turn and an upstream write. By running after the senders, it handles all their
-// input together. An idle core still runs it immediately.
+// input together. An idle core still runs it immediately, but while all are busy it may wait for milliseconds.
 //
 // Threads with a non-default policy keep it. New threads inherit the policy of their creator.
 func Batch() error {
 	if err := switchPolicy(unix.SCHED_NORMAL, unix.SCHED_BATCH); err != nil {
 		return fmt.Errorf("cannot set the scheduling policy SCHED_BATCH: %w", err)
+	}
+	return nil
+}
+
+// EndBatch undoes Batch, also that of the parent process. It does nothing under another policy.
+func EndBatch() error {
+	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_BATCH {
+		return nil
+	}
+	if err := switchPolicy(unix.SCHED_BATCH, unix.SCHED_NORMAL); err != nil {
+		return fmt.Errorf("cannot leave the scheduling policy SCHED_BATCH: %w", err)
 	}
 	return nil
 }

@@ -10,13 +10,14 @@ import (
 	"holdfast/conf"
 )
 
-// Scheduler applies the policy of Batch only while the process receives many commands at a time. Under a light
-// load the policy saves nothing, and beside a process that never sleeps each request could wait milliseconds for a
-// core. The methods of a nil Scheduler do nothing.
+// Scheduler applies the policy of Batch only while the process receives many commands at a time, and the cores have
+// time to spare. Under a light load the policy saves nothing, and beside processes that never sleep each request would
+// wait milliseconds for a core. The methods of a nil Scheduler do nothing.
 type Scheduler struct {
 	log    *slog.Logger
 	shared atomic.Int64 // commands that have arrived behind another one since the last Adjust
 
+	cores    idleCores
 	adjusted time.Time
 	policy   uint32
 	failed   bool
@@ -52,13 +53,15 @@ func (s *Scheduler) Adjust(now time.Time) {
 		return
 	}
 	policy := uint32(unix.SCHED_NORMAL)
-	if float64(s.shared.Swap(0)) > batchRate*now.Sub(s.adjusted).Seconds() {
+	if float64(s.shared.Swap(0)) > batchRate*now.Sub(s.adjusted).Seconds() && !s.cores.allBusy(now) {
 		policy = unix.SCHED_BATCH
 	}
 	if policy != s.policy {
 		if err := switchPolicy(s.policy, policy); err != nil { // not fatal: a container may forbid it
 			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; adaptive-scheduling no silences this")
 			s.failed = true
+		} else {
+			s.log.Debug("Changed the scheduling policy", "batch", policy == unix.SCHED_BATCH)
 		}
 	}
 	s.adjusted, s.policy = now, policy

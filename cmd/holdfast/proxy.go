@@ -48,13 +48,12 @@ func (p proxyComponent) Run(ctx context.Context) error {
 type proxyServer proxyComponent
 
 // Unapplied returns the changed directives that a new process cannot apply, because they concern this one, which
-// stays as its parent. It also inherits the batch policy.
+// stays as its parent.
 func (p proxyServer) Unapplied() (restart, notes []string) {
 	_ = p.settings.Reread(func(*conf.ProxyConfig, []conf.Pair, []string) error { return nil }) // the file may be for a newer release
 	restart, notes = p.settings.Unapplied()
 	return slices.DeleteFunc(restart, func(name string) bool {
-		inherited := name == "cpu-scheduling" && p.settings.Config().CPUScheduling == "batch"
-		return !inherited && name != "pidfile" && name != "daemonize" && name != "supervised"
+		return name != "pidfile" && name != "daemonize" && name != "supervised"
 	}), notes
 }
 
@@ -66,10 +65,8 @@ to replicas, and holds requests during a failover.`,
 			if settings.Config().FloatingAddress != "" && os.Getenv(serve.MachineEnv) == "" {
 				return nil, errors.New("floating-address works only under holdfast serve, which moves the address: set it there, or remove it")
 			}
-			if settings.Config().CPUScheduling == "batch" {
-				if err := netio.Batch(); err != nil { // not fatal: a container may forbid SCHED_BATCH, and the proxy is only slower without it
-					log.Warn(err.Error())
-				}
+			if err := applyScheduling(settings.Config()); err != nil { // not fatal: a container may forbid it
+				log.Warn(err.Error())
 			}
 			p, err := proxy.New(settings.Config(), log)
 			if err == nil {
@@ -92,6 +89,18 @@ to replicas, and holds requests during a failover.`,
 			}
 			return proxyComponent{p, log, settings}, err
 		})
+}
+
+// applyScheduling applies cpu-scheduling. After a reload the process has the policy of the first one, which may have
+// had another setting, or the default of an older release.
+func applyScheduling(cfg *conf.ProxyConfig) error {
+	switch {
+	case cfg.CPUScheduling == "batch":
+		return netio.Batch()
+	case successor.Started():
+		return netio.EndBatch()
+	}
+	return nil
 }
 
 // learnedFile returns where a proxy with the given configuration file stores the sentinels that it learns, or "".

@@ -1,10 +1,11 @@
 package operations
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,66 +15,106 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// By default all threads of a proxy use a scheduling policy that does not preempt other
-// processes. cpu-scheduling can select the normal policy.
+// All threads of a proxy have the policy of cpu-scheduling, even if a reload inherits another.
 func TestProxyIsScheduledAsConfigured(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		flags string
-		want  uint32
-	}{{"", unix.SCHED_BATCH}, {"batch", unix.SCHED_BATCH}, {"normal", unix.SCHED_NORMAL}} {
-		t.Run("cpu-scheduling "+tc.flags, func(t *testing.T) {
-			port := freeport.Port(t)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			args := []string{"proxy", "--port", strconv.Itoa(port), "--admin", "", "--master", freeport.Addr(t)}
-			if tc.flags != "" {
-				args = append(args, "--cpu-scheduling", tc.flags)
+	master := harness.NewService(t, "node", t.TempDir(), freeport.Port(t))
+	master.Start(t)
+	const batch = "cpu-scheduling batch\n"
+	policies := map[string]uint32{"": unix.SCHED_NORMAL, batch: unix.SCHED_BATCH}
+	for name, lines := range map[string][2]string{"to batch": {"", batch}, "to the default": {batch, ""}} {
+		t.Run(name, func(t *testing.T) {
+			proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), `admin ""`, "master "+harness.Local(master.Port), lines[0])
+			proxy.Start(t)
+			proxy.AwaitLog(t, "proxy ready")
+			first := proxy.Process.PID
+			harness.Await(t, 10*time.Second, "all threads have the policy", func() error { return scheduledAs(first, policies[lines[0]]) })
+
+			text, err := os.ReadFile(proxy.File)
+			if err == nil {
+				err = os.WriteFile(proxy.File, []byte(lines[1]+strings.ReplaceAll(string(text), batch, "")), 0o600)
 			}
-			cmd := exec.CommandContext(ctx, harness.Program(), args...)
-			if err := cmd.Start(); err != nil {
+			if err != nil {
 				t.Fatal(err)
 			}
-			defer cmd.Wait()
-			defer cmd.Process.Kill()
-			harness.Await(t, 20*time.Second, "the proxy answers", func() error {
-				_, err := harness.Do(t, time.Second, harness.Local(port), "PING")
-				return err
+			if said := harness.MustRun(t, harness.Program(), "reload", strconv.Itoa(first)); strings.Contains(said, "restart") {
+				t.Errorf("the reload said: %s", said)
+			}
+			harness.Await(t, 10*time.Second, "the new process has the new policy", func() error {
+				var children []byte
+				lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", first))
+				for _, list := range lists {
+					text, _ := os.ReadFile(list)
+					children = append(children, text...)
+				}
+				pid, err := strconv.Atoi(strings.TrimSpace(string(children)))
+				return cmp.Or(err, scheduledAs(pid, policies[lines[1]]))
 			})
-			harness.Await(t, 10*time.Second, "all threads have the policy", func() error { return scheduledAs(cmd.Process.Pid, tc.want) })
 		})
 	}
 }
 
-// A node has the proxy's policy only while many commands arrive at a time.
+// What a node logs at the level debug. Other tests may keep all cores busy, and the node then leaves the batch policy
+// too soon for a test to see it at the threads.
+const enteredBatch, leftBatch = "scheduling policy batch=true", "scheduling policy batch=false"
+
+// A node has the batch policy only while many commands arrive at a time, and its cores have time to spare.
 func TestNodeIsScheduledByItsLoad(t *testing.T) {
 	t.Parallel()
-	for setting, loaded := range map[string]uint32{"yes": unix.SCHED_BATCH, "no": unix.SCHED_NORMAL} {
-		t.Run(setting, func(t *testing.T) {
-			port := freeport.Port(t)
-			cmd := exec.Command(harness.Program(), "node", "--port", strconv.Itoa(port), "--dir", t.TempDir(), "--adaptive-scheduling", setting)
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer cmd.Wait()
-			defer cmd.Process.Kill()
-			harness.Await(t, 20*time.Second, "the node answers", func() error {
-				_, err := harness.Do(t, time.Second, harness.Local(port), "DBSIZE")
-				return err
-			})
-			c, began := testkit.DialRaw(t, harness.Local(port)), time.Now()
-			testkit.Eventually(t, "the node has had its load for three cron ticks, and has the policy", func() bool {
+	start := func(t *testing.T, adaptive string) (node *harness.Service, loadUntil func(what string, done func() bool)) {
+		node = harness.NewService(t, "node", t.TempDir(), freeport.Port(t), "loglevel debug", "adaptive-scheduling "+adaptive)
+		node.Start(t)
+		harness.Await(t, 20*time.Second, "the node answers", func() error {
+			_, err := harness.Do(t, time.Second, harness.Local(node.Port), "DBSIZE")
+			return err
+		})
+		c := testkit.DialRaw(t, harness.Local(node.Port))
+		return node, func(what string, done func() bool) {
+			testkit.Eventually(t, what, func() bool {
 				const depth = 10_000
 				c.Send(strings.Repeat("PING\r\n", depth))
 				c.Expect(strings.Repeat("+PONG\r\n", depth))
-				return time.Since(began) > 300*time.Millisecond && scheduledAs(cmd.Process.Pid, loaded) == nil
+				return done()
 			})
-			harness.Await(t, 10*time.Second, "the idle node has the normal policy", func() error { return scheduledAs(cmd.Process.Pid, unix.SCHED_NORMAL) })
-		})
+		}
 	}
+	t.Run("turned off", func(t *testing.T) {
+		node, loadUntil := start(t, "no")
+		began := time.Now()
+		loadUntil("three cron ticks have passed", func() bool { return time.Since(began) > 300*time.Millisecond })
+		if err := scheduledAs(node.Process.PID, unix.SCHED_NORMAL); err != nil || harness.CheckContains(node.Log, enteredBatch) == nil {
+			t.Errorf("the node has changed its policy: %v", err)
+		}
+	})
+	t.Run("the load ends", func(t *testing.T) {
+		node, loadUntil := start(t, "yes")
+		loadUntil("the node has the batch policy", func() bool { return harness.CheckContains(node.Log, enteredBatch) == nil })
+		harness.Await(t, 10*time.Second, "the idle node has the normal policy", func() error { return scheduledAs(node.Process.PID, unix.SCHED_NORMAL) })
+	})
+	t.Run("its only core is busy", func(t *testing.T) {
+		node, loadUntil := start(t, "yes")
+		var allowed unix.CPUSet
+		if err := unix.SchedGetaffinity(0, &allowed); err != nil {
+			t.Fatal(err)
+		}
+		core := 0
+		for !allowed.IsSet(core) {
+			core++
+		}
+		loop, err := child.Start(exec.Command("taskset", "-c", strconv.Itoa(core), "sh", "-c", "while :; do :; done"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer loop.Stop(t.Context(), time.Second)
+		harness.MustRun(t, "taskset", "-a", "-p", "-c", strconv.Itoa(core), strconv.Itoa(node.Process.PID))
+		loadUntil("the loaded node is back at the normal policy", func() bool {
+			return harness.CheckContains(node.Log, leftBatch) == nil && scheduledAs(node.Process.PID, unix.SCHED_NORMAL) == nil
+		})
+	})
 }
 
 // scheduledAs returns an error if a thread of the process has a different policy.

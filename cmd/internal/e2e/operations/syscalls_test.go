@@ -96,7 +96,7 @@ func (f filtered) stop(p *child.Process) {
 
 func (f filtered) checkComponents() {
 	users := f.write("users.acl", "")
-	master := f.start("node", "appendonly yes", "aclfile "+users, "backup-url file://"+f.TempDir())
+	master := f.start("node", "loglevel debug", "appendonly yes", "aclfile "+users, "backup-url file://"+f.TempDir())
 	replica := f.start("node", fmt.Sprint("replicaof 127.0.0.1 ", master.Port))
 	script := f.write("notify", "#!/bin/sh\r\necho $1 >>"+f.dir+"/notified\r\n") // CRLF makes the sentinel run a copy in memory
 	raft := freeport.Port(f.T)
@@ -146,6 +146,9 @@ func (f filtered) awaitPolicy(s *harness.Service, load func()) {
 			return harness.CheckContains(s.Log, "system call filter", "bad system call")
 		case refuseCall:
 			return harness.CheckContains(s.Log, "scheduling policy", "operation not permitted")
+		}
+		if s.Component == "node" {
+			return harness.CheckContains(s.Log, enteredBatch)
 		}
 		return scheduledAs(s.Process.PID, unix.SCHED_BATCH)
 	})
