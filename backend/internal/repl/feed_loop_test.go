@@ -116,7 +116,7 @@ func TestLoopDisconnectsABrokenReplica(t *testing.T) {
 // The loop and the goroutine take turns as the replica stalls and catches up.
 func TestFlushKeepsTheOrderAndNeverWaits(t *testing.T) {
 	n, r, _ := onLoop(t)
-	for _, size := range []int{999, 20000, maxFlush - 50, maxFlush, 5000} {
+	for _, size := range []int{999, 20000, maxFlush - 50, maxFlush, 300_000, 5000} {
 		var want []byte
 		for i := 0; len(want) < 1<<20; i++ {
 			line := fmt.Sprint("set ", i, " ", strings.Repeat(string(rune('a'+i%26)), size))
@@ -126,5 +126,25 @@ func TestFlushKeepsTheOrderAndNeverWaits(t *testing.T) {
 		if r.bytes(len(want)) != string(want) {
 			t.Fatalf("the stream of %d-byte values arrived changed", size)
 		}
+	}
+}
+
+func TestLoopSendsALargeValueByItself(t *testing.T) {
+	n, r, _ := onLoop(t)
+	f, line := n.feeds.all()[0], "set a "+strings.Repeat("x", 100_000)
+	f.sending.Lock() // keeps the goroutine from sending
+	from := n.stream.Offset()
+	n.stream.Append(0, words(line))
+	n.stream.Publish()
+	if f.flush(maxFlush); f.reader.Load().Pos() != from {
+		t.Error("the loop sent more than the replica's share")
+	}
+	if f.flush(maxPlainFlush); f.reader.Load().Pos() == from {
+		t.Error("the loop sent nothing")
+	}
+	f.sending.Unlock()
+	n.stream.Wake()
+	if want := string(encode(line)); r.bytes(len(want)) != want {
+		t.Error("the value arrived changed")
 	}
 }

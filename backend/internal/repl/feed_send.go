@@ -5,12 +5,18 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"holdfast/backend/internal/sock"
 )
 
 const (
-	maxFlush = 64 << 10 // maximum bytes that Flush sends to a replica itself; more would delay the event loop
+	maxFlush = 64 << 10 // maximum bytes that Flush encrypts for a replica; more would delay the event loop
 	maxWrite = 1 << 20  // maximum bytes in one write by a replica's sending goroutine
 )
+
+// maxPlainFlush is how many bytes Flush sends to all replicas together if it need not encrypt them. Copying them
+// while they are in the processor's cache costs less than waking the goroutines.
+const maxPlainFlush = 2 << 20
 
 // maxFlushDelay is how long new stream data waits for the event loop to call Flush before the
 // per-replica goroutines send it instead.
@@ -33,21 +39,29 @@ func (m *Feeds) ExpectFlush() {
 // writes directly to each replica that is caught up, which saves a thread wake-up, and wakes the
 // sending goroutines of the others. It never waits for a replica.
 func (m *Feeds) Flush() {
-	for _, f := range m.all() {
+	feeds := m.all()
+	for _, f := range feeds {
 		if f.direct != nil && f.sending.TryLock() {
-			f.flush()
+			f.flush(uint64(maxPlainFlush / len(feeds)))
 			f.sending.Unlock()
 		}
 	}
 	m.cfg.Stream.Wake()
 }
 
-// flush sends a small amount of pending data, as far as the kernel accepts it. The caller holds
-// f.sending.
-func (f *feed) flush() {
+// flush sends the pending data, as far as the kernel accepts it, unless there is too much. share is this
+// replica's part of maxPlainFlush. The caller holds f.sending.
+func (f *feed) flush(share uint64) {
 	r := f.reader.Load()
 	end := r.Published()
-	if end-r.Pos() > maxFlush {
+	if pending := end - r.Pos(); pending > maxFlush {
+		if plain, ok := f.direct.(*sock.Conn); ok && pending <= share && f.ctx.Err() == nil {
+			pieces, _ := r.Peek(make([][]byte, 0, sock.MaxVector), end)
+			n, err := plain.TryWritev(pieces)
+			if r.Advance(n); err != nil {
+				f.end(err)
+			}
+		}
 		return
 	}
 	for r.Pos() < end && f.ctx.Err() == nil {

@@ -126,9 +126,10 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // TryWrite writes as much of p as the kernel accepts now, which may be nothing. No other write may be in
 // progress.
-func (c *Conn) TryWrite(p []byte) (int, error) { return c.send([][]byte{p}) }
+func (c *Conn) TryWrite(p []byte) (int, error) { return c.TryWritev([][]byte{p}) }
 
-func (c *Conn) send(pieces [][]byte) (n int, err error) {
+// TryWritev is like TryWrite for the concatenation of pieces.
+func (c *Conn) TryWritev(pieces [][]byte) (n int, err error) {
 	err = c.do("write", func(fd int) (err error) {
 		if len(pieces) == 1 {
 			n, err = Write(fd, pieces[0])
@@ -149,7 +150,7 @@ func (c *Conn) Writev(pieces [][]byte) (written int, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	for {
-		n, err := c.send(pieces)
+		n, err := c.TryWritev(pieces)
 		written += n
 		for len(pieces) > 0 && n >= len(pieces[0]) {
 			n, pieces = n-len(pieces[0]), pieces[1:]
