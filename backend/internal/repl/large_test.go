@@ -93,3 +93,15 @@ func TestLargeValuesNeedNoNewMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLargeValuesWidenTheReplicasReads(t *testing.T) {
+	p := newPipe()
+	for _, c := range []struct{ values, size, window int }{
+		{1, 100_000, largeBuffer}, {1, 64, keepBuffer}, {3, 16 << 10, largeBuffer}, {2000, 64, keepBuffer}, {1, largeBuffer, keepBuffer},
+	} {
+		p.master.Append(0, append(words("RPUSH list"), slices.Repeat([][]byte{make([]byte, c.size)}, c.values)...))
+		if p.drain(t, keepBuffer, func(Command) {}); p.cut.window() != c.window {
+			t.Errorf("after %d values of %d bytes, a read asks for %d bytes, want %d", c.values, c.size, p.cut.window(), c.window)
+		}
+	}
+}

@@ -17,6 +17,7 @@ const (
 	keepBuffer  = 256 << 10 // buffer size for a busy stream; a much larger buffer is returned to the pool after use
 	maxSpans    = 64 << 10
 	largeBuffer = 1 << 20 // a buffer above this size needs a free-memory check (splitter.demand), and grows in smaller steps
+	bulkyArg    = 4 << 10 // average size of the arguments from which commands count as bulky
 
 	// copiesOfUnit is how many copies of a command or transaction are in memory while a replica
 	// applies it: one in the read buffer, one in the store and one in the backlog.
@@ -49,7 +50,8 @@ type splitter struct {
 	getack  bool
 	acked   uint64
 	clock   dataclock.Reading
-	busy    bool // a read has filled buf completely, so makeRoom grows buf toward keepBuffer
+	busy    bool // a read has filled buf completely, so makeRoom grows buf toward window
+	bulky   bool // the last commands had large values, of which several fit into largeBuffer
 	batch   Batch
 	args    [][]byte // backing array for the Args of the batch's commands
 
@@ -74,11 +76,20 @@ type raw struct {
 	replies span
 }
 
+// window returns how many bytes of a busy stream to read at once, which bounds the time for which a batch holds the
+// engine lock. Large values take little time per byte, and more of them can share a read and an acknowledgement.
+func (s *splitter) window() int {
+	if s.bulky {
+		return largeBuffer
+	}
+	return keepBuffer
+}
+
 // makeRoom grows s.buf if necessary, so that it has room for at least readChunk more bytes, and for
 // the rest of a command argument that has only partly arrived.
 func (s *splitter) makeRoom() error {
 	missing, free := s.missing(), cap(s.buf)-len(s.buf)
-	if free >= max(missing, readChunk) && (!s.busy || cap(s.buf) >= keepBuffer) {
+	if free >= max(missing, readChunk) && (!s.busy || cap(s.buf) >= s.window()) {
 		return nil
 	}
 	size := max(firstBuffer, min(2*cap(s.buf), largeBuffer), len(s.buf)+max(missing+readChunk, len(s.buf)/4))
@@ -111,8 +122,8 @@ func (s *splitter) missing() int { return s.req.Missing(len(s.buf) - s.parsed) }
 // limits the leftover bytes that s.done must move to the front of the buffer after the command is
 // applied.
 func (s *splitter) space() []byte {
-	size := keepBuffer
-	if missing := s.missing(); missing >= readChunk {
+	size := s.window()
+	if missing := s.missing(); missing >= size/2 || missing >= readChunk && !s.bulky {
 		size = missing + readChunk
 	}
 	return s.buf[len(s.buf):min(len(s.buf)+size, cap(s.buf))]
@@ -276,7 +287,10 @@ func (s *splitter) deliver() *Batch {
 func (s *splitter) done() {
 	cut := s.whole
 	rest := s.buf[cut:]
-	if cap(s.buf) >= 2*keepBuffer && len(rest) < keepBuffer/2 {
+	if s.ready > 0 {
+		s.bulky = cut >= len(s.args)*bulkyArg && cut <= s.ready*(largeBuffer/2)
+	}
+	if cap(s.buf) >= 2*s.window() && len(rest) < keepBuffer/2 {
 		s.replaceBuffer(keepBuffer, rest)
 	} else {
 		s.buf = s.buf[:copy(s.buf, rest)]
