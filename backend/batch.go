@@ -35,6 +35,9 @@ const batchOutput = 1 << 20
 // from a proxy never cause polling, because the proxy may need the same CPU cores.
 const deepPipeline = 8
 
+// bulkyArgument is the average size of a request's arguments, in bytes, above which it takes little work per byte.
+const bulkyArgument = 1 << 10
+
 // runBatch executes the requests in the client's input buffer. It returns the number of bytes
 // consumed, and whether it stopped early with more requests to execute.
 func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
@@ -135,6 +138,9 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		took += size
 		s.conn.Anticipate(size)
+		if size > len(args)*bulkyArgument {
+			s.conn.AnticipateRun(size)
+		}
 		switch {
 		case len(args) == 0:
 		case size > largeRequest && s.argumentRefusal(longest(args)) != "":

@@ -23,6 +23,7 @@ type Conn struct {
 	expectedInput int             // expected size in bytes of the incomplete frame in c.in; 0 if unknown
 	anticipated   int             // likely size in bytes of the next frame; set by Anticipate
 	activity      activity
+	runSize       int32  // bytes that the next read asks for, or 0; set by AnticipateRun
 	events        uint32 // the events registered with epoll
 
 	closed             bool  // another connection may have the descriptor: nothing may be written any more

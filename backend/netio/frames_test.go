@@ -29,6 +29,7 @@ func (s frameEcho) Data(c *Conn, in []byte) (took int) {
 		}
 		took += size
 		c.Anticipate(size)
+		c.AnticipateRun(size)
 	}
 	return took
 }
@@ -40,7 +41,7 @@ func (frameEcho) Closed(*Conn, error) {}
 func TestFramesOfAllSizesSurviveEveryWayOfWriting(t *testing.T) {
 	var stream []byte
 	random := rand.NewChaCha8([32]byte{})
-	for _, size := range []int{5, 1_200_000, inputSize, inputSize + 1, 9, mediumFrame, 40_000, 40_000, 300_000, 300_000, 7, mediumRead, 90_000, 4} {
+	for _, size := range []int{5, 1_200_000, inputSize, inputSize + 1, 9, mediumFrame, 40_000, 40_000, 300_000, 300_000, 7, mediumRead, 90_000, 600_000, 4} {
 		frame := make([]byte, size)
 		_, _ = random.Read(frame)
 		binary.BigEndian.PutUint32(frame, uint32(size))
@@ -71,5 +72,38 @@ func TestFramesOfAllSizesSurviveEveryWayOfWriting(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// hoarder is a session that consumes nothing.
+type hoarder struct{}
+
+func (hoarder) Data(*Conn, []byte) int { return 0 }
+func (hoarder) Closed(*Conn, error)    {}
+
+func TestHintsSizeTheNextRead(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hint       func(*Conn)
+		sent, read int
+	}{
+		"small frames":            {func(c *Conn) { c.AnticipateRun(100) }, 150_000, inputSize},
+		"a run of medium frames":  {func(c *Conn) { c.AnticipateRun(mediumFrame) }, 150_000, runFrames * mediumFrame},
+		"a run of large frames":   {func(c *Conn) { c.Anticipate(70_000); c.AnticipateRun(70_000) }, 150_000, 150_000},
+		"one large frame":         {func(c *Conn) { c.Anticipate(70_000) }, 150_000, 70_000 + readAhead},
+		"a small frame after all": {func(c *Conn) { c.Anticipate(largeRead) }, 100, 100},
+	} {
+		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { unix.Close(pair[0]); unix.Close(pair[1]) })
+		if n, err := unix.Write(pair[1], make([]byte, tc.sent)); n != tc.sent {
+			t.Skipf("the socket took only %d bytes: %v", n, err)
+		}
+		c := &Conn{loop: new(Loop), socket: socket{fd: pair[0]}, session: hoarder{}}
+		tc.hint(c)
+		if n, err := c.read(make([]byte, mediumRead)); n != tc.read || c.Unread() > 2*n {
+			t.Errorf("%s: read %d bytes (%v), which occupy %d; want %d", name, n, err, c.Unread(), tc.read)
+		}
 	}
 }

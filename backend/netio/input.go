@@ -14,11 +14,13 @@ import (
 //  2. A larger frame arrives in a pooled buffer, which the connection has until the frame is consumed.
 //  3. If frames are small, a read asks for at most inputSize bytes, which limits how long one connection
 //     occupies the event loop. Larger frames take less work per byte, so a read asks for more bytes.
+//  4. After a large value, a read asks for a run of such values, in the loop's buffer (see AnticipateRun).
 const (
 	mediumFrame = 4 << 10
 	mediumRead  = 256 << 10
 	largeRead   = 1 << 20
 	readAhead   = 512 // room after an expected frame, for the header of the next one
+	runFrames   = 32  // frames that a read asks for after AnticipateRun, within largeRead
 )
 
 // Unread returns the memory, in bytes, that holds received but unconsumed input.
@@ -36,6 +38,15 @@ func (c *Conn) Expect(size int) { c.expectedInput = size }
 // has just consumed. A large frame can then be received with a single read. No memory is reserved
 // until input arrives.
 func (c *Conn) Anticipate(size int) { c.anticipated = max(c.anticipated, size) }
+
+// AnticipateRun hints that several frames may follow that are like the one of size bytes that Session.Data
+// has just consumed. One read then takes them all, so that they share a loop iteration, with its writes and
+// the wake-ups that these cause. It is only for frames that take little work per byte, such as a large string.
+func (c *Conn) AnticipateRun(size int) {
+	if size >= mediumFrame && size <= largeRead/2 {
+		c.runSize = int32(min(runFrames*size, largeRead))
+	}
+}
 
 // TakeInput transfers the connection's input buffer to the caller, so that frame, a slice of the input
 // of Session.Data, stays valid without a copy. It returns nil if c is nil, if frame is not in a buffer
@@ -59,6 +70,11 @@ func (c *Conn) read(shared []byte) (n int, err error) {
 	defer c.loop.leave()
 	fd, have := c.fd, len(c.in)
 	switch {
+	case max(have, c.expectedInput) < int(c.runSize)/2 && have < len(shared) && c.tls == nil && !c.paused && !c.closing:
+		n, err = c.readShared(shared[:min(int(c.runSize), len(shared))])
+		if have+n == len(shared) && len(shared) < largeRead { // only a loop that needs the memory gets it
+			c.loop.poller.input = make([]byte, largeRead)
+		}
 	case have == 0 && c.anticipated > inputSize && c.anticipated <= largeRead && c.tls == nil && !c.paused && !c.closing:
 		return c.readAnticipated()
 	case have == 0 || c.tls != nil || c.paused || c.closing:
@@ -66,17 +82,25 @@ func (c *Conn) read(shared []byte) (n int, err error) {
 			c.arrived(shared[:n:n])
 		}
 	case max(have, c.expectedInput) <= inputSize:
-		if n, err = sock.Read(fd, shared[have:min(have+c.readSize(), len(shared))]); n > 0 {
-			copy(shared, c.in)
-			c.in, c.activity.seen = c.in[:0], true
-			c.deliver(shared[: have+n : have+n])
-		}
+		return c.readShared(shared[:min(have+c.readSize(), mediumRead)])
 	default:
 		c.in = bufpool.Grow(c.in, 1)
 		if n, err = sock.Read(fd, c.in[have:min(have+c.readSize(), cap(c.in))]); n > 0 {
 			c.in, c.activity.seen = c.in[:have+n], true
 			c.deliver(c.in)
 		}
+	}
+	return n, err
+}
+
+// readShared reads into a part of the loop's buffer, after a copy of the unconsumed bytes, and delivers both to
+// the session.
+func (c *Conn) readShared(b []byte) (n int, err error) {
+	have := len(c.in)
+	if n, err = sock.Read(c.fd, b[have:]); n > 0 {
+		copy(b, c.in)
+		c.in, c.activity.seen = c.in[:0], true
+		c.deliver(b[: have+n : have+n])
 	}
 	return n, err
 }
@@ -89,6 +113,11 @@ func (c *Conn) readAnticipated() (n int, err error) {
 	if n, err = sock.Read(c.fd, b[:size]); n <= 0 {
 		bufpool.Put(b)
 		return n, err
+	}
+	if n < mediumFrame { // probably a small frame, which must not hold the buffer if it has to wait
+		c.arrived(b[:n:n])
+		bufpool.Put(b)
+		return n, nil
 	}
 	c.in, c.activity.seen = b[:n], true
 	c.deliver(c.in)
@@ -160,7 +189,7 @@ func (c *Conn) received(in []byte) {
 // deliver passes input to Session.Data and keeps the unconsumed bytes in c.in. The argument must be
 // c.in itself, unless c.in is empty.
 func (c *Conn) deliver(in []byte) {
-	c.reading, c.expectedInput, c.anticipated = true, 0, 0
+	c.reading, c.expectedInput, c.anticipated, c.runSize = true, 0, 0, 0
 	n := c.session.Data(c, in)
 	c.reading = false
 	if c.closed {

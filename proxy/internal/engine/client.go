@@ -118,6 +118,10 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				c.rate.tokens--
 			}
 		}
+		if m := &c.loop.memory; n > readSize && !m.tight && n <= m.step {
+			m.credit -= n // for the next request's buffer, as in memoryAudit.expect
+			conn.Anticipate(n)
+		}
 		off += n
 		c.totals.NetIn += uint64(n)
 	}

@@ -15,6 +15,9 @@ func (qc *queueConn) deliverInCluster(in []byte) (off int, err error) {
 			break
 		}
 		nq, frame := qc.nodeQueue, in[off:off+n]
+		if frame[0] == '$' {
+			qc.nc.AnticipateRun(n)
+		}
 		if nq.fifo.localReplies > 0 {
 			nq.deliverLocalReplies()
 		}

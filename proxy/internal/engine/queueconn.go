@@ -176,6 +176,9 @@ func (qc *queueConn) deliverReplies(in []byte) (off int, err error) {
 			break
 		}
 		frame := in[off : off+n]
+		if frame[0] == '$' {
+			qc.nc.AnticipateRun(n)
+		}
 		if nq.fifo.localReplies > 0 {
 			r.end(off)
 			nq.deliverLocalReplies()
