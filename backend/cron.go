@@ -176,13 +176,21 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 	}
 }
 
+// tidyTime is the length of one step of tidy. A number of elements would not do: the last ones of a large collection
+// take a hundred times as long as the first, because each returns a page to the system.
+const tidyTime = 200 * time.Microsecond
+
 // tidy does one step of lazy freeing and rehashing. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
-	more = n.Store.Tidy(governor.TidySlice)
-	if n.Config().ActiveRehashing {
-		more = n.Store.Rehash(governor.TidySlice) || more
+	for began := time.Now(); ; {
+		more = n.Store.Tidy(governor.TidySlice)
+		if n.Config().ActiveRehashing {
+			more = n.Store.Rehash(governor.TidySlice) || more
+		}
+		if !more || time.Since(began) >= tidyTime {
+			return more
+		}
 	}
-	return more
 }
 
 // replicaLimits returns how many bytes a replica may fall behind, from client-output-buffer-limit.

@@ -69,6 +69,9 @@ func (c *Ctx) setFields() (created int, ok bool) {
 	}
 	h.Expect(len(pairs) / 2)
 	for i := 0; i < len(pairs); i += 2 {
+		if i%(2*pairsAhead) == 0 && len(pairs) >= pairsAhead { // few fields are not worth a second lookup of the key
+			c.DB.PrefetchMembers(c.Args[1], firstKeys(pairs[i:]))
+		}
 		if h.Set(pairs[i], pairs[i+1]) {
 			created++
 		}

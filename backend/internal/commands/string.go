@@ -134,12 +134,13 @@ func msetnx(c *Ctx) {
 // pairsAhead is the number of pairs whose keys are prefetched together.
 const pairsAhead = 64
 
-func (c *Ctx) prefetchPairs(pairs [][]byte) {
+// firstKeys returns the keys of the first pairsAhead pairs. It is inlined, so that they stay on the stack.
+func firstKeys(pairs [][]byte) [][]byte {
 	keys := make([][]byte, 0, pairsAhead)
 	for i := range min(len(pairs)/2, pairsAhead) {
 		keys = append(keys, pairs[2*i])
 	}
-	c.DB.Prefetch(keys)
+	return keys
 }
 
 // setPairs stores the request's key-value pairs. If the store fills up midway, the pairs already stored
@@ -151,7 +152,7 @@ func (c *Ctx) setPairs() bool {
 	}
 	for i := 1; i < len(c.Args); i += 2 {
 		if i%(2*pairsAhead) == 1 {
-			c.prefetchPairs(c.Args[i:])
+			c.DB.Prefetch(firstKeys(c.Args[i:]))
 		}
 		if !c.setString(c.Args[i], c.Args[i+1], store.NoExpire, "set", len(c.Out)) {
 			for j := 1; j < i; j += 2 {

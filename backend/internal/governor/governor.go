@@ -50,8 +50,8 @@ type Governor struct {
 
 const (
 	// TidySlice is the number of elements that lazy freeing releases, or of hash buckets that rehashing
-	// moves, in one step under the engine lock.
-	TidySlice = 1000
+	// moves, between two checks of the time or the memory.
+	TidySlice = 128
 	// LargeBuffer is a size in bytes. When memory is low, releasing this much is worth a garbage collection.
 	LargeBuffer = 1 << 20
 )
