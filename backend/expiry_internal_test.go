@@ -11,8 +11,8 @@ import (
 // The effort has Redis's values for the lowest and the highest setting at hz 10.
 func TestEffort(t *testing.T) {
 	for setting, want := range map[int]effort{
-		1:  {20, 10, 25 * time.Millisecond, time.Millisecond},
-		10: {65, 1, 43 * time.Millisecond, 3250 * time.Microsecond},
+		1:  {20, 10, 25, 25 * time.Millisecond, time.Millisecond},
+		10: {65, 1, 43, 43 * time.Millisecond, 3250 * time.Microsecond},
 	} {
 		if got := effortOf(setting, 10); got != want {
 			t.Errorf("effort %d: %+v, want %+v", setting, got, want)
