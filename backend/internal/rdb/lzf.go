@@ -38,7 +38,12 @@ func (p *packer) pack(in []byte) []byte {
 	p.begin(len(in))
 	out, literal := p.out[:0], 0 // in[literal:] has not been emitted yet
 	for i := 0; i+lzfLeast <= len(in); {
-		n, back := p.match(in, i)
+		var n, back int
+		if from := p.previous(in, i); from >= 0 && i-from <= lzfBack {
+			for back = i - from; n < min(len(in)-i, lzfMost) && in[from+n] == in[i+n]; {
+				n++
+			}
+		}
 		if n < lzfLeast {
 			i += 1 + (i-literal)>>6 // skip ahead faster in incompressible data
 			continue
@@ -70,24 +75,13 @@ func (p *packer) begin(size int) {
 	p.out = bufpool.Grow(p.out[:0], size+size/lzfLiterals+1)
 }
 
-// match returns the length and distance of an earlier occurrence of the bytes at i.
-func (p *packer) match(in []byte, i int) (n, back int) {
-	three := uint32(in[i])<<16 | uint32(in[i+1])<<8 | uint32(in[i+2])
-	slot := &p.seen[three*0x9e3779b1>>(32-packHash)]
+// previous returns where the three bytes at i may have occurred last, or a negative number. It is short enough to be
+// inlined.
+func (p *packer) previous(in []byte, i int) int {
+	slot := &p.seen[(uint32(in[i])<<16|uint32(in[i+1])<<8|uint32(in[i+2]))*0x9e3779b1>>(32-packHash)]
 	last := *slot
 	*slot = p.start + uint32(i) + 1
-	if last <= p.start {
-		return 0, 0 // these three bytes have not occurred in the current string
-	}
-	from := int(last-p.start) - 1
-	if back = i - from; back > lzfBack {
-		return 0, 0
-	}
-	most := min(len(in)-i, lzfMost)
-	for n < most && in[from+n] == in[i+n] {
-		n++
-	}
-	return n, back
+	return int(last) - int(p.start) - 1
 }
 
 func appendLiterals(out, b []byte) []byte {
