@@ -7,7 +7,7 @@ import (
 
 const (
 	// Bytes per second at which a paced snapshot's file is written and read. Each takes less than a tenth of a core.
-	pacedWriteRate = 20 << 20
+	pacedWriteRate = 16 << 20
 	pacedReadRate  = 64 << 20
 
 	paceStep   = 50 * time.Millisecond // the length of a pause; shorter ones would spend CPU time on waking up

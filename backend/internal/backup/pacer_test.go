@@ -4,6 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/backend/internal/engine"
+	"holdfast/conf"
 )
 
 func TestPacerKeepsItsRateUntilUrgent(t *testing.T) {
@@ -27,4 +30,24 @@ func TestPacerKeepsItsRateUntilUrgent(t *testing.T) {
 		urgent = false
 		expect("afterwards", 0)
 	})
+}
+
+func TestOnlyASnapshotThatNobodyAwaitsIsPaced(t *testing.T) {
+	for name, change := range map[string]func(*term, *snapshotFile){
+		"scheduled":    func(*term, *snapshotFile) {},
+		"the first":    func(m *term, _ *snapshotFile) { m.chain.snapshot = "" },
+		"before a gap": func(m *term, _ *snapshotFile) { m.chain = nil },
+		"requested":    func(m *term, _ *snapshotFile) { m.snapshots.wanted = 1 },
+		"for new keys": func(m *term, _ *snapshotFile) { m.snapshots.newKeys = true },
+		"at shutdown":  func(m *term, _ *snapshotFile) { m.Stopped = true },
+		"late":         func(_ *term, f *snapshotFile) { f.taken = f.taken.Add(-2 * maxPaced) },
+	} {
+		state := &engine.State{Settings: conf.Of(conf.Default[conf.NodeConfig]())}
+		m := &term{Uploader: &Uploader{Deps: Deps{State: state}}, chain: &chain{snapshot: "stored"}}
+		f := &snapshotFile{chain: m.chain, taken: time.Now()}
+		change(m, f)
+		if urgent := m.urgency(f)(); urgent == (name == "scheduled") {
+			t.Errorf("%s: urgent is %v", name, urgent)
+		}
+	}
 }

@@ -50,10 +50,12 @@ func TestMeasureCost(t *testing.T) {
 // the writes after it. It reports the medians of interleaved rounds.
 func TestMeasureSnapshotAndRestore(t *testing.T) {
 	s, with, without := startPair(t)
-	inRounds(t, "the master's CPU during a snapshot, to none", func() float64 { return measureSnapshot(t, with, without) })
+	t.Run("snapshot", func(*testing.T) {
+		inRounds(t, "the master's CPU during a snapshot, to none", func() float64 { return measureSnapshot(t, with, without) })
+	})
 	without.Stop()
 	with.Stop()
-	measureRestores(s, s.list()[0].End, downloadAsAppendOnly(s))
+	t.Run("restore", func(*testing.T) { measureRestores(s, s.list()[0].End, downloadAsAppendOnly(s)) })
 }
 
 func inRounds(t *testing.T, what string, ratio func() float64) {
