@@ -30,7 +30,7 @@ type packer struct {
 	start uint32 // position at which the current string begins
 	out   []byte // output of the last call of pack; reused by the next call
 
-	misses [33]uint // for each bit length of a size, the strings since the last one that became shorter
+	misses [33]int // for each bit length of a size, recent strings that did not become shorter
 }
 
 // pack compresses one string; the result is valid until the next call.

@@ -20,8 +20,8 @@ type span struct{ from, to uint32 }
 const packFrom = 21
 
 // Trying to compress tokens, hashes or compressed data would take a quarter of a snapshot's time. So after maxMisses
-// such strings in a row, only a sample of those of similar size is tried, until one becomes shorter.
-const maxMisses, sampleEvery = 256, 31
+// such strings, only a sample of those of similar size is tried. One that becomes shorter cancels hitWorth misses.
+const maxMisses, sampleEvery, hitWorth = 256, 31, 16
 
 // Empty returns the piece without its content, for reuse.
 func (p Piece) Empty() Piece { return Piece{p.Bytes[:0], p.texts[:0]} }
@@ -50,7 +50,7 @@ func (w *Writer) pack(p Piece) []byte {
 		if 1+lengthSize(len(packed))+len(packed) >= len(text) {
 			continue // compression does not make it shorter
 		}
-		*misses = 0
+		*misses = max(min(*misses, maxMisses)-hitWorth, 0)
 		head := int(s.from) - lengthSize(len(text))
 		at += copy(p.Bytes[at:], p.Bytes[done:head])
 		// The compressed form is shorter than the original, so it overwrites no unread bytes.
