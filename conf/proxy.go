@@ -59,7 +59,7 @@ type ProxyConfig struct {
 	ConnectTimeout       time.Duration `conf:"connect-timeout"`
 	TCPUserTimeout       time.Duration `conf:"tcp-user-timeout"`
 
-	// CPUScheduling is the Linux scheduling policy of the proxy process: "batch" or "normal".
+	// CPUScheduling is the Linux scheduling policy of the proxy process: "adaptive", "batch" or "normal".
 	CPUScheduling string `conf:"cpu-scheduling"`
 
 	// Limits per client.

@@ -152,6 +152,7 @@ func (p *Proxy) open() error {
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
 	p.tasks.Go(p.certificates.Watch)
+	p.tasks.Go(p.server.Scheduler.Run)
 	if p.member != nil {
 		p.tasks.Go(func(ctx context.Context) { p.expelled <- p.member.Run(ctx) })
 	}
@@ -185,6 +186,9 @@ func (p *Proxy) discover(ctx context.Context) {
 func (p *Proxy) UseSettings(loaded *conf.Settings[conf.ProxyConfig], warn func([]string)) {
 	p.settings.Loaded, p.warn = loaded, warn
 }
+
+// UseScheduler lets s adapt the scheduling policy of the whole process to the proxy's load. It must be called before Run.
+func (p *Proxy) UseScheduler(s *netio.Scheduler) { p.server.Scheduler = s }
 
 // OnReady registers f to be called once clients can connect. It must be called before Run.
 func (p *Proxy) OnReady(f func()) { p.ready = f }

@@ -46,9 +46,9 @@ const (
 	freeList   = 256
 )
 
-func newLoop(g gnet.EventLoop) *Loop {
+func newLoop(g gnet.EventLoop, scheduler *Scheduler) *Loop {
 	l := new(Loop)
-	l.poller = replacePoller(g, l.beginTurn, l.endTurn)
+	l.poller = replacePoller(g, scheduler, l.beginTurn, l.endTurn)
 	return l
 }
 

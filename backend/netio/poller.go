@@ -23,15 +23,16 @@ import (
 // runs the queued tasks and then calls the end hook.
 type poller struct {
 	gnetPoller
-	conns   []*Conn             // indexed by descriptor
-	input   []byte              // shared read buffer, valid during a handler
-	begin   func(now time.Time) // called at the start of each event loop iteration
-	end     func()
-	busy    busyPoll
-	quiet   quiet
-	watches watches
-	blocker sock.Blocker
-	stopped chan struct{} // closed when the loop has ended
+	conns     []*Conn             // indexed by descriptor
+	input     []byte              // shared read buffer, valid during a handler
+	begin     func(now time.Time) // called at the start of each event loop iteration
+	end       func()
+	busy      busyPoll
+	quiet     quiet
+	watches   watches
+	blocker   sock.Blocker
+	scheduler *Scheduler    // counts the events; may be nil
+	stopped   chan struct{} // closed when the loop has ended
 }
 
 // inputSize is the size of an ordinary socket read in bytes.
@@ -42,10 +43,11 @@ const turnEvents = 512
 
 // replacePoller replaces gnet's polling in the event loop g. The begin and end callbacks run
 // at the start and at the end of each loop iteration.
-func replacePoller(g gnet.EventLoop, begin func(now time.Time), end func()) *poller {
+func replacePoller(g gnet.EventLoop, scheduler *Scheduler, begin func(now time.Time), end func()) *poller {
 	own := &poller{
 		gnetPoller: gnetPollerOf(g),
 		busy:       newBusyPoll(),
+		scheduler:  scheduler,
 		begin:      begin,
 		end:        end,
 		input:      make([]byte, mediumRead),
@@ -110,6 +112,7 @@ func (p *poller) run() error {
 		now := time.Now()
 		p.quiet.turn(now)
 		p.blocker.SetActive(!p.quiet.holds())
+		p.scheduler.Count(n)
 		p.begin(now)
 		for i := range n {
 			p.handle(&events[i])

@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,8 @@ import (
 // wait milliseconds for a core. The methods of a nil Scheduler do nothing.
 type Scheduler struct {
 	log    *slog.Logger
-	shared atomic.Int64 // commands that have arrived behind another one since the last Adjust
+	shared atomic.Int64  // commands that have arrived behind another one since the last Adjust
+	wake   chan struct{} // tells Run that there may be a load
 
 	cores    idleCores
 	adjusted time.Time
@@ -26,24 +28,50 @@ type Scheduler struct {
 // batchRate is how many commands a second must arrive behind another one for a Scheduler to select SCHED_BATCH.
 const batchRate = 10_000
 
+// adjustsPerSecond is the pace of Run under load.
+const adjustsPerSecond = 20
+
 // NewScheduler returns nil if the process does not have the default policy, because its operator has chosen another.
 // It also returns nil if changing the policy may kill the process. That check can start a child process, so it must not
 // be left to the first Adjust under load.
 func NewScheduler(log *slog.Logger) *Scheduler {
 	if err := conf.CheckSystemCall(unix.SYS_SCHED_SETATTR); err != nil {
-		log.Info("Running without adaptive-scheduling: " + err.Error())
+		log.Info("Running without adaptive scheduling: " + err.Error())
 		return nil
 	}
 	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_NORMAL {
 		return nil
 	}
-	return &Scheduler{log: log, adjusted: time.Now(), policy: unix.SCHED_NORMAL}
+	return &Scheduler{log: log, wake: make(chan struct{}, 1), adjusted: time.Now(), policy: unix.SCHED_NORMAL}
 }
 
 // Count records commands that have arrived together. It is safe for concurrent use.
 func (s *Scheduler) Count(commands int) {
-	if s != nil && commands > 1 {
-		s.shared.Add(int64(commands - 1))
+	if s != nil && commands > 1 && s.shared.Add(int64(commands-1)) > batchRate/adjustsPerSecond {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Run calls Adjust until ctx is done, for a process that has no periodic task to do so. It sleeps while there is no load.
+func (s *Scheduler) Run(ctx context.Context) {
+	for s != nil && !s.failed {
+		if s.policy == unix.SCHED_NORMAL {
+			select {
+			case <-ctx.Done():
+			case <-s.wake:
+			}
+			s.shared.Store(0)
+			s.adjusted = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second / adjustsPerSecond):
+			s.Adjust(time.Now())
+		}
 	}
 }
 
@@ -58,7 +86,7 @@ func (s *Scheduler) Adjust(now time.Time) {
 	}
 	if policy != s.policy {
 		if err := switchPolicy(s.policy, policy); err != nil { // not fatal: a container may forbid it
-			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; adaptive-scheduling no silences this")
+			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; to silence this, set adaptive-scheduling no in a node, or cpu-scheduling normal in a proxy")
 			s.failed = true
 		} else {
 			s.log.Debug("Changed the scheduling policy", "batch", policy == unix.SCHED_BATCH)

@@ -51,6 +51,10 @@ type Options struct {
 
 // Server runs event loops and accepts clients on them.
 type Server struct {
+	// Scheduler, if it is set before Start, counts each ready connection as a command. One client therefore never
+	// changes the policy, however deep its pipeline is.
+	Scheduler *Scheduler
+
 	opts   Options
 	client *gnet.Client // runs the loops; it has no listeners, because gnet cannot change them at run time
 	done   chan struct{}
@@ -94,7 +98,7 @@ func (s *Server) Start() error {
 	s.client = client
 	var loops []*Loop
 	for _, g := range gnetLoopsOf(client) {
-		loops = append(loops, newLoop(g))
+		loops = append(loops, newLoop(g, s.Scheduler))
 	}
 	s.loops.Store(&loops)
 	if err := s.Listen(s.opts.Addrs); err != nil {

@@ -65,12 +65,10 @@ to replicas, and holds requests during a failover.`,
 			if settings.Config().FloatingAddress != "" && os.Getenv(serve.MachineEnv) == "" {
 				return nil, errors.New("floating-address works only under holdfast serve, which moves the address: set it there, or remove it")
 			}
-			if err := applyScheduling(settings.Config()); err != nil { // not fatal: a container may forbid it
-				log.Warn(err.Error())
-			}
 			p, err := proxy.New(settings.Config(), log)
 			if err == nil {
 				p.UseSettings(settings, successor.Warn)
+				applyScheduling(p, settings.Config().CPUScheduling, log)
 				saving := new(conf.Retrier)
 				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
 				if machine := os.Getenv(serve.MachineEnv); machine != "" { // its supervisor knows the sentinels
@@ -91,16 +89,20 @@ to replicas, and holds requests during a failover.`,
 		})
 }
 
-// applyScheduling applies cpu-scheduling. After a reload the process has the policy of the first one, which may have
-// had another setting, or the default of an older release.
-func applyScheduling(cfg *conf.ProxyConfig) error {
-	switch {
-	case cfg.CPUScheduling == "batch":
-		return netio.Batch()
-	case successor.Started():
-		return netio.EndBatch()
+// applyScheduling applies cpu-scheduling. After a reload the process has inherited the policy of the first one.
+func applyScheduling(p *proxy.Proxy, setting string, log *slog.Logger) {
+	var err error
+	if setting == "batch" {
+		err = netio.Batch()
+	} else if successor.Started() {
+		err = netio.EndBatch()
 	}
-	return nil
+	if err != nil { // not fatal: a container may forbid it
+		log.Warn(err.Error())
+	}
+	if setting == "adaptive" {
+		p.UseScheduler(netio.NewScheduler(log))
+	}
 }
 
 // learnedFile returns where a proxy with the given configuration file stores the sentinels that it learns, or "".

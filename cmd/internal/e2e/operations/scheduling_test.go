@@ -58,7 +58,7 @@ func TestProxyIsScheduledAsConfigured(t *testing.T) {
 	}
 }
 
-// What a node logs at the level debug. Other tests may keep all cores busy, and the node then leaves the batch policy
+// What a process logs at the level debug. Other tests may keep all cores busy, and it then leaves the batch policy
 // too soon for a test to see it at the threads.
 const enteredBatch, leftBatch = "scheduling policy batch=true", "scheduling policy batch=false"
 
@@ -115,6 +115,27 @@ func TestNodeIsScheduledByItsLoad(t *testing.T) {
 			return harness.CheckContains(node.Log, leftBatch) == nil && scheduledAs(node.Process.PID, unix.SCHED_NORMAL) == nil
 		})
 	})
+}
+
+// By default a proxy has the batch policy only while many clients send at a time.
+func TestProxyIsScheduledByItsLoad(t *testing.T) {
+	t.Parallel()
+	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), `admin ""`, "master "+freeport.Addr(t), "loglevel debug")
+	proxy.Start(t)
+	proxy.AwaitLog(t, "proxy ready")
+	var clients []*testkit.Raw
+	for range 400 {
+		clients = append(clients, testkit.DialRaw(t, harness.Local(proxy.Port)))
+	}
+	testkit.Eventually(t, "the proxy has the batch policy", func() bool {
+		for range 10 {
+			for _, c := range clients {
+				c.Send("\n") // an empty request has no reply, so even a slow machine reaches the rate
+			}
+		}
+		return harness.CheckContains(proxy.Log, enteredBatch) == nil
+	})
+	harness.Await(t, 10*time.Second, "the idle proxy has the normal policy", func() error { return scheduledAs(proxy.Process.PID, unix.SCHED_NORMAL) })
 }
 
 // scheduledAs returns an error if a thread of the process has a different policy.
