@@ -133,7 +133,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			n.pause.freePausedLink(s, x)
 			break
 		}
-		if took >= expected && took+2*size <= len(in) { // another request follows, and is probably complete
+		if took >= expected && took+2*size <= len(in) && in[took+size] == '*' { // a lone request before a fragment or a notice would pause prefetching
 			expected = took + n.prefetchRequests(s, in[took:])
 		}
 		took += size
