@@ -124,15 +124,16 @@ func TestProxyIsScheduledByItsLoad(t *testing.T) {
 	proxy.Start(t)
 	proxy.AwaitLog(t, "proxy ready")
 	var clients []*testkit.Raw
-	for range 400 {
+	for range 2000 {
 		clients = append(clients, testkit.DialRaw(t, harness.Local(proxy.Port)))
 	}
 	testkit.Eventually(t, "the proxy has the batch policy", func() bool {
-		for range 10 {
-			for _, c := range clients {
-				c.Send("\n") // an empty request has no reply, so even a slow machine reaches the rate
-			}
+		proxy.Freeze(t) // all connections are then ready at once, however slow the machine is
+		for _, c := range clients {
+			c.Send("\n") // an empty request
 		}
+		proxy.Thaw()
+		time.Sleep(100 * time.Millisecond) // a freeze would lower the rate that the proxy is measuring
 		return harness.CheckContains(proxy.Log, enteredBatch) == nil
 	})
 	harness.Await(t, 10*time.Second, "the idle proxy has the normal policy", func() error { return scheduledAs(proxy.Process.PID, unix.SCHED_NORMAL) })
