@@ -47,10 +47,11 @@ func (t *term) urgency(f *snapshotFile) func() bool {
 		t.locked(func() {
 			s, cfg, before := &t.snapshots, t.Config(), changed
 			urgent = f.chain == nil || f.chain != t.chain || !f.chain.hasSnapshot() || s.offset < s.wanted || s.newKeys ||
+				t.err() != nil || // a failed snapshot is reported, and SnapshotAfter refuses, until one is stored
 				t.isLeaving() || time.Since(f.taken) > min(maxPaced, cfg.BackupSnapshotInterval/2)
 			if s.cancel != nil { // the walk holds up other snapshots, old values, flushed data, and perhaps fsync
 				changed = t.Snapshots.Progress().Early
-				urgent = urgent || t.Snapshots.Queued() || changed-before > maxChanged || t.Stream.Stamps().FlushEnd() > f.offset || cfg.NoFsyncOnRewrite
+				urgent = urgent || t.Snapshots.Queued() || changed-before > maxChanged || t.Store.HoldsFlushed() || cfg.NoFsyncOnRewrite
 			}
 		})
 		return urgent

@@ -114,8 +114,11 @@ func (s *Store) Reclaim(n int) (more bool) {
 		s.Stats.LazyFreed += s.heap.clearDetached(n)
 	}
 	s.Stats.LazyFreed += s.heap.clearGarbage(n)
-	return s.heap.arena.FreeStep(n*retiredBytes) || len(s.heap.garbage) > 0 || len(s.heap.detached)+len(s.retired) > 0 && s.walk == nil
+	return s.heap.arena.FreeStep(n*retiredBytes) || len(s.heap.garbage) > 0 || s.HoldsFlushed() && s.walk == nil
 }
+
+// HoldsFlushed reports whether flushed databases wait to be freed. None is freed during a Walk.
+func (s *Store) HoldsFlushed() bool { return len(s.heap.detached)+len(s.retired) > 0 }
 
 // retiredBytes converts a work budget from elements to bytes. Releasing this many bytes of a flushed
 // heap takes as long as freeing one element, about 0.1 µs.
