@@ -366,6 +366,8 @@ func (n *fakeNode) run(name string, args []string) []byte {
 			return resp.AppendBulkString(nil, v)
 		}
 		return []byte("$-1\r\n")
+	case "MGET": // of one key
+		return resp.AppendCommand(nil, n.data[args[1]])
 	case "SET":
 		n.data[args[1]] = args[2]
 		n.offset += 10

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/command"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
@@ -181,6 +182,20 @@ func TestOnlyCostlyFreshReadsGoToReplicas(t *testing.T) {
 	if after := g.p.Counts(); after.Rounds != before.Rounds || after.ToReplica != before.ToReplica {
 		t.Error("small reads have not returned to the master")
 	}
+}
+
+func TestReplyInPiecesCountsAsCostly(t *testing.T) {
+	t.Parallel()
+	g, c := startFreshGroup(t, "prefer-replica")
+	large := strings.Repeat("x", 4*piecesFrom)
+	g.a.set(func() { g.a.data["large"] = large })
+	c.want("["+large+"]", "MGET", "large")
+	g.p.sumLoops(func(l *loop) int {
+		if !l.readCost.FavorsReplica(command.Find([][]byte{[]byte("MGET")}), 0) {
+			t.Error("the next such read would go to the master again")
+		}
+		return 0
+	})
 }
 
 func TestSmallFreshReadsKeepAReplicaReady(t *testing.T) {

@@ -216,7 +216,9 @@ func (qc *queueConn) deliverPieces() {
 	case r.pieces == nil:
 		qc.deliverSpecial(errDiscarded)
 	case qc.passesThrough(r.pieces[0]):
-		c := qc.nodeQueue.fifo.peek().client
+		e := qc.nodeQueue.fifo.peek()
+		c := e.client
+		c.loop.readCost.Note(e.cmd, r.size)
 		c.conn.WriteBuffers(r.pieces)
 		c.totals.NetOut += uint64(r.size)
 		qc.deliverReply(nil)
