@@ -52,7 +52,7 @@ func (n *Node) cron() {
 				ping = now
 			}
 			n.cronTick(due, period/4, e)
-			n.memory.Compactor.Turn(period)
+			n.memory.Compactor.Turn(period, pace.Until(period))
 			n.Scheduler.Adjust(now)
 		} else {
 			n.expireFast(e)

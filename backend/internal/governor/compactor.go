@@ -140,21 +140,22 @@ func (c *Compactor) Times(now time.Time) (total, current time.Duration) {
 func (c *Compactor) ResetStats() { c.past = 0 }
 
 // Turn defragments for part of one cron period; the more fragmentation, the larger the part. Time
-// spent waiting for the engine lock is not counted, or a busy node would make little progress.
-func (c *Compactor) Turn(period time.Duration) {
+// spent waiting for the engine lock is not counted, or a busy node would make little progress. The turn ends
+// within what is left of the period, or expiry and lazy freeing would miss their next tick.
+func (c *Compactor) Turn(period, left time.Duration) {
 	began := time.Now()
 	var spent time.Duration
 	c.inSteps(max(c.Config().DefragCycleMin, c.Config().DefragCycleMax), func() (more bool) {
 		now := time.Now()
-		budget := period * time.Duration(c.plan(now)) / 100
-		if budget == 0 {
+		share := time.Duration(c.plan(now))
+		if share == 0 {
 			return false
 		}
 		more = c.step(now)
 		took := time.Since(now)
 		c.NoteLatency("active-defrag-cycle", took)
 		spent += took
-		return more && spent < budget && now.Sub(began) < max(budget, period*3/4)
+		return more && spent < period*share/100 && now.Sub(began) < left*max(share, 75)/100
 	})
 }
 
