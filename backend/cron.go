@@ -169,6 +169,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.tracker.broadcast()
 		if first {
 			n.hub.cursors.renewForEvents()
+			e = n.expiry.adapted(e)
 		}
 		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)
 		first = false

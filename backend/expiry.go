@@ -40,6 +40,7 @@ func (e effort) cycle() *store.ExpireCycle {
 type expiry struct {
 	stale   float64       // running average of the share of examined keys that had expired
 	capped  bool          // the last cycle in a cron tick ended for lack of time
+	behind  int           // number of such cycles in a row
 	reached int64         // number of cycles that hit the time limit
 	spent   time.Duration // total time spent in expire cycles
 	fast    time.Time     // when the last fast cycle began
@@ -57,6 +58,18 @@ func (x *expiry) looked(c *store.ExpireCycle) {
 		now = float64(c.Expired) / float64(c.Looked)
 	}
 	x.stale = now*0.05 + x.stale*0.95
+}
+
+// patientTicks is how many cron ticks in a row may leave expired keys before the effort rises.
+const patientTicks = 10
+
+// adapted returns e with twice the time if keys keep expiring faster than they are deleted. Fast cycles cannot make up
+// for that, because a tick and its rests fill most of the period.
+func (x *expiry) adapted(e effort) effort {
+	if x.behind >= patientTicks {
+		e.share, e.slow = 2*e.share, 2*e.slow
+	}
+	return e
 }
 
 // eager reports whether cycles between two cron ticks are needed, because too many expired keys are left.
@@ -86,6 +99,9 @@ func (n *Node) expireSlowly(c *store.ExpireCycle, took time.Duration, e effort) 
 	x.capped = more && took >= e.slow
 	if x.capped {
 		x.reached++
+		x.behind++
+	} else if !more {
+		x.behind = 0
 	}
 	if more = more && !x.capped; !more {
 		x.looked(c)

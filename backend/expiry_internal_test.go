@@ -63,3 +63,12 @@ func TestPaceOfTheTimer(t *testing.T) {
 		}
 	}
 }
+
+func TestEffortRisesOnlyWhileExpiryStaysBehind(t *testing.T) {
+	for behind, share := range map[int]int{0: 25, patientTicks - 1: 25, patientTicks: 50} {
+		x := expiry{behind: behind}
+		if e := x.adapted(effortOf(1, 10)); e.share != share || e.slow != time.Duration(share)*time.Millisecond {
+			t.Errorf("after %d ticks: %+v, want a share of %d", behind, e, share)
+		}
+	}
+}
