@@ -17,8 +17,13 @@ type idleCores struct {
 }
 
 const (
-	idleSampling = 500 * time.Millisecond // the kernel reports idle time only in steps of statTick
+	// A load that fills the cores has the batch policy until the next sample. Shorter samples would mistake a few
+	// percent of idle time for none, because the kernel reports it in steps of statTick.
+	idleSampling = 200 * time.Millisecond
 	statTick     = 10 * time.Millisecond
+
+	// Below this share of idle time, a process that wakes rarely finds a free core.
+	minIdlePercent = 2
 )
 
 // allBusy reports whether the cores were hardly idle between the last two samples. It is false if the kernel does not
@@ -27,16 +32,16 @@ func (c *idleCores) allBusy(now time.Time) bool {
 	if now.Sub(c.sampled) >= idleSampling {
 		var allowed unix.CPUSet
 		if stat, err := os.ReadFile("/proc/stat"); err == nil && unix.SchedGetaffinity(os.Getpid(), &allowed) == nil {
-			c.note(now, idleTime(string(stat), &allowed))
+			c.note(now, idleTime(string(stat), &allowed), allowed.Count())
 		}
 		c.sampled = now
 	}
 	return c.busy
 }
 
-// note counts the cores as busy if together they were idle for less than 1 % of the time since the last sample.
-func (c *idleCores) note(now time.Time, idle time.Duration) {
-	c.busy = c.idle > 0 && idle-c.idle < now.Sub(c.sampled)/100
+// note compares the idle time of a number of cores with that of the last sample.
+func (c *idleCores) note(now time.Time, idle time.Duration, cores int) {
+	c.busy = c.idle > 0 && (idle-c.idle)/time.Duration(cores) < now.Sub(c.sampled)/100*minIdlePercent
 	c.idle = idle
 }
 

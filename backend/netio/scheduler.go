@@ -56,6 +56,7 @@ func (s *Scheduler) Count(commands int) {
 }
 
 // Run calls Adjust until ctx is done, for a process that has no periodic task to do so. It sleeps while there is no load.
+// It leaves the normal policy behind, because a replaced proxy still relays connections and starts its successors.
 func (s *Scheduler) Run(ctx context.Context) {
 	for s != nil && !s.failed {
 		if s.policy == unix.SCHED_NORMAL {
@@ -68,6 +69,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+			s.apply(unix.SCHED_NORMAL)
 			return
 		case <-time.After(time.Second / adjustsPerSecond):
 			s.Adjust(time.Now())
@@ -84,6 +86,11 @@ func (s *Scheduler) Adjust(now time.Time) {
 	if float64(s.shared.Swap(0)) > batchRate*now.Sub(s.adjusted).Seconds() && !s.cores.allBusy(now) {
 		policy = unix.SCHED_BATCH
 	}
+	s.adjusted = now
+	s.apply(policy)
+}
+
+func (s *Scheduler) apply(policy uint32) {
 	if policy != s.policy {
 		if err := switchPolicy(s.policy, policy); err != nil { // not fatal: a container may forbid it
 			s.log.Warn("Cannot change the scheduling policy: " + err.Error() + "; to silence this, set adaptive-scheduling no in a node, or cpu-scheduling normal in a proxy")
@@ -92,5 +99,5 @@ func (s *Scheduler) Adjust(now time.Time) {
 			s.log.Debug("Changed the scheduling policy", "batch", policy == unix.SCHED_BATCH)
 		}
 	}
-	s.adjusted, s.policy = now, policy
+	s.policy = policy
 }

@@ -51,8 +51,8 @@ type Options struct {
 
 // Server runs event loops and accepts clients on them.
 type Server struct {
-	// Scheduler, if it is set before Start, counts each ready connection as a command. One client therefore never
-	// changes the policy, however deep its pipeline is.
+	// Scheduler, if it is set before Start, counts each ready connection as a command, however deep its pipeline is.
+	// Connections that the server has dialed count too.
 	Scheduler *Scheduler
 
 	opts   Options

@@ -120,7 +120,7 @@ func TestNodeIsScheduledByItsLoad(t *testing.T) {
 // By default a proxy has the batch policy only while many clients send at a time.
 func TestProxyIsScheduledByItsLoad(t *testing.T) {
 	t.Parallel()
-	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), `admin ""`, "master "+freeport.Addr(t), "loglevel debug")
+	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), `admin ""`, "master "+freeport.Addr(t), "loglevel debug", "event-loops 1")
 	proxy.Start(t)
 	proxy.AwaitLog(t, "proxy ready")
 	var clients []*testkit.Raw
