@@ -31,14 +31,16 @@ func (n *Node) cron() {
 	defer timer.Stop()
 	var turned, second, ping time.Time
 	var rested <-chan struct{}
+	var evictions engine.Pacer // spans a run of evictions, because one step may be too short to earn a rest
 	for {
 		select {
 		case <-n.Tasks.Context().Done():
 			return
 		case <-n.memory.EvictMore:
-			pacer := engine.NewPacer()
-			n.evictNow()
-			pacer.Rest(25)
+			evictions.RestAfter(n.evictNow(), 25)
+			if len(n.memory.EvictMore) == 0 { // the run is over, and the next one does not owe its rests
+				evictions = engine.Pacer{}
+			}
 			continue
 		case <-timer.C:
 		case <-rested:
@@ -67,14 +69,16 @@ func (n *Node) cron() {
 	}
 }
 
-// evictNow continues to evict between commands.
-func (n *Node) evictNow() {
+// evictNow continues to evict between commands. It returns how long it held the engine lock.
+func (n *Node) evictNow() time.Duration {
 	n.Mu.Lock()
+	defer n.PublishAndUnlock()
+	began := time.Now()
 	if !n.Stopped && n.memory.Limited() {
 		n.tick()
 		n.memory.MakeRoom()
 	}
-	n.PublishAndUnlock()
+	return time.Since(began)
 }
 
 // idlePeriod is the cron interval of an idle node.

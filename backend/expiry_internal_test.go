@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -65,10 +66,33 @@ func TestPaceOfTheTimer(t *testing.T) {
 }
 
 func TestEffortRisesOnlyWhileExpiryStaysBehind(t *testing.T) {
-	for behind, share := range map[int]int{0: 25, patientTicks - 1: 25, patientTicks: 50} {
-		x := expiry{behind: behind}
-		if e := x.adapted(effortOf(1, 10)); e.share != share || e.slow != time.Duration(share)*time.Millisecond {
-			t.Errorf("after %d ticks: %+v, want a share of %d", behind, e, share)
+	data, err := store.New(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer data.Close()
+	data.SetExpiry(store.ExpiryDelete)
+	for i := range 3 * patientTicks * expireSlice {
+		if err := data.DB(0).Set([]byte(strconv.Itoa(i)), []byte("v"), 1000); err != nil {
+			t.Fatal(err)
 		}
 	}
+	data.SetNow(2000)
+	n, e := new(Node), effortOf(1, 10)
+	n.Settings, n.Store, n.Unit.Leads = conf.Of(conf.Default[conf.NodeConfig]()), data, true
+	expect := func(when string, share int) {
+		t.Helper()
+		if got := n.expiry.adapted(e); got.share != share || got.slow != time.Duration(share)*time.Millisecond {
+			t.Errorf("%s: %+v, want a share of %d", when, got, share)
+		}
+	}
+	for range patientTicks {
+		expect("at first", 25)
+		n.expireSlowly(e.cycle(), 0, e) // a step with time left does not end the series
+		n.expireSlowly(e.cycle(), e.slow, e)
+	}
+	expect("after cycles that ran out of time", 50)
+	for c := e.cycle(); n.expireSlowly(c, 0, e); {
+	}
+	expect("after a complete cycle", 25)
 }

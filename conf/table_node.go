@@ -87,7 +87,7 @@ var nodeTable = []Directive{
 	// Persistence.
 	{Name: "save", Type: Save, Default: "3600 1 300 100 60 10000", In: Node, Flags: Mutable | Repeated, Doc: "pairs of seconds and changes: a snapshot is taken when that many seconds have passed with at least that many changes. Empty: never"},
 	{Name: "dbfilename", Type: String, Default: "dump.rdb", In: Node, Flags: Mutable | Protected, Check: baseName("dbfilename", "filename", true), Doc: "file name of the snapshot, in dir"},
-	{Name: "rdbcompression", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether snapshots, also those sent to replicas, have strings of more than 20 bytes compressed"},
+	{Name: "rdbcompression", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether snapshots, also those sent to replicas, have strings of more than 20 bytes compressed. After many strings that did not shrink, only a sample of those of similar size is tried"},
 	{Name: "rdb-key-save-delay", Type: Int, Default: "0", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable | Hidden, Doc: "for tests: microseconds each key of a snapshot takes longer to write"},
 	{Name: "key-load-delay", Type: Int, Default: "0", Min: minInt32, Max: maxInt32, In: Node, Flags: Mutable | Hidden, Doc: "for tests: microseconds each kilobyte of a snapshot takes longer to read"},
 	{Name: "appendonly", Type: Bool, Default: "no", In: Node, Flags: Mutable, Doc: "whether every change is written to the append-only file"},

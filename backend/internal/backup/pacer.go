@@ -6,13 +6,15 @@ import (
 )
 
 const (
-	// Bytes per second at which a paced snapshot's file is written and read. Each takes less than a tenth of a core.
+	// Bytes per second at which a paced snapshot's file is written and read. The CPU time that this takes depends
+	// on how well the data compresses.
 	pacedWriteRate = 16 << 20
 	pacedReadRate  = 64 << 20
 
 	paceStep   = 50 * time.Millisecond // the length of a pause; shorter ones would spend CPU time on waking up
 	maxPaced   = 15 * time.Minute      // how long a snapshot may be paced
 	maxChanged = 512 << 10             // bytes of old values that writes may add to it between two pauses
+	maxPending = 4 << 20               // bytes of old large values that it may keep in memory; Progress.Early does not count them
 )
 
 // pacer spreads the work of a scheduled snapshot over time. The segments protect the data meanwhile.
@@ -51,7 +53,8 @@ func (t *term) urgency(f *snapshotFile) func() bool {
 				t.isLeaving() || time.Since(f.taken) > min(maxPaced, cfg.BackupSnapshotInterval/2)
 			if s.cancel != nil { // the walk holds up other snapshots, old values, flushed data, and perhaps fsync
 				changed = t.Snapshots.Progress().Early
-				urgent = urgent || t.Snapshots.Queued() || changed-before > maxChanged || t.Store.HoldsFlushed() || cfg.NoFsyncOnRewrite
+				urgent = urgent || t.Snapshots.Queued() || changed-before > maxChanged ||
+					t.Store.PendingMemory() > maxPending || t.Store.HoldsFlushed() || cfg.NoFsyncOnRewrite
 			}
 		})
 		return urgent

@@ -135,3 +135,52 @@ func TestAWalkThatHoldsSomethingUpIsNotPaced(t *testing.T) {
 		})
 	}
 }
+
+func TestOldLargeValuesEndThePacing(t *testing.T) {
+	key := []byte("large")
+	for name, c := range map[string]struct {
+		size              int
+		overwrite, urgent bool
+	}{
+		"frozen by the walk": {size: 2 * maxPending},
+		"a small old value":  {size: maxPending / 2, overwrite: true},
+		"a large old value":  {size: 2 * maxPending, overwrite: true, urgent: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			data, err := store.New(1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer data.Close()
+			write := func(size int) {
+				if err := data.DB(0).Set(key, make([]byte, size), store.NoExpire); err != nil {
+					t.Fatal(err)
+				}
+			}
+			write(c.size)
+			walk, err := data.StartWalk(func(int, []byte, store.Value, int64) error { return nil })
+			if err != nil {
+				t.Fatal(err)
+			}
+			frozen := walk.FreezeLarge(idleReader{}, 64<<20)
+			if _, err := walk.Step(1 << 20); err != nil || frozen.Len() != 1 {
+				t.Fatalf("%d frozen keys, error %v", frozen.Len(), err)
+			}
+			if c.overwrite {
+				write(1)
+			}
+			state := &engine.State{Settings: conf.Of(conf.Default[conf.NodeConfig]()), Store: data}
+			m := &term{Uploader: &Uploader{Deps: Deps{State: state, Snapshots: snapshot.New(nil)}}, chain: &chain{snapshot: "stored"}}
+			m.snapshots.cancel = func() {}
+			if urgent := m.urgency(&snapshotFile{chain: m.chain, taken: time.Now()})(); urgent != c.urgent {
+				t.Errorf("%s: urgent is %v", name, urgent)
+			}
+		})
+	}
+}
+
+// idleReader is a store.FrozenReader that reads nothing, like a snapshot during a pause.
+type idleReader struct{}
+
+func (idleReader) Pace(int)   {}
+func (idleReader) Assist(int) {}

@@ -175,15 +175,21 @@ func (c *Compactor) decay() {
 }
 
 // inSteps calls step with the engine lock held until it returns false, for about that percentage of the time.
+// It does not rest during an urgent pass, which runs at maximum effort.
 func (c *Compactor) inSteps(percent int, step func() (more bool)) {
-	for pacer := engine.NewPacer(); ; pacer.Rest(percent) {
+	for pacer := (engine.Pacer{}); ; {
 		c.Mu.Lock()
+		began := time.Now()
 		more := !c.Stopped && !c.CronPaused && step()
+		took, urgent := time.Since(began), c.pass.urgent
 		c.Mu.Unlock()
 		if !more {
 			return
 		}
 		runtime.Gosched() // lets a waiting command take the lock even if there is no rest
+		if !urgent {
+			pacer.RestAfter(took, percent)
+		}
 	}
 }
 

@@ -147,7 +147,7 @@ func (d *Dict) Each(visit func(e Ref) bool) {
 const (
 	drawWidth    = 64 // maximum number of adjacent buckets (the window) that Random examines in one attempt
 	drawExpected = 12 // average number of entries that the window is sized to contain
-	drawLots     = 32 // Random picks among at most this many entries of a window of buckets; only 3 in 10 million windows hold more
+	drawLots     = 32 // Random picks among at most this many entries of a window of buckets; few windows hold more, except early in a rehash
 )
 
 // Random returns a uniformly random entry, or 0 if the Dict is empty. It uses rejection sampling: it
