@@ -59,6 +59,8 @@ type fakeNode struct {
 	denial    string        // if not empty, its error for that query
 	timeout   chan struct{} // if not nil, BLPOP times out when this is closed
 	reach     func()        // what happens when HOLDFAST REACH finds it behind; if it still is, it refuses
+	withheld  int           // so many bytes at the end of the next reply of over piecesFrom bytes wait for rest
+	rest      chan struct{} // they leave when this is closed
 }
 
 func startNode(t testing.TB, runID, role string) *fakeNode {
@@ -179,10 +181,25 @@ func (n *fakeNode) serve(c net.Conn) {
 				time.Sleep(pollDelay)
 			}
 		}
-		if _, err := c.Write(out); err != nil {
+		if err := n.sendReplies(c, out); err != nil {
 			return
 		}
 	}
+}
+
+// sendReplies writes out, and pauses before the bytes that are withheld.
+func (n *fakeNode) sendReplies(c net.Conn, out []byte) error {
+	var withheld int
+	var rest chan struct{}
+	if len(out) > piecesFrom {
+		n.set(func() { withheld, rest, n.withheld = n.withheld, n.rest, 0 })
+	}
+	_, err := c.Write(out[:len(out)-withheld])
+	if err == nil && withheld > 0 {
+		<-rest
+		_, err = c.Write(out[len(out)-withheld:])
+	}
+	return err
 }
 
 func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
@@ -366,8 +383,12 @@ func (n *fakeNode) run(name string, args []string) []byte {
 			return resp.AppendBulkString(nil, v)
 		}
 		return []byte("$-1\r\n")
-	case "MGET": // of one key
-		return resp.AppendCommand(nil, n.data[args[1]])
+	case "MGET":
+		var values []string
+		for _, key := range args[1:] {
+			values = append(values, n.data[key])
+		}
+		return resp.AppendCommand(nil, values...)
 	case "SET":
 		n.data[args[1]] = args[2]
 		n.offset += 10

@@ -187,9 +187,9 @@ func TestOnlyCostlyFreshReadsGoToReplicas(t *testing.T) {
 func TestReplyInPiecesCountsAsCostly(t *testing.T) {
 	t.Parallel()
 	g, c := startFreshGroup(t, "prefer-replica")
-	large := strings.Repeat("x", 4*piecesFrom)
+	large := strings.Repeat("x", 2*piecesFrom)
 	g.a.set(func() { g.a.data["large"] = large })
-	c.want("["+large+"]", "MGET", "large")
+	c.want("["+large+" "+large+"]", "MGET", "large", "large") // a single value would not go to pieces
 	g.p.sumLoops(func(l *loop) int {
 		if !l.readCost.FavorsReplica(command.Find([][]byte{[]byte("MGET")}), 0) {
 			t.Error("the next such read would go to the master again")

@@ -102,6 +102,7 @@ type largeReply struct {
 	inPieces   bool      // the reply is taken out of the connection's input as it arrives
 	pieces     [][]byte  // the pooled buffers that hold what was taken; nil if it is discarded
 	size       int       // the bytes in pieces
+	expected   int       // the parser's Expected after the previous read
 	isMessage  bool      // the data is an unsolicited message, not the reply to a request
 }
 
@@ -114,13 +115,23 @@ const piecesFrom, pieceSize = 2 << 20, 256 << 10
 // takeLargeReply handles a partly received large reply, and returns the number of bytes consumed.
 func (qc *queueConn) takeLargeReply(partial []byte) int {
 	qc.limitLargeReply(partial, len(partial))
-	if len(partial) >= piecesFrom && bytes.ContainsAny(partial[:1], "*%~") && !qc.large.inPieces && qc.passesThrough(partial) {
+	if !qc.large.inPieces && qc.outgrowsBuffer(partial) && qc.passesThrough(partial) {
 		qc.large.inPieces, qc.large.pieces = true, [][]byte{bufpool.Get(pieceSize)}
 	}
 	if !qc.large.inPieces {
+		qc.large.expected = qc.parser.Expected()
 		return 0
 	}
 	return qc.takePiece(partial)
+}
+
+// outgrowsBuffer reports whether partial is the beginning of a collection that is better collected in pieces. It is not
+// while the same element keeps arriving in a buffer that has room for all of it (memoryAudit.expect): that element may
+// be the last, as in MGET of one large value, and then nothing has to be copied.
+func (qc *queueConn) outgrowsBuffer(partial []byte) bool {
+	expected := qc.parser.Expected()
+	hasRoom := expected == qc.large.expected && expected <= cap(partial)
+	return len(partial) >= piecesFrom && bytes.ContainsAny(partial[:1], "*%~") && !hasRoom
 }
 
 // passesThrough reports whether the reply that begins with head goes to a client's connection without being read.
