@@ -69,7 +69,7 @@ func (n *Node) cron() {
 	}
 }
 
-// evictNow continues to evict between commands. It returns how long it held the engine lock.
+// evictNow continues to evict between commands. It returns how long the evictions took.
 func (n *Node) evictNow() time.Duration {
 	n.Mu.Lock()
 	defer n.PublishAndUnlock()

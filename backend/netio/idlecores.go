@@ -17,8 +17,8 @@ type idleCores struct {
 }
 
 const (
-	// A load that fills the cores has the batch policy until the next sample. Shorter samples would mistake a few
-	// percent of idle time for none, because the kernel reports it in steps of statTick.
+	// A load that fills the cores has the batch policy for up to two samples. The kernel reports idle time in steps of
+	// statTick, so the shorter a sample, the more often a little idle time counts as none.
 	idleSampling = 200 * time.Millisecond
 	statTick     = 10 * time.Millisecond
 

@@ -33,17 +33,18 @@ type Compactor struct {
 }
 
 type pass struct {
-	began  time.Time // start of the compaction pass; zero if none is running
-	urgent bool
-	share  int // percentage of the node's time that the pass may use
-	freed  int64
+	began   time.Time // start of the compaction pass; zero if none is running
+	urgent  bool      // it runs at maximum effort
+	hurried bool      // memory is short, so it does not rest between steps either
+	share   int       // percentage of the node's time that the pass may use
+	freed   int64
 }
 
 // hurry raises the running compaction pass to maximum effort, starting a pass if necessary. Unlike
 // Purge it never queues a second pass, so it may be called repeatedly.
 func (c *Compactor) hurry(now time.Time) {
 	c.begin(now)
-	c.pass.urgent = true
+	c.pass.urgent, c.pass.hurried = true, true
 }
 
 // Busy reports whether a pass is running or requested.
@@ -175,19 +176,19 @@ func (c *Compactor) decay() {
 }
 
 // inSteps calls step with the engine lock held until it returns false, for about that percentage of the time.
-// It does not rest during an urgent pass, which runs at maximum effort.
+// It does not rest after hurry.
 func (c *Compactor) inSteps(percent int, step func() (more bool)) {
 	for pacer := (engine.Pacer{}); ; {
 		c.Mu.Lock()
 		began := time.Now()
 		more := !c.Stopped && !c.CronPaused && step()
-		took, urgent := time.Since(began), c.pass.urgent
+		took, hurried := time.Since(began), c.pass.hurried
 		c.Mu.Unlock()
 		if !more {
 			return
 		}
 		runtime.Gosched() // lets a waiting command take the lock even if there is no rest
-		if !urgent {
+		if !hurried {
 			pacer.RestAfter(took, percent)
 		}
 	}

@@ -102,7 +102,6 @@ type largeReply struct {
 	inPieces   bool      // the reply is taken out of the connection's input as it arrives
 	pieces     [][]byte  // the pooled buffers that hold what was taken; nil if it is discarded
 	size       int       // the bytes in pieces
-	expected   int       // the parser's Expected after the previous read
 	isMessage  bool      // the data is an unsolicited message, not the reply to a request
 }
 
@@ -115,23 +114,19 @@ const piecesFrom, pieceSize = 2 << 20, 256 << 10
 // takeLargeReply handles a partly received large reply, and returns the number of bytes consumed.
 func (qc *queueConn) takeLargeReply(partial []byte) int {
 	qc.limitLargeReply(partial, len(partial))
-	if !qc.large.inPieces && qc.outgrowsBuffer(partial) && qc.passesThrough(partial) {
+	if len(partial) >= piecesFrom && hasUnknownSize(partial) && !qc.large.inPieces && qc.passesThrough(partial) {
 		qc.large.inPieces, qc.large.pieces = true, [][]byte{bufpool.Get(pieceSize)}
 	}
 	if !qc.large.inPieces {
-		qc.large.expected = qc.parser.Expected()
 		return 0
 	}
 	return qc.takePiece(partial)
 }
 
-// outgrowsBuffer reports whether partial is the beginning of a collection that is better collected in pieces. It is not
-// while the same element keeps arriving in a buffer that has room for all of it (memoryAudit.expect): that element may
-// be the last, as in MGET of one large value, and then nothing has to be copied.
-func (qc *queueConn) outgrowsBuffer(partial []byte) bool {
-	expected := qc.parser.Expected()
-	hasRoom := expected == qc.large.expected && expected <= cap(partial)
-	return len(partial) >= piecesFrom && bytes.ContainsAny(partial[:1], "*%~") && !hasRoom
+// hasUnknownSize reports whether the reply that begins with head is a collection, other than an array of one string.
+// The string's header gives the size of that reply, which is then read without a copy, like that of GET.
+func hasUnknownSize(head []byte) bool {
+	return bytes.ContainsAny(head[:1], "*%~") && !bytes.HasPrefix(head, []byte("*1\r\n$"))
 }
 
 // passesThrough reports whether the reply that begins with head goes to a client's connection without being read.

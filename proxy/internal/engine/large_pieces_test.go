@@ -79,6 +79,7 @@ func TestWhichRepliesGoToPieces(t *testing.T) {
 	}{
 		"one value, far from its end": {1, 3_000_000, 2 * pieceSize, false},
 		"one value, near its end":     {1, 3_000_000, 10, false},
+		"the first of two large ones": {2, 3_000_000, 3_000_000 + pieceSize, true},
 		"values larger than a piece":  {4, 1_000_000, 2 * pieceSize, true},
 		"medium values":               {30, 100_000, 10, true},
 	} {
