@@ -112,7 +112,7 @@ func (p *poller) run() error {
 		now := time.Now()
 		p.quiet.turn(now)
 		p.blocker.SetActive(!p.quiet.holds())
-		p.scheduler.Count(n)
+		p.scheduler.countReady(n)
 		p.begin(now)
 		for i := range n {
 			p.handle(&events[i])

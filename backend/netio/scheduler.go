@@ -55,6 +55,13 @@ func (s *Scheduler) Count(commands int) {
 	}
 }
 
+// countReady records connections that were ready together. One behind another counts as several commands, because it
+// has saved a wake-up and a write, and may hold a pipeline.
+func (s *Scheduler) countReady(connections int) {
+	const weight = 5
+	s.Count(1 + weight*(connections-1))
+}
+
 // Run calls Adjust until ctx is done, for a process that has no periodic task to do so. It sleeps while there is no load.
 // It leaves the normal policy behind, because a replaced proxy still relays connections and starts its successors.
 func (s *Scheduler) Run(ctx context.Context) {

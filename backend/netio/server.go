@@ -51,7 +51,7 @@ type Options struct {
 
 // Server runs event loops and accepts clients on them.
 type Server struct {
-	// Scheduler, if it is set before Start, counts each ready connection as a command, however deep its pipeline is.
+	// Scheduler, if it is set before Start, counts the connections that are ready together, not their commands.
 	// Connections that the server has dialed count too.
 	Scheduler *Scheduler
 
