@@ -44,7 +44,7 @@ func TestDemotedWritableMasterAcknowledgesNothing(t *testing.T) {
 			// Nothing listens there. A full resync with a replica that is behind would empty the list, and BLPOP would block.
 			direct.want("OK", "REPLICAOF", "127.0.0.1", itoa(freeport.Port(t)))
 			if got := client.do(strings.Fields(c.write)...); strings.HasPrefix(got, "-UNAVAILABLE") {
-				// A poll or a new connection learned the role first, so the write must not have been sent.
+				// The write needed a new connection, which learned the role and must not have sent it.
 				direct.want("1", "LLEN", "jobs")
 				direct.want("0", "EXISTS", "n")
 			} else if !strings.HasPrefix(got, "-UNKNOWN") {
