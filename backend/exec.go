@@ -156,7 +156,7 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			return
 		}
 	}
-	if n.Store.UsedMemory() > n.memory.DataLimit || n.Store.ActiveMemory() > n.memory.PagesLimit {
+	if n.memory.Outgrown() {
 		n.memory.Remeasure()
 	}
 	if len(x.Out) > before && x.Out[before] == '-' {

@@ -27,8 +27,8 @@ type Governor struct {
 	Compactor Compactor
 
 	// The node calls Remeasure when one of these limits is exceeded.
-	DataLimit    int64 // bytes of data
-	PagesLimit   int64 // bytes of the store's allocated pages, including fragmentation
+	dataLimit    int64 // bytes of data and replication backlog
+	pagesLimit   int64 // bytes of the store's allocated pages, including fragmentation
 	ClientsLimit int64 // bytes that clients use
 
 	Allowance commands.Memory // memory that commands may reserve before the next measurement

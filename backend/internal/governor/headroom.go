@@ -53,15 +53,15 @@ func (g *Governor) Refusal(bytes int64) string {
 }
 
 // Remeasure measures how much more memory the process may use. It is called every second, and when the
-// data or the clients' memory has grown past the threshold set by the previous call. It may defragment
+// data, the backlog or the clients' memory has grown past the threshold set by the previous call. It may defragment
 // the store, which moves values, so it must not run inside a command.
 func (g *Governor) Remeasure() {
 	room, limits := g.relieve(), g.Guard.Limits()
 	if g.Role.Managed || g.Config().BackupURL != "" {
 		g.boundRetention()
 	}
-	if room < 0 && (g.Guard.Fits(0) || g.reclaim(-room)) { // garbage collection or lazy freeing has recovered memory
-		room = g.Guard.Room()
+	if room < 0 {
+		room = g.recoverRoom(room)
 	}
 	if room < 0 { // shrink the backlog so that a replica can keep replicating; otherwise its master's writes would block
 		g.Stream.Backlog().Shrink(uint64(limits.Everyday()))
@@ -78,9 +78,29 @@ func (g *Governor) Remeasure() {
 	}
 	step := max(room/8, 1<<20)
 	g.Guard.MakeWay(step)
-	g.PagesLimit = g.Store.ActiveMemory() + step
-	g.Allowance.Ample, g.DataLimit, g.ClientsLimit = max(room, 0)/2, g.Store.UsedMemory()+step, g.ClientMemory.Load()+step
+	g.dataLimit, g.pagesLimit = g.written()+step, g.Store.ActiveMemory()+step
+	g.Allowance.Ample, g.ClientsLimit = max(room, 0)/2, g.ClientMemory.Load()+step
 }
+
+// recoverRoom collects garbage and frees deleted values while the room is negative, and returns the room afterwards.
+func (g *Governor) recoverRoom(room int64) int64 {
+	if !g.Short && room+g.overdraft() < 0 {
+		g.Guard.Dropped() // lifts the collector's rate limit, so that garbage does not start the refusals
+	}
+	if !g.Guard.Fits(0) {
+		g.reclaim(-room)
+	}
+	return g.Guard.Room()
+}
+
+// Outgrown reports whether commands have taken so much memory that Remeasure is due.
+func (g *Governor) Outgrown() bool {
+	return g.written() > g.dataLimit || g.Store.ActiveMemory() > g.pagesLimit
+}
+
+// written returns the bytes that writes occupy. While the disk or a replica is slow, the backlog grows with each
+// write, even if the data does not.
+func (g *Governor) written() int64 { return g.Store.UsedMemory() + g.Stream.Backlog().Memory() }
 
 // StaysShort reports whether the node is still out of memory. It checks again before a command is
 // refused, because keys may have been deleted since the last measurement.
