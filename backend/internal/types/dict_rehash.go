@@ -5,34 +5,16 @@ package types
 // one bucket, and the second table's pages come into use one after the other. Otherwise each of the first thousands of
 // operations on a large table would cause a page fault.
 
-// stepsAhead is the number of buckets that a rehash step prefetches for itself and the following steps.
-const stepsAhead = 8
-
 // step moves one bucket of a rehash in progress.
-func (d *Dict) step() {
-	if d.moved >= 0 && d.paused == 0 {
-		if d.moved%stepsAhead == 0 {
-			d.warmMoving(stepsAhead)
-		}
-		d.rehash(1)
-	}
-}
+func (d *Dict) step() { d.Rehash(1) }
 
 // Rehash moves up to n buckets of a rehash in progress and reports whether more remain. The node calls
 // it from a timer, so that a rehash also finishes on an idle server.
 func (d *Dict) Rehash(n int) bool {
-	for ; n > 0 && d.moved >= 0 && d.paused == 0; n -= warmBuckets {
-		d.warmMoving(warmBuckets)
-		d.rehash(min(n, warmBuckets))
+	if d.moved >= 0 && d.paused == 0 {
+		d.rehash(n)
 	}
 	return d.moved >= 0
-}
-
-// warmMoving prefetches the entries of the next n buckets to rehash. In a large table, cache misses
-// dominate the cost of moving them.
-func (d *Dict) warmMoving(n int) {
-	rest := d.tables[0].buckets[d.moved:]
-	d.warmFirst(rest[:min(n, len(rest))])
 }
 
 // Pause stops rehashing until Resume, so that entries keep their places while
@@ -102,6 +84,9 @@ func (d *Dict) startRehash(buckets int) {
 func (d *Dict) rehash(n int) {
 	from, to := &d.tables[0], &d.tables[1]
 	for empty := n * 10; n > 0 && d.moved < len(from.buckets); d.moved++ {
+		if d.moved%warmBuckets == 0 { // in a large table, cache misses dominate the cost of moving entries
+			d.warmFirst(from.buckets[d.moved:])
+		}
 		e := from.buckets[d.moved]
 		if e == 0 {
 			if empty--; empty == 0 {
