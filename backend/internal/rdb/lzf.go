@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"holdfast/backend/netio/bufpool"
@@ -40,9 +41,7 @@ func (p *packer) pack(in []byte) []byte {
 	for i := 0; i+lzfLeast <= len(in); {
 		var n, back int
 		if from := p.previous(in, i); from >= 0 && i-from <= lzfBack {
-			for back = i - from; n < min(len(in)-i, lzfMost) && in[from+n] == in[i+n]; {
-				n++
-			}
+			n, back = commonPrefix(in[from:], in[i:min(len(in), i+lzfMost)]), i-from
 		}
 		if n < lzfLeast {
 			i += 1 + (i-literal)>>6 // skip ahead faster in incompressible data
@@ -82,6 +81,17 @@ func (p *packer) previous(in []byte, i int) int {
 	last := *slot
 	*slot = p.start + uint32(i) + 1
 	return int(last) - int(p.start) - 1
+}
+
+// commonPrefix returns how many leading bytes of b are also those of a, which is not shorter.
+func commonPrefix(a, b []byte) (n int) {
+	for n+8 <= len(b) && binary.LittleEndian.Uint64(a[n:]) == binary.LittleEndian.Uint64(b[n:]) {
+		n += 8
+	}
+	for n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 func appendLiterals(out, b []byte) []byte {
