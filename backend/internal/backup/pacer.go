@@ -8,8 +8,8 @@ import (
 const (
 	// Bytes per second at which a paced snapshot's file is written and read. The CPU time that this takes depends
 	// on how well the data compresses.
-	pacedWriteRate = 16 << 20
-	pacedReadRate  = 64 << 20
+	pacedWriteRate = 10 << 20
+	pacedReadRate  = 40 << 20
 
 	paceStep   = 50 * time.Millisecond // the length of a pause; shorter ones would spend CPU time on waking up
 	maxPaced   = 15 * time.Minute      // how long a snapshot may be paced
