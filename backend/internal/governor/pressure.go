@@ -37,16 +37,12 @@ func (g *Governor) margin() int64 { return g.Guard.Limits().Everyday() / 4 }
 func (g *Governor) maxOverdraft() int64 { return g.margin() * 3 / 2 }
 
 // overdraft returns how many bytes the node may use beyond its budget, because eviction or compaction can
-// recover them. A script or transaction gets twice as much, which is what Guard.Bears allows: nothing can be evicted
-// before it ends, and a refusal would leave it half done.
+// recover them.
 func (g *Governor) overdraft() int64 {
-	if !g.mayEvict() || !g.Store.Evictable() {
-		return min(g.holes(), g.maxOverdraft())
+	if g.mayEvict() && g.Store.Evictable() {
+		return g.maxOverdraft()
 	}
-	if _, inScript := g.Scripts.Running(); inScript || g.InExec {
-		return 2 * g.maxOverdraft()
-	}
-	return g.maxOverdraft()
+	return min(g.holes(), g.maxOverdraft())
 }
 
 func (g *Governor) mayEvict() bool {

@@ -147,36 +147,6 @@ func TestCacheEvictsBeforeItRefuses(t *testing.T) {
 	}
 }
 
-// Nothing is evicted during a script or transaction, so a full cache lends it more memory than it lends a command.
-func TestFullCacheFinishesScriptsAndTransactions(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	const keys, size = 700, 32_000 // about 560 fit with the loan to a command, and 900 with twice that
-	transaction := [][]string{{"MULTI"}}
-	for i := range keys {
-		transaction = append(transaction, []string{"SETRANGE", "new:" + strconv.Itoa(i), strconv.Itoa(size), "x"})
-	}
-	for name, requests := range map[string][][]string{
-		"script":      {{"EVAL", fmt.Sprintf(`for i = 1, %d do redis.call('setrange', 'new:' .. i, %d, 'x') end return 1`, keys, size), "0"}},
-		"transaction": append(transaction, []string{"EXEC"}),
-	} {
-		t.Run(name, func(t *testing.T) {
-			addr := startConfined(t, 224<<20, "--save", "", "--maxmemory-policy", "allkeys-random").addr
-			forItems(t, addr, `call('set', k, v)`, 200<<20/size, size, 1)
-			if nodeNumber(t, addr, "evicted_keys") == 0 {
-				t.Fatal("the cache is not full")
-			}
-			requests = append(requests, []string{"SET", "next", "x"})
-			replies := harness.Pipelined(t, addr, requests...)
-			for _, request := range requests {
-				if reply := <-replies; strings.HasPrefix(reply, "-") || strings.Contains(reply, "OOM") {
-					t.Errorf("%s: ...%s", request[0], reply[max(len(reply)-150, 0):])
-				}
-			}
-		})
-	}
-}
-
 // Under an address-space limit a node serves or rejects requests, but does not crash.
 func TestAddressSpaceLimit(t *testing.T) {
 	testkit.Long(t)
