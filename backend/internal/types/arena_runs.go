@@ -9,12 +9,12 @@ import "math/bits"
 const (
 	numBins = 16 + 8*20
 	// keepDirty is how many bytes of free memory an arena keeps for future allocations, unless a
-	// sixteenth of the used memory is more. Beyond that, the longest free page ranges are returned to
-	// the system.
+	// sixteenth of the used memory is more. Beyond that, a run is returned to the system as soon as it has
+	// worthReleasing dirty bytes.
 	keepDirty = 16 << 20
-	// trimAhead is how many extra bytes are released whenever free memory exceeds its limit, so that
-	// the next frees do not each cost a system call.
-	trimAhead = 512 << 10
+	// Smaller runs wait until they have merged, or for Trim. Each system call interrupts the other cores, and a large
+	// collection leaves thousands of single slabs shortly before all of its pages are free.
+	worthReleasing = 512 << 10
 	// backAhead is how many bytes a growing arena asks the system to back with memory at a time. That costs much
 	// less than a page fault for each page.
 	backAhead = 64 << 10
@@ -209,7 +209,7 @@ func (a *Arena) resizeLarge(p, pages uint32) bool {
 }
 
 // freeRun frees n pages starting at p, and merges them with adjacent free pages. If the arena then
-// holds too much free memory, it returns some to the system.
+// holds too much free memory, it may return the merged run to the system.
 func (a *Arena) freeRun(p, n, dirty uint32) {
 	if q := p + n; q < a.top && a.spans[q].kind == spanFree {
 		n += a.spans[q].pages
@@ -223,8 +223,9 @@ func (a *Arena) freeRun(p, n, dirty uint32) {
 		p = h
 	}
 	a.linkRun(p, n, dirty)
-	if over := a.Spare() - max(keepDirty+int64(a.churn.allowance), a.allocated/16); over > 0 {
-		a.churn.returned += a.trim(int(over) + trimAhead)
+	if dirty >= worthReleasing>>pageShift && a.Spare() > max(keepDirty+int64(a.churn.allowance), a.allocated/16) {
+		a.releaseRun(p)
+		a.churn.returned += int(dirty) << pageShift
 	}
 	a.count()
 }
@@ -232,22 +233,17 @@ func (a *Arena) freeRun(p, n, dirty uint32) {
 // Trim returns free memory to the operating system, starting with the longest ranges of free pages,
 // until it has released max bytes or nothing is left. It reports the number of bytes released.
 func (a *Arena) Trim(max int) int {
-	returned := a.trim(max)
+	before := a.dirtyPages
+	for a.dirtyPages > 0 && (before-a.dirtyPages)<<pageShift < max {
+		a.releaseRun(a.dirty.longest())
+	}
+	a.count()
+	returned := (before - a.dirtyPages) << pageShift
 	a.churn.decay(returned)
 	return returned
 }
 
-func (a *Arena) trim(max int) int {
-	before := a.dirtyPages
-	for a.dirtyPages > 0 && (before-a.dirtyPages)<<pageShift < max {
-		a.releaseLongest()
-	}
-	a.count()
-	return (before - a.dirtyPages) << pageShift
-}
-
-func (a *Arena) releaseLongest() {
-	p := a.dirty.longest()
+func (a *Arena) releaseRun(p uint32) {
 	n := a.spans[p].pages
 	a.unlinkRun(p)
 	a.release(p, n)
