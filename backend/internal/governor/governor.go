@@ -28,7 +28,7 @@ type Governor struct {
 
 	// The node calls Remeasure when one of these limits is exceeded.
 	dataLimit    int64 // bytes of data and replication backlog
-	pagesLimit   int64 // bytes of the store's allocated pages, including fragmentation
+	pagesLimit   int64 // bytes of the store's pages, including fragmentation and free pages
 	ClientsLimit int64 // bytes that clients use
 
 	Allowance commands.Memory // memory that commands may reserve before the next measurement

@@ -37,11 +37,12 @@ func (g *Governor) measure(bytes int64) bool {
 	return true
 }
 
-// reclaim frees about the given number of bytes from the lazy-free queue. It reports whether it freed any.
+// reclaim frees about the given number of bytes of free pages and of the lazy-free queue. It reports whether it freed any.
 func (g *Governor) reclaim(bytes int64) (freed bool) {
 	before := types.Occupied()
 	for more := true; more && before-types.Occupied() < bytes; {
 		more = g.Store.Reclaim(TidySlice)
+		more = g.Store.Trim(bytes-(before-types.Occupied())) > 0 || more
 	}
 	return types.Occupied() < before
 }
@@ -78,7 +79,7 @@ func (g *Governor) Remeasure() {
 	}
 	step := max(room/8, 1<<20)
 	g.Guard.MakeWay(step)
-	g.dataLimit, g.pagesLimit = g.written()+step, g.Store.ActiveMemory()+step
+	g.dataLimit, g.pagesLimit = g.written()+step, g.Store.ResidentMemory()+step
 	g.Allowance.Ample, g.ClientsLimit = max(room, 0)/2, g.ClientMemory.Load()+step
 }
 
@@ -95,7 +96,7 @@ func (g *Governor) recoverRoom(room int64) int64 {
 
 // Outgrown reports whether commands have taken so much memory that Remeasure is due.
 func (g *Governor) Outgrown() bool {
-	return g.written() > g.dataLimit || g.Store.ActiveMemory() > g.pagesLimit
+	return g.written() > g.dataLimit || g.Store.ResidentMemory() > g.pagesLimit
 }
 
 // written returns the bytes that writes occupy. While the disk or a replica is slow, the backlog grows with each

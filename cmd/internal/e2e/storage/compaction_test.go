@@ -147,6 +147,27 @@ func TestCacheEvictsBeforeItRefuses(t *testing.T) {
 	}
 }
 
+// Free pages between live values are too few at a time to be returned when they are freed. They must neither cause a
+// refusal nor take the node past its limit, even in a script, during which no periodic task runs.
+func TestScatteredFreePagesAreReturnedOnDemand(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	const pairs, size = 150, 400_000
+	for name, script := range map[string]string{
+		"a large value follows": `for i = 1, %d do call('del', 'b' .. i) end call('setrange', 'large', 30e6, 'x')`,
+		"values outgrow them":   `local v = ('v'):rep(404e3) for i = 1, %d do call('set', 'b' .. i, v) end`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			addr := startConfined(t, 176<<20, "--save", "").addr
+			forItems(t, addr, `call('set', 'a' .. i + 1, v) call('set', 'b' .. i + 1, v)`, pairs, size, 1)
+			harness.MustDo(t, addr, "EVAL", "local call = redis.call "+fmt.Sprintf(script, pairs), "0")
+			if keys := harness.MustDo(t, addr, "EXISTS", "a1", "a"+strconv.Itoa(pairs)); keys != "2" {
+				t.Errorf("%s of 2 other keys are left", keys)
+			}
+		})
+	}
+}
+
 // Under an address-space limit a node serves or rejects requests, but does not crash.
 func TestAddressSpaceLimit(t *testing.T) {
 	testkit.Long(t)
