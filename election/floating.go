@@ -45,7 +45,7 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 	}
 	v := f.view(state, g, now)
 	f.machines.Hear(r, v.Members, now)
-	reply := topology.FloatingReply{Floating: g.Floating, Leads: l.leads(), Listed: f.clients.Update(r, now)}
+	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: l.leads(), Listed: f.clients.Update(r, now)}
 	reply.Wake = f.clients.Take(r, now)
 	if reply.Leads {
 		f.move(l, state, g, v)

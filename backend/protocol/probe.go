@@ -94,6 +94,8 @@ type ProbeReply struct {
 	// becomes the master, every time to live changes by that much. It requires CapMachines.
 	ClockSkewed bool
 
+	Grant Grant // the latest grant of the floating address that the node knows
+
 	Disk     Disk
 	Vitals   Vitals
 	Features NodeFeatures
@@ -228,6 +230,9 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	if p.ClockSkewed {
 		w.flag("clock-skewed", true)
 	}
+	if p.Grant != (Grant{}) {
+		w.text("grant", p.Grant.String())
+	}
 	w.vitals(p.Vitals)
 	w.features(p.Features)
 	w.name("replicas")
@@ -264,6 +269,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		Script:         r.optional("endless-script"),
 		ScriptWrote:    r.optional("endless-script-wrote") == "1",
 		ClockSkewed:    r.optional("clock-skewed") == "1",
+		Grant:          parseGrant(r.optional("grant")),
 		Disk:           r.disk(),
 		Vitals:         r.vitals(),
 		Features:       r.features(),

@@ -53,6 +53,7 @@ type Request struct {
 	Lease     *Lease // for PROBE: permission for the master to serve without replica acknowledgements; nil if not granted
 	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
 	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
+	Grant     Grant  // for PROBE: the holder of the floating address (needs CapFence)
 
 	Rename bool // for SEAL: the node must choose a new incarnation, because another node has the same one (needs CapRename)
 
@@ -107,6 +108,7 @@ func (r *Request) Args(node HelloReply) []string {
 		if r.Spare != "" && node.Can(CapZones) {
 			args = append(args, "SPARE", r.Spare)
 		}
+		args = append(args, r.Grant.Args(node)...)
 	case Seal:
 		if args = append(args, decimal(r.Epoch)); r.Rename {
 			args = append(args, "RENAME")
@@ -163,10 +165,12 @@ func ParseRequest(args []string) (r Request, err error) {
 	case Probe:
 		r.Term, _ = strconv.ParseUint(args[1], 10, 64) // used only for logging
 		r.Epoch, r.HoldersVersion = number(args[2]), number(args[3])
-		if at := len(args) - 2; at >= 4 && args[at] == "SPARE" {
-			r.Spare, args = args[at+1], args[:at]
+		var more []string
+		more, r.Grant = CutGrant(args[4:])
+		if at := len(more) - 2; at >= 0 && more[at] == "SPARE" {
+			r.Spare, more = more[at+1], more[:at]
 		}
-		switch more := args[4:]; {
+		switch {
 		case len(more) == 2:
 			ms, wrong := strconv.ParseUint(more[1], 10, 32)
 			if wrong != nil && err == nil {

@@ -3,6 +3,8 @@ package topology
 import (
 	"net/netip"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
 // Floating says which machine holds a group's floating address. It is zero in a group that has never had one.
@@ -10,7 +12,26 @@ type Floating struct {
 	Address    netip.Addr `json:"address"`
 	Holder     string     `json:"holder"`     // raft ID of the machine; "" if the last holder has stopped without a successor
 	Generation uint64     `json:"generation"` // rises with every change
+
+	// Epoch is the Topology.Epoch at which the other fields were read. The log and a Topology omit it, as do the replies of 0.3.0.
+	Epoch uint64 `json:"epoch,omitempty"`
 }
+
+// In returns f as read in the given epoch.
+func (f Floating) In(epoch uint64) Floating {
+	if f.Generation > 0 {
+		f.Epoch = epoch
+	}
+	return f
+}
+
+// Grant returns f as nodes know it.
+func (f Floating) Grant() protocol.Grant {
+	return protocol.Grant{Epoch: f.Epoch, Generation: f.Generation, Holder: f.Holder}
+}
+
+// After reports whether f was read later than other.
+func (f Floating) After(other Floating) bool { return f.Grant().After(other.Grant()) }
 
 // FloatingClient is a TCP connection to the floating address.
 type FloatingClient struct {

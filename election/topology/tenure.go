@@ -42,7 +42,7 @@ func (d datedFloating) at(now time.Time) Floating {
 }
 
 func (d *datedFloating) offer(f Floating, asked time.Time) {
-	if g := d.at(asked).Generation; f.Generation > g || f.Generation == g && asked.After(d.asked) {
+	if old := d.at(asked); f.After(old) || !old.After(f) && asked.After(d.asked) {
 		*d = datedFloating{f, asked}
 	}
 }
@@ -66,14 +66,19 @@ func (t *Tenure) Confirm(at time.Time) {
 // HasLeader reports whether a leader has just replied. Otherwise the proxy should have its master confirm.
 func (t *Tenure) HasLeader(now time.Time) bool { return now.Sub(t.fromLeader.asked) <= replyLasts }
 
+// Latest returns the later of known and what the sentinels have just replied, and whether that names this proxy.
+func (t *Tenure) Latest(known Floating, now time.Time) (latest Floating, named bool) {
+	if told := t.newest.at(now); told.After(known) {
+		known = told
+	}
+	return known, known.Holder == t.Machine && known.Address == t.Address
+}
+
 // Decide returns the generation in which the proxy holds the address, or 0 if it must not hold it. known comes from the
 // proxy's topology, and present says whether the address is on the interface.
 func (t *Tenure) Decide(known Floating, present bool, now time.Time) uint64 {
-	if told := t.newest.at(now); told.Generation > known.Generation {
-		known = told
-	}
-	named := known.Holder == t.Machine && known.Address == t.Address
-	if named && (t.fromLeader.at(now) == known || present && !t.Contested && now.Sub(t.confirmed) < t.Patience) {
+	known, named := t.Latest(known, now)
+	if named && (t.fromLeader.at(now).Grant().Same(known.Grant()) || present && !t.Contested && now.Sub(t.confirmed) < t.Patience) {
 		return known.Generation
 	}
 	return 0

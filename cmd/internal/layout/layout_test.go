@@ -55,7 +55,7 @@ var directions = []struct {
 	{"backend/internal/splice", nil},
 	// The interpreter knows nothing of Redis.
 	{"backend/internal/lua/...", []string{"backend/internal/lua/...", "backend/internal/twofold"}},
-	{"election/topology", nil},
+	{"election/topology", []string{"backend/protocol"}},
 	{"election/verdict", []string{"backend/protocol", "backend/resp", "election/topology"}},
 	{"election/internal/health", nil},
 	{"election/internal/scriptqueue", []string{"conf"}},

@@ -13,7 +13,8 @@ import (
 // epoch. A choice that counted only these would miss writes. The rules:
 //
 //  1. A master that has a newer version of the holders than the log ever assigned shows that the log is out
-//     of date. The leader begins a new epoch, in which both agree again.
+//     of date. The leader begins a new epoch, in which both agree again. So it does if the master has a
+//     grant of the floating address that the log lacks, because the master would refuse the log's holder.
 //  2. The replication stream records each change of the holders, and a node reports the last one in its reply
 //     to SEAL. If the node with the most data has holders that come after the log's, or that the log does
 //     not know, enough of these must have sealed as well. The old master can stand in for them only if the
@@ -23,9 +24,13 @@ import (
 //  4. If rule 2 or 3 is not met, the choice waits until every node has sealed or an operator forces it.
 //     Possible data loss is then announced.
 
-// aheadOfLog reports whether the serving master has holders that the raft log never had (rule 1).
+// aheadOfLog reports whether the serving master has holders or a grant that the raft log never had (rule 1).
 func (n *node) aheadOfLog(g *group.Group) bool {
-	return n.masterOf(g) && max(n.probe.HoldersVersion, n.probe.HoldersPending) > g.LastVersion
+	if !n.masterOf(g) {
+		return false
+	}
+	p := n.probe
+	return max(p.HoldersVersion, p.HoldersPending) > g.LastVersion || p.Grant.IsMissingFrom(g.Grant(), g.Epoch)
 }
 
 // doubtLog applies rules 2 to 4 to a choice that the raft log allows. Its results are those of mayChoose.

@@ -6,6 +6,6 @@
 // (conditions.go). Every sentinel also keeps the holder's clients in memory, and gives them to the next holder, which
 // wakes them (clients.go).
 //
-// Not guaranteed: during a partition both sides may hold the address. That harms no data, because both proxies serve one
-// group, whose epochs fence writes.
+// Not guaranteed: during a partition both sides may hold the address. The master then serves only the later holder's
+// clients (protocol.Fence).
 package floating

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 )
 
@@ -40,14 +41,18 @@ type world struct {
 	waiting map[topology.FloatingClient]*host
 	trace   []string
 
+	fencing
+
 	sharedLink bool // cuts are firewalls, which let ARP pass
 }
 
-// host is a machine: a kernel, a sentinel and a proxy.
+// host is a machine: a kernel, a node, a sentinel and a proxy.
 type host struct {
 	id      string
 	expires time.Time // of the address
 	namedAt time.Time // when it last was the committed holder
+
+	fence protocol.Fence // of its node
 
 	sentinelUp bool
 	copy       topology.Floating
@@ -68,6 +73,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.hosts, w.members = append(w.hosts, &host{id: fmt.Sprint("m", i)}), append(w.members, fmt.Sprint("m", i))
 	}
 	w.sharedLink = seed%2 == 0
+	w.fencing = fencing{moveOf: map[protocol.Grant]int{}, answered: map[string]int{}}
 	w.trace = []string{fmt.Sprint("seed ", seed)}
 	return w
 }
@@ -78,7 +84,7 @@ func (w *world) require(ok bool, promise string) {
 	}
 }
 
-func (w *world) committed() topology.Floating { return w.log[len(w.log)-1] }
+func (w *world) committed() topology.Floating { return w.log[len(w.log)-1].In(w.epoch) }
 func (w *world) any() *host                   { return w.hosts[w.r.IntN(len(w.hosts))] }
 func (w *world) reach(a, b *host) bool {
 	return a == b || !w.cut[[2]*host{a, b}] && !w.cut[[2]*host{b, a}]
@@ -143,6 +149,7 @@ func (w *world) run(d time.Duration, checks ...func()) {
 	for end := w.now.Add(d); w.now.Before(end); {
 		w.now = w.now.Add(modelStep)
 		w.stepRaft()
+		w.stepNodes()
 		for _, i := range w.r.Perm(len(w.hosts)) {
 			if h := w.hosts[i]; h.proxyUp && !h.frozen {
 				w.stepProxy(h)
@@ -187,6 +194,7 @@ func (w *world) stepProxy(h *host) {
 		if h.report.Holds, h.expires = generation > 0, (time.Time{}); generation > 0 {
 			w.require(present || w.now.Sub(h.namedAt) < 1500*time.Millisecond, h.id+" takes nothing from an old log or an old reply")
 			h.report.Generation, h.expires = generation, w.now.Add(lifetime)
+			w.request(h)
 		}
 	}
 	for _, s := range w.hosts {
@@ -207,7 +215,7 @@ func (w *world) exchange(h, s *host) {
 	s.lists.Update(r, w.now)
 	reply := topology.FloatingReply{Floating: s.copy, Leads: s == w.leader, Wake: s.lists.Take(r, w.now)}
 	h.inbox = append(h.inbox, func() {
-		if h.tenure.Hear(reply, asked); reply.Generation > h.known.Generation && !h.watchLags {
+		if h.tenure.Hear(reply, asked); reply.After(h.known) && !h.watchLags {
 			h.known = reply.Floating
 		}
 		for _, c := range reply.Wake {
@@ -218,7 +226,10 @@ func (w *world) exchange(h, s *host) {
 		return
 	}
 	if c := (View{s.copy, s.machines, w.members, time.Second, w.now}).Choose(); c != nil {
-		w.log, s.copy = append(w.log, c.Floating), c.Floating
+		w.log = append(w.log, c.In(w.epoch))
+		s.copy = w.committed()
+		w.moves++
+		w.noteGrant()
 		w.trace = append(w.trace, fmt.Sprintf("  %s: %q gets it: %s", w.now.Format("04:05.00"), c.Holder, c.Why))
 	}
 }
@@ -257,7 +268,7 @@ func (w *world) settle() *host {
 	w.run(4 * time.Second)
 	holders := w.holders()
 	w.require(len(holders) == 1, "one holder within 4 s of a healing")
-	w.run(4*time.Second, w.stays(holders[0]))
+	w.run(4*time.Second, w.stays(holders[0]), w.serves(holders[0]))
 	return holders[0]
 }
 
@@ -302,13 +313,20 @@ func (w *world) manyFaults() {
 	}
 }
 
+func (w *world) play() {
+	for range 3 {
+		w.oneEvent(w.settle())
+		w.manyFaults()
+	}
+	w.settle()
+	w.loseEntries()
+	w.oneEvent(w.settle())
+}
+
 func TestModel(t *testing.T) {
 	for seed := range uint64(*histories) {
 		w := newWorld(t, seed)
-		for range 3 {
-			w.oneEvent(w.settle())
-			w.manyFaults()
-		}
-		w.settle()
+		w.play()
+		w.require(w.undone == 0, "no request takes effect after one of a later holder")
 	}
 }

@@ -25,3 +25,6 @@ func (c *Float) apply(t *turn) error {
 	t.say(t.g, "+floating-address", fmt.Sprintf("%s %s %s #%s", t.g.Name, c.Address, cmp.Or(c.Holder, "-"), c.Why))
 	return nil
 }
+
+// Grant tells nodes which machine holds the floating address.
+func (g *Group) Grant() protocol.Grant { return g.Floating.In(g.Opened.Epoch).Grant() }
