@@ -17,6 +17,13 @@ import (
 // acknowledgements count. probe waits for the engine lock only when a promoted master can start serving.
 func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	st := n.SharedRole.Load()
+	if n.links.address.learn(r.Grant) {
+		n.Tasks.Go(func() {
+			n.Mu.LockDuringScript()
+			defer n.Mu.Unlock()
+			n.links.address.enforce(n.links.conns)
+		})
+	}
 	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
 		n.grantLease(r.Lease.Nonce, r.Lease.For)
 	}
@@ -37,6 +44,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		ReplID: n.Stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
 		Loading: status.State == repl.LinkSync || n.Loading.Load(), WriteAcks: cfg.WriteAcks,
 		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.Founding.ID(),
+		Grant: n.links.address.current().Latest(),
 	}
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	p.HoldersReady = p.HoldersReady && n.alone.Ready(p.HoldersPending)

@@ -28,12 +28,13 @@ import (
 // slow script (freePausedLink).
 
 // proxyLinks tracks the proxy connections that have registered with HOLDFAST LINK. The engine lock
-// guards all fields except "names", "long" and "dead".
+// guards all fields except "names", "long", "dead" and "address".
 type proxyLinks struct {
 	conns   map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
 	names   health.RequestLinks
 	long    health.RequestFeed
 	dead    deadproxy.Watcher[*session]
+	address addressFence
 	replies replycache.Cache
 	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
 
@@ -62,13 +63,18 @@ func (l *proxyLinks) fence(dataEpoch, epoch uint64) {
 // The reply is the maximum number of unanswered requests that the proxy may have on the connection.
 func nativeLink(s *session, x *commands.Ctx) {
 	n := s.node
-	id, shared, ok := protocol.ParseLinkArgs(x.Args[2:])
+	args, grant := protocol.CutGrant(x.Args[2:])
+	id, shared, ok := protocol.ParseLinkArgs(args)
 	if !s.native || !ok {
-		x.Err("ERR HOLDFAST LINK id [SHARED], after HOLDFAST HELLO 1 PROXY")
+		x.Err("ERR HOLDFAST LINK id [SHARED] [GRANT grant], after HOLDFAST HELLO 1 PROXY")
 		return
 	}
 	if !s.proxy.mayName(id) {
 		x.Err(notOwnLink)
+		return
+	}
+	if grant != (protocol.Grant{}) && (s.proxy.token != "" || !n.links.address.admit(grant, n.Role.Epoch, n.links.conns)) { // only machines hold the address
+		x.Err(protocol.FencedText)
 		return
 	}
 	if !shared && !s.slot.BecomeClient(n.Config().MaxClients) {
@@ -81,7 +87,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 	}
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
-	s.keeper = nil
+	s.keeper, s.linkGrant = nil, grant
 	n.links.conns[id] = s
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
 		n.links.dead.Add(s, s.conn, protocol.ProxyOfLink(id))

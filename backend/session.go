@@ -58,7 +58,8 @@ type session struct {
 	senders protocol.Senders   // the clients behind the requests on this proxy connection
 
 	proxy           proxyRights
-	followsSettings bool // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
+	linkGrant       protocol.Grant // zero unless the link carries clients of the floating address (addressFence)
+	followsSettings bool           // the client is a proxy that has subscribed to setting changes with HOLDFAST SETTINGS
 
 	enlisted *relay.Proxy // nil unless a proxy has sent HOLDFAST ENLIST
 

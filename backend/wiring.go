@@ -138,7 +138,8 @@ func (n *Node) wireReplication(state *engine.State) {
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
-		AfterChange: func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
+		FenceAddress: func() { n.links.address.enforce(n.links.conns) },
+		AfterChange:  func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{

@@ -46,7 +46,7 @@ func withFloating(binds []conf.BindAddr, address string) []conf.BindAddr {
 func (p *Proxy) UseAddressAgent(agent floating.Agent) {
 	if p.floating != nil {
 		p.keeper = floating.NewKeeper(floating.Options{
-			Machine: p.source.Member.Machine, HoldTimeout: p.cfg.HoldTimeout, Agent: agent, Clients: p.floating, Loops: p.engine,
+			Machine: p.source.Member.Machine, HoldTimeout: p.cfg.HoldTimeout, Agent: agent, Clients: p.floating, Grants: p.engine.Grants(), Loops: p.engine,
 			Group: &p.watch, Nodes: &p.nodes, Confirm: p.monitor.Confirm, Tasks: p.tasks, Log: p.log,
 		})
 	}

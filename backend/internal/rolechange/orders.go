@@ -158,6 +158,7 @@ func (m *Manager) OpenBarrier() {
 	if st.Kind != role.Master || st.Serving || st.Draining || !st.Managed || current == 0 {
 		return
 	}
+	m.FenceAddress()
 	st.Serving = true
 	m.BeginExpiryGrace(st.ActedEpoch)
 	m.set(st)

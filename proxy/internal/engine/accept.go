@@ -18,7 +18,7 @@ func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
 	eng.counters.accepted.Add(1)
 	c := newClient(l, conn, eng.clock.now())
 	c.id = eng.nextID.Add(1)
-	c.beginSession()
+	c.beginSession(eng.grantFor(conn))
 	c.access.certificateLogin = certificateLogin(c)
 	l.memory.spend(clientOverhead + conn.TLSFootprint())
 	l.clients[c.id] = c

@@ -174,6 +174,11 @@ func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, ar
 // screenLogin stops the request of a client that has to log in first. local is true for a command that
 // the proxy answers itself. The results are those of client.screen.
 func screenLogin(c *client, cmd *command.Command, args [][]byte, local bool) (pass, done bool) {
+	if !c.access.authenticated {
+		if waits, handled := c.queues.awaitsFence(c); waits {
+			return false, handled
+		}
+	}
 	if !c.access.authenticated && !(cmd != nil && cmd.Has(command.NoAuth)) {
 		if cmd != nil && !cmd.ArityOK(len(args)) {
 			return false, c.tx.reject(cmd, wrongArity(cmd))

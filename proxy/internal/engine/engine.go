@@ -52,6 +52,7 @@ type Engine struct {
 	tasks     *tasks.Group
 	rehearsed *rehearsal.Tally
 	floating  *floating.Clients
+	grants    floating.Grants
 	info      func() string
 
 	policy   route.Policy

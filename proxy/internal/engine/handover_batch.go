@@ -42,6 +42,7 @@ type batchLoop struct {
 	deadline time.Time                 // when the current step stops waiting for slow clients
 	links    map[*nodeQueue]*queueConn // the shared node queues already serialized for the new process, each with its connection to the master or nil
 	frozen   map[*client]bool          // per client: true if I/O on its dedicated connection is suspended, or if it has no such connection
+	stripes  map[*queueSet]int         // numbers the sets, which the new process would merge if it drops or resolves their grants
 	parcels  []reload.Parcel
 }
 
@@ -86,7 +87,7 @@ func (h *handover) moveBatch() error {
 	b := h.batch
 	b.loops = map[*loop]*batchLoop{}
 	for i, l := range h.engine.allLoops() {
-		b.loops[l] = &batchLoop{handover: h, batch: b, loop: l, index: i, links: map[*nodeQueue]*queueConn{}, frozen: map[*client]bool{}}
+		b.loops[l] = &batchLoop{stripes: map[*queueSet]int{}, handover: h, batch: b, loop: l, index: i, links: map[*nodeQueue]*queueConn{}, frozen: map[*client]bool{}}
 	}
 	err := b.assemble(h)
 	if h.engine.tasks.Context().Err() != nil { // skip the cleanup: the event loops may still be serializing clients
@@ -252,7 +253,10 @@ func (s *batchLoop) itemOf(c *client, state *reload.Client) reload.BatchItem {
 }
 
 func (s *batchLoop) describe(set *queueSet) reload.Set {
-	return reload.Set{Key: set.key.state(s.loop.engine), Place: reload.Place{Loop: s.index, Stripe: set.key.stripe}}
+	if s.stripes[set] == 0 {
+		s.stripes[set] = len(s.stripes) + 1
+	}
+	return reload.Set{Key: set.key.state(s.loop.engine), Place: reload.Place{Loop: s.index, Stripe: s.stripes[set]}}
 }
 
 // settle tells each event loop whether the new process has accepted this batch of clients. If moved is

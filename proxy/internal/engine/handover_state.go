@@ -9,6 +9,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
@@ -73,6 +74,11 @@ func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 // the client's dedicated connection to the master, if it has one.
 func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio.Session {
 	l := eng.loopOf(nc.Loop())
+	if grant := eng.grantFor(nc); s.Grant == (protocol.Grant{}) && grant != s.Grant { // from 0.3.0, whose links name no grant
+		if s.Grant = grant; s.NodeQueue != nil {
+			s.NodeQueue.SingleUse = true
+		}
+	}
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
 	if c.shared.needsItsConnection() {

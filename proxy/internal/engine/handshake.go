@@ -30,6 +30,7 @@ type handshake struct {
 	loginRefused bool                   // the node rejected the session's credentials
 	nodeFull     bool                   // the node is at its connection limit, and refused this connection for a single client
 	otherGroup   bool                   // the server does not belong to this group, so its errors are not forwarded to clients
+	unfenced     bool                   // the master has not admitted the grant, which clients are not told either
 	numbering    bool                   // the last phase has begun
 	outcomes     *protocol.LinkOutcomes // what the node knows of the requests of the previous connection; may be nil
 	applicant    int64                  // ID of the client to which the node attributes the login
@@ -220,7 +221,7 @@ func (h *handshake) reply(qc *queueConn, frame []byte) {
 	case trouble == "":
 	case h.nodeFull:
 		qc.rejectOwner(trouble)
-	case v.Err() != nil && !h.otherGroup && !qc.nodeQueue.isTemporary(frame):
+	case v.Err() != nil && !h.otherGroup && !h.unfenced && !qc.nodeQueue.isTemporary(frame):
 		qc.loginFailed(qc.withNodeAdvice(trouble))
 	default:
 		qc.fail(qc.addr + ": " + trouble)
@@ -252,16 +253,27 @@ func (h *handshake) numberRequests(qc *queueConn) {
 		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
 	}
 	id, shared := link.NewID(qc.nodeQueue.loop.engine.own.LinkOwner()), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
+	var grant []string
+	g, known := qc.nodeQueue.loop.engine.grants.Resolve(qc.nodeQueue.set.key.grant)
+	if qc.nodeQueue.leadsToMaster() {
+		grant = g.Args(qc.hello)
+	}
 	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Text == admission.Full {
 			h.nodeFull = true
+			return v.Text
+		}
+		if grant != nil && v.Err() != nil { // without a link, the node could not fence the connection
+			if h.unfenced = true; known && v.Text == protocol.FencedText {
+				qc.nodeQueue.set.closeFenced()
+			}
 			return v.Text
 		}
 		if v.Kind == ':' && v.Int > 0 { // the number of replies that the node stores
 			qc.link = link.Open(id, int(v.Int), qc.position)
 		}
 		return ""
-	}, protocol.LinkArgs(id, shared)...)
+	}, append(protocol.LinkArgs(id, shared), grant...)...)
 }
 
 // isTemporary reports whether the handshake error in frame is worth a retry: the node is not serving,

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/reload"
@@ -12,8 +13,9 @@ import (
 type sessionKey struct {
 	reload.Selection
 	cred    nodeconn.Credentials
-	stripe  int      // selects one of the parallel connections configured by shared-connections
-	tracker *tracker // set for a client with CLIENT TRACKING in a cluster, which shares no connection
+	stripe  int            // selects one of the parallel connections configured by shared-connections
+	tracker *tracker       // set for a client with CLIENT TRACKING in a cluster, which shares no connection
+	grant   protocol.Grant // set for a client at the floating address (floating_fence.go)
 }
 
 // defaults is what a new connection has selected.
@@ -117,7 +119,8 @@ func (h *handshake) selectState(qc *queueConn) {
 
 // state returns the key for the next process, whose keyOf takes it over.
 func (k sessionKey) state(eng *Engine) reload.Key {
-	return reload.Key{Selection: k.Selection, User: []byte(k.cred.User), Password: []byte(k.cred.Pass), LogsIn: k.cred.Login, IsProxysUser: k.cred.Ordinary() == eng.own.Ordinary() && k.cred.Login}
+	grant, _ := eng.grants.Resolve(k.grant)
+	return reload.Key{Selection: k.Selection, Grant: grant, User: []byte(k.cred.User), Password: []byte(k.cred.Pass), LogsIn: k.cred.Login, IsProxysUser: k.cred.Ordinary() == eng.own.Ordinary() && k.cred.Login}
 }
 
 func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
@@ -130,5 +133,5 @@ func (eng *Engine) keyOf(s reload.Key, stripe int) sessionKey {
 	case cred.Ordinary().UserName() == ordinary.UserName(), eng.cfg.RequirePass != "", eng.reload.otherData:
 		cred = ordinary
 	}
-	return sessionKey{Selection: s.Selection, cred: cred, stripe: stripe}
+	return sessionKey{Selection: s.Selection, cred: cred, stripe: stripe, grant: s.Grant}
 }

@@ -1,6 +1,7 @@
 package floating
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"math/rand/v2"
@@ -113,6 +114,7 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	reply.Floating = reply.In(cmp.Or(reply.Epoch, t.Epoch)) // a sentinel of 0.3.0 names no epoch
 	h.hear(reply, asked)
 	if len(reply.Wake) > 0 {
 		h.Tasks.Go(func(ctx context.Context) { h.wake(ctx, reply.Wake) }) // a slow agent must not silence the heartbeat

@@ -53,6 +53,7 @@ type Options struct {
 	HoldTimeout time.Duration
 	Agent       Agent
 	Clients     *Clients
+	Grants      *Grants
 	Loops       Loops
 	Group       *topology.Watch
 	Nodes       *nodeconn.Dialer
@@ -66,8 +67,9 @@ type Options struct {
 type Keeper struct {
 	Options
 	address netip.Addr
-	due     chan struct{} // makes run decide again
-	acting  sync.Mutex    // held from a decision until it is carried out
+	due     chan struct{}     // makes run decide again
+	acting  sync.Mutex        // held from a decision until it is carried out
+	held    topology.Floating // what the proxy last held the address by; guarded by acting
 
 	mu            sync.Mutex
 	tenure        topology.Tenure
@@ -83,6 +85,7 @@ type Keeper struct {
 func NewKeeper(o Options) *Keeper {
 	addr := o.Clients.address
 	o.Log = o.Log.With("floating-address", addr.String())
+	*o.Grants = Grants{first: undecided, current: undecided, latest: undecided}
 	return &Keeper{
 		Options: o, address: addr, due: make(chan struct{}, 1), heartbeats: map[string]chan struct{}{},
 		tenure: topology.Tenure{Machine: o.Machine, Address: addr, Patience: max(o.HoldTimeout, minPatience)},
@@ -102,7 +105,7 @@ func (k *Keeper) run(ctx context.Context) {
 	for {
 		t, changed := k.Group.Next()
 		if t != nil && t.GroupID != "" {
-			k.step(ctx, t.Floating)
+			k.step(ctx, t.Floating.In(t.Epoch))
 			k.startHeartbeats()
 		}
 		select {
@@ -125,15 +128,19 @@ func (k *Keeper) step(ctx context.Context, known topology.Floating) {
 	present, err := k.Agent.Holds(ctx, k.address)
 	k.mu.Lock()
 	before := k.state
-	present = present || err != nil && before.Holds           // the agent is being restarted
-	if before.Holds && before.Generation > known.Generation { // a reply was faster than the topology
-		known = topology.Floating{Address: k.address, Holder: k.Machine, Generation: before.Generation}
+	present = present || err != nil && before.Holds // the agent is being restarted
+	if before.Holds && k.held.After(known) {        // a reply was faster than the topology
+		known = k.held
 	}
-	generation := k.tenure.Decide(known, present, time.Now())
+	now := time.Now()
+	known, named := k.tenure.Latest(known, now)
+	generation := k.tenure.Decide(known, present, now)
 	mayTake := before.Able && !k.stopping
 	k.mu.Unlock()
+	k.Grants.note(known.Grant(), named)
 	switch {
 	case generation > 0 && (present || mayTake):
+		k.held = known
 		k.hold(ctx, generation, before)
 	case present || before.Holds:
 		if before.Leaves {

@@ -67,6 +67,8 @@ type Key struct {
 	User, Password []byte
 	LogsIn         bool // the session's connections to the nodes authenticate as User
 	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process may use its own configured credentials instead
+
+	Grant protocol.Grant `json:",omitzero"` // of a client at the floating address; 0.3.0 drops it
 }
 
 // Transaction is the serialized state of a transaction between MULTI and EXEC.
