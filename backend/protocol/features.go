@@ -20,6 +20,9 @@ const CapFieldExpiry = "fieldexpiry"
 // CapRelease030 is the capability of a node or sentinel that knows Release030Level. It is the release's only one.
 const CapRelease030 = "0.3.0"
 
+// CapRelease040 is the capability of a node to take a Grant with PROBE and LINK.
+const CapRelease040 = "0.4.0"
+
 // Capability returns the capability of a node or sentinel that knows the level. Above FieldExpiryLevel it is
 // the number of the release that added the level.
 func (l FeatureLevel) Capability() string {

@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// CapFence is the capability of a node to take a Grant with PROBE and LINK.
-const CapFence = "fence"
-
 // FencedText is the error reply to a LINK whose Grant has ended.
 const FencedText = "FENCED the floating address has moved since these clients connected"
 
@@ -44,9 +41,9 @@ func (g Grant) IsMissingFrom(last Grant, epoch uint64) bool {
 // String returns the wire form.
 func (g Grant) String() string { return fmt.Sprintf("%d:%d:%s", g.Epoch, g.Generation, g.Holder) }
 
-// Args returns the last arguments of a PROBE or LINK: none if g is zero, or if the node lacks CapFence.
+// Args returns the last arguments of a PROBE or LINK: none if g is zero, or if the node lacks CapRelease040.
 func (g Grant) Args(node HelloReply) []string {
-	if g == (Grant{}) || !node.Can(CapFence) {
+	if g == (Grant{}) || !node.Can(CapRelease040) {
 		return nil
 	}
 	return []string{grantWord, g.String()}

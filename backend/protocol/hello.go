@@ -50,7 +50,7 @@ const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " "
 
 // AllCapabilities returns the capabilities of a node of this release, separated by spaces.
 func AllCapabilities() string {
-	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapFence
+	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapRelease040
 }
 
 // Roles, as HELLO and PROBE name them.

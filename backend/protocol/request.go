@@ -53,7 +53,7 @@ type Request struct {
 	Lease     *Lease // for PROBE: permission for the master to serve without replica acknowledgements; nil if not granted
 	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
 	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
-	Grant     Grant  // for PROBE: the holder of the floating address (needs CapFence)
+	Grant     Grant  // for PROBE: the holder of the floating address (needs CapRelease040)
 
 	Rename bool // for SEAL: the node must choose a new incarnation, because another node has the same one (needs CapRename)
 

@@ -81,15 +81,19 @@ func TestFormerHolderChangesNothing(t *testing.T) {
 				holder.reload()
 			}
 
-			holder.signal("proxy", syscall.SIGSTOP)
+			master := g.theOne("master", (*machine).isMaster)
+			_, err = master.ask(6379, "CLIENT", "PAUSE", "60000", "WRITE") // so that the writes wait in its buffers
+			must(t, err)
 			for c, write := range writers {
 				post(t, c, write)
 			}
 			post(t, own, "INCR own")
+			g.awaitBlocked(len(writers) + 2)
+			holder.signal("proxy", syscall.SIGSTOP)
 			next := g.theOne("next holder", func(m *machine) bool { return m != holder && m.has(g.addr) })
-			g.connect(h, "DEL late jobs;RPUSH jobs a")
+			g.connect(h, "CLIENT UNPAUSE;RPUSH jobs a")
 			if with == "a failover" {
-				g.theOne("master", (*machine).isMaster).crash("node")
+				master.crash("node")
 				g.connect(h, "SET warm 1")
 			}
 			holder.signal("proxy", syscall.SIGCONT)
