@@ -282,6 +282,9 @@ func (n *Node) refreshFlags() {
 	leads := n.Role.Kind == role.Master && !n.Role.Draining && !n.Loading.Load()
 	if begins := leads && !n.Unit.Leads; begins {
 		defer n.gate.AnnounceHolders()
+		if n.Role.Managed {
+			n.links.replies.ExpectMarks()
+		}
 	}
 	n.Unit.Leads = leads
 	n.hub.cursors.followRole()

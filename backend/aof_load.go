@@ -125,7 +125,7 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 		n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 		n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 		n.Stream.Stamps().Restore(info.Backup)
-		n.links.replies.Restore(info.ReplyCache)
+		n.links.replies.Load(info.ReplyCache, info.RepliesExact)
 	}
 	n.setup.Adopt(info.Setup)
 	return nil
@@ -196,16 +196,19 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			n.Stream.Stamps().NoteWrite(n.Stream.Offset())
 		}
 	}
-	if s.resume && u.Omitted > 0 && !executed {
-		n.links.replies.Omit(n.Stream.Position())
-	}
-	if executed {
+	switch {
+	case !s.resume: // the units have no positions, so the reply cache stays empty
+	case executed:
 		n.links.replies.Replay(mark, n.ctx.replay.Out, n.Stream.Position())
 		for _, payload := range records {
 			if content, ok := repl.RepliesContent(payload); ok {
 				n.links.replies.AddOvertaken(content)
 			}
 		}
+	case u.Omitted > 0:
+		n.links.replies.Omit(n.Stream.Position())
+	case mark != nil && u.Writes(): // see repl.SetupRecord.Mark
+		n.links.replies.Replay(mark, nil, n.Stream.Position())
 	}
 	return nil
 }

@@ -30,6 +30,9 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 			return err
 		}
 		n.setup.ApplyRecord(r.Content, r.End)
+		if r.Mark != nil {
+			n.links.replies.Replay(r.Mark, nil, protocol.Position{Epoch: n.Stream.EpochAt(b, r.End), Offset: r.End})
+		}
 		from = r.Before
 	}
 	return f.applyCommands(b, from, len(b.Commands))

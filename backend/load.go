@@ -152,7 +152,7 @@ func (n *Node) resumeHistory(info rdb.Info) {
 	n.Stream.Reset(repl.NewHistory(info.StreamID, info.DataEpoch, info.StreamOffset), info.StreamOffset, info.StreamDB)
 	n.Stream.RestoreCommitInfo(info.CommitInfo, false)
 	n.Stream.Stamps().Restore(info.Backup)
-	n.links.replies.Restore(info.ReplyCache)
+	n.links.replies.Load(info.ReplyCache, info.RepliesExact)
 	n.continueHistory()
 	n.gate.hideLoadedData()
 }

@@ -261,7 +261,7 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.Stream.Reset(repl.NewHistory(r.ID, r.position(about).Epoch, r.Offset), r.Offset, about.StreamDB)
 	n.Stream.RestoreCommitInfo(about.CommitInfo, true)
 	n.Stream.Stamps().Restore(about.Backup)
-	n.links.replies.Restore(about.ReplyCache)
+	n.links.replies.Load(about.ReplyCache, about.RepliesExact)
 	n.links.replies.ExpectMarks()
 	n.Stream.Follow()
 	n.setup.Adopt(about.Setup)

@@ -90,9 +90,9 @@ func (n *Node) snapshotHeader(at repl.Cut) rdb.Info {
 	return rdb.Info{
 		RedisVersion: RedisVersion, Created: n.Now / 1000, UsedMemory: n.Store.UsedMemory(), Keys: rdb.CountKeys(n.Store),
 		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo, Backup: at.Backup,
-		ReplyCache: n.links.replies.String(),
-		Functions:  n.scripts.Codes(),
-		ScanOrder:  n.Store.ScanOrder().Secret(),
-		Setup:      n.setup.ForSnapshot(),
+		ReplyCache: n.links.replies.String(), RepliesExact: n.links.replies.Exact(),
+		Functions: n.scripts.Codes(),
+		ScanOrder: n.Store.ScanOrder().Secret(),
+		Setup:     n.setup.ForSnapshot(),
 	}
 }

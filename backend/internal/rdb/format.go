@@ -99,6 +99,7 @@ type Info struct {
 	CommitInfo   string   // encoded repl.CommitInfo: how much of the stream the replicas have confirmed
 	Backup       string   // encoded repl.Stamps: what the next master needs to continue the backup
 	ReplyCache   string   // encoded replies to recent writes, which proxies may not have received yet (package replycache)
+	RepliesExact bool     // ReplyCache files each reply under its own request; false in snapshots up to 0.3.0
 	Setup        string   // "<group ID>:<the group's shared scripts, users and settings>" (package groupsetup); "" if unknown
 	Empty        []string // keys that were skipped: collections without elements
 	Damaged      []string // keys with corrupt values, which are preserved as raw bytes that commands cannot read

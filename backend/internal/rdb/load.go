@@ -237,6 +237,8 @@ func (l *loader) aux() error {
 		l.info.Backup = string(value)
 	case "holdfast-kept":
 		l.info.ReplyCache = string(value)
+	case "holdfast-kept-exact":
+		l.info.RepliesExact = string(value) == "1"
 	case "holdfast-scan-order":
 		err = l.scanOrder(string(value))
 	case "holdfast-setup":

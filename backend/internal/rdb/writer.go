@@ -91,6 +91,9 @@ func (w *Writer) Header(info Info) {
 		if info.ReplyCache != "" {
 			w.aux("holdfast-kept", info.ReplyCache)
 		}
+		if info.RepliesExact {
+			w.aux("holdfast-kept-exact", "1")
+		}
 		if info.Setup != "" {
 			w.aux("holdfast-setup", info.Setup)
 		}

@@ -40,6 +40,7 @@ type SetupRecord struct {
 	Before  int    // number of commands in the batch that precede the record
 	End     uint64 // stream offset just after the record
 	Content []byte // the group's ID, a colon and the encoded changes
+	Mark    []byte // as Command.Mark, for the last record of a unit without commands; only 0.3.0 marks such units
 }
 
 // EndsUnit reports whether command i stands alone or is the last command of its transaction.

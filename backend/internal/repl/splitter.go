@@ -249,6 +249,9 @@ func (s *splitter) endUnit() {
 	for _, content := range s.unitSetups {
 		s.setups = append(s.setups, SetupRecord{Before: len(s.cmds), End: s.base + uint64(s.parsed), Content: content})
 	}
+	if len(s.unitSetups) > 0 && s.ready == len(s.cmds) && s.mark.to > 0 {
+		s.setups[len(s.setups)-1].Mark = bytes.Clone(s.buf[s.mark.from:s.mark.to])
+	}
 	s.unitSetups = nil
 	if s.writing || s.db != s.wholeDB {
 		s.writing, s.writeEnd = false, s.base+uint64(s.parsed)

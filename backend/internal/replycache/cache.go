@@ -26,7 +26,7 @@ import (
 //  2. If a unit has no mark and the previous unit came from request n of a link, the unit belongs to
 //     request n+1 of that link. The master omits the mark only when the unit is a single command for
 //     which every node computes the same reply. A pipeline of writes on one link therefore needs no
-//     further marks.
+//     further marks. A unit with neither a command nor a mark does not count.
 //  3. The cache keeps the newest replies of each link, at most MaxReplies.
 //  4. When there are too many links, every node evicts the links whose last write is oldest. The cache
 //     remembers the stream position of the newest evicted write. A link that is not in the cache has
@@ -34,6 +34,8 @@ import (
 //     none of its writes were executed.
 //  5. The cache is saved and loaded together with the data. After loading data that has no cache, the
 //     node knows nothing about the requests executed before (Cache.blind).
+//  6. A master marks its next unit whenever a replica may disagree about the previous one (Forget, ExpectMarks).
+//  7. A reply that may belong to another request is not kept, and counts as missing (Load).
 //
 // Callers of all methods must hold the engine lock.
 type Cache struct {
@@ -60,6 +62,7 @@ type lastUnit struct {
 	seq     uint64
 	unknown bool // true if it is unknown which request made the last write; the next write must then name its request in the stream
 	omitted bool // the last unit with a mark may have been omitted, so a unit without one may belong to any link (see Omit)
+	suspect bool // a unit without a mark belongs either to link or to none (see Load)
 }
 
 // Request identifies a request and carries its reply.
@@ -104,7 +107,7 @@ func (c *Cache) Mark(r *Request, computable bool) []byte {
 		return c.payload
 	}
 	repeatable := computable && sameEverywhere(r.Reply)
-	if repeatable && c.last.link == r.Link && c.last.seq+1 == r.Seq {
+	if repeatable && c.last.link == r.Link && c.last.seq+1 == r.Seq && !c.last.unknown {
 		return nil
 	}
 	b := append(repl.AppendMarkPayload(c.payload[:0]), r.Link...)
@@ -132,7 +135,7 @@ func (c *Cache) Add(r *Request, end protocol.Position) {
 	if c.last.link != r.Link { // skip a redundant assignment, which would cost a GC write barrier per pipelined request
 		c.last.link = r.Link
 	}
-	c.last.seq, c.last.unknown, c.last.omitted = r.Seq, false, false
+	c.last.seq, c.last.unknown, c.last.omitted, c.last.suspect = r.Seq, false, false, false
 	if r.Link != "" {
 		c.put(r, end)
 	}
@@ -146,13 +149,17 @@ func (c *Cache) Replay(mark, reply []byte, end protocol.Position) {
 	switch {
 	case mark != nil:
 		if !r.parse(repl.MarkContent(mark), c.last.link) { // unknown format, written by a later release
-			c.last = lastUnit{unknown: true}
+			c.Omit(end)
+			c.miss(end)
 			return
 		}
 	case c.last.omitted:
 		c.miss(end)
 		return
 	case c.last.link == "":
+		return
+	case c.last.suspect:
+		c.skipSuspect(end)
 		return
 	default:
 		r.Link, r.Seq = c.last.link, c.last.seq+1
@@ -218,7 +225,7 @@ func (c *Cache) newest(r *Request) *link {
 // put adds r's reply, and drops the link's oldest replies while they exceed MaxReplies or
 // maxLinkBytes.
 func (l *link) put(r *Request, end protocol.Position) {
-	l.end = end
+	l.end, l.missing = end, min(l.missing, r.Seq-1) // Load may have counted requests that had not arrived
 	if len(r.Reply) > maxReply {
 		r.Reply = nil
 	}
@@ -282,14 +289,16 @@ func (c *Cache) After(id string, seq uint64, since protocol.Position) (replies [
 }
 
 // Forget empties the cache and records that earlier requests are unknown. It is used when a loaded
-// snapshot contains no reply cache.
-func (c *Cache) Forget() { *c = Cache{blind: true} }
+// snapshot contains no reply cache. The node's replicas still know the link of the last unit.
+func (c *Cache) Forget() {
+	*c = Cache{blind: true, last: lastUnit{unknown: c.last.unknown || c.last.link != ""}}
+}
 
-// ExpectMarks is called after a snapshot from the master was loaded. If the snapshot had no reply
-// cache, ExpectMarks records that the sender of the last write is unknown. This matters because the
-// replication stream may omit a write's sender when it is the same as for the previous write.
+// ExpectMarks makes this node mark the next unit that it writes, unless no link has ever written. It is called after
+// a full resync and at a promotion. The other nodes may then attribute the last unit to another link than this one
+// does: it may have loaded no cache, or they may run 0.3.0 and have missed a mark.
 func (c *Cache) ExpectMarks() {
-	if c.blind {
+	if c.blind || c.incomplete || len(c.links) > 0 {
 		c.last.unknown = true
 	}
 }

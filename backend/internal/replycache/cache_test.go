@@ -76,7 +76,7 @@ func TestOutcomesOfRequests(t *testing.T) {
 	c.is(t, "b", 2, 0, "", notExecuted)
 
 	var same, blind Cache
-	same.Restore(c.String())
+	same.restore(c.String())
 	if same.String() != c.String() || same.bytes != c.bytes {
 		t.Error("a restored cache differs")
 	}
@@ -92,7 +92,7 @@ func TestOutcomesOfRequests(t *testing.T) {
 		t.Error("a restored cache continues otherwise")
 	}
 	for _, text := range []string{"", "nonsense", c.String()[:100]} {
-		blind.Restore(text)
+		blind.restore(text)
 		blind.is(t, "c", 1, 1000, "", notKnown)
 	}
 	keep(&blind, "z", 1, 60, "z")
@@ -153,7 +153,7 @@ func TestNewestRepliesOfALink(t *testing.T) {
 	c.is(t, "a", 8999, 31, "", notKnown)
 	c.is(t, "a", 9000, 31, "back", executed)
 	var same Cache
-	same.Restore(c.String())
+	same.restore(c.String())
 	same.is(t, "a", 9000, 31, "back", executed)
 	same.is(t, "a", 8999, 31, "", notKnown)
 	if same.String() != c.String() || same.bytes != c.bytes {
@@ -179,7 +179,7 @@ func TestMarksAttributeUnits(t *testing.T) {
 			t.Errorf("%s %d: %q is %q there", link, seq, here.String(), there.String())
 		}
 		var loaded Cache
-		loaded.Restore(there.String())
+		loaded.restore(there.String())
 		there = loaded
 	}
 	unit("", 0, true, "+OK\r\n", "")

@@ -11,7 +11,7 @@ func TestSnapshotAfterOmission(t *testing.T) {
 			c.Forget()
 		}
 		c.Omit(at(20))
-		loaded.Restore(c.String())
+		loaded.restore(c.String())
 		wantKnown := func(since uint64, want bool) {
 			t.Helper()
 			if _, _, known := loaded.After("a", 1, at(since)); known != want {

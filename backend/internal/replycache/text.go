@@ -38,9 +38,9 @@ func (c *Cache) String() string {
 	return string(b)
 }
 
-// Restore replaces the cache with the one serialized in text, a result of Cache.String. Invalid text
+// restore replaces the cache with the one serialized in text, a result of Cache.String. Invalid text
 // empties the cache, as Forget does.
-func (c *Cache) Restore(text string) {
+func (c *Cache) restore(text string) {
 	c.Forget()
 	in := []byte(text)
 	var r resp.Requests

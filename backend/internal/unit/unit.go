@@ -25,7 +25,7 @@ type Writer struct {
 	atEnd   func() // see AfterEnd; usually nil
 
 	// The remaining fields describe the unit that is being collected.
-	count  int                // number of commands
+	count  int                // number of commands, without records
 	asCame bool               // the last command is a client's request as the client sent it
 	echo   []byte             // the reply that a replica will compute for that command; empty if unknown
 	author replycache.Request // the client request that caused the collected commands
@@ -87,8 +87,7 @@ func (u *Writer) AddRequest(db int, args [][]byte, borrow bool) {
 // AddSetup adds an hf:setup record to the open unit. When the unit is complete, its end is stored in end.
 func (u *Writer) AddSetup(content string, end *uint64) {
 	if u.Leads {
-		u.count++
-		u.asCame, u.echo, u.setupEnd = false, u.echo[:0], end
+		u.setupEnd = end
 		u.stream.AddSetup(content)
 	}
 }
@@ -180,9 +179,12 @@ func (u *Writer) AfterEnd(f func()) {
 // close appends the collected commands to the replication stream. If needed, it also appends a record
 // that identifies the proxy request that caused them, so that a new master can still answer that
 // request after a failover. The reply is added to the reply cache even if the stream stores nothing.
+//
+// A unit with only records leaves the cache alone and gets no mark, which a replica of 0.3.0 would ignore.
 func (u *Writer) close() {
 	if u.count == 0 {
 		u.stream.End()
+		u.noteSetupEnd()
 		return
 	}
 	overtaken := u.keeper.Overtake(u.author.Seq)
@@ -194,13 +196,17 @@ func (u *Writer) close() {
 		u.stream.Mark(mark)
 	}
 	u.stream.End()
-	if u.setupEnd != nil {
-		*u.setupEnd = u.stream.Offset()
-		u.setupEnd = nil
-	}
+	u.noteSetupEnd()
 	u.replies.Add(&u.author, u.stream.Position())
 	if len(overtaken) > 0 {
 		u.replies.AddOvertaken(overtaken)
+	}
+}
+
+func (u *Writer) noteSetupEnd() {
+	if u.setupEnd != nil {
+		*u.setupEnd = u.stream.Offset()
+		u.setupEnd = nil
 	}
 }
 
