@@ -100,6 +100,8 @@ type logSink struct {
 	placed bool // a replication position has been read from the files
 
 	counted uint64 // the offset as earlier releases count it, which ignore omitted messages
+
+	header repl.Cut // the stream at the last Place, while only SELECT has followed it
 }
 
 // drift returns by how many bytes earlier releases fall short of the offset that has been replayed.
@@ -164,6 +166,9 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	n.tick()
 	if u.Stamp != 0 {
 		n.aof.MarkStamped()
+	}
+	if len(u.Commands) > 0 || u.Omitted > 0 {
+		s.header = repl.Cut{}
 	}
 	var records [][]byte
 	var mark []byte
@@ -256,9 +261,14 @@ func (s *logSink) Place(p aof.Place) error {
 		n.Stream.Continue(p.ID)
 	default:
 		n.Stream.Reset(repl.NewHistory(p.ID, p.Epoch, p.Offset), p.Offset, n.Stream.ResumePoint().DB)
-		n.links.replies.Forget()
+		if p.ID == s.header.ID && p.Offset == s.header.Offset { // only takes back the SELECT with which a replica begins a file
+			n.Stream.RestoreCommitInfo(s.header.CommitInfo, false)
+			n.Stream.Stamps().Restore(s.header.Backup)
+		} else {
+			n.links.replies.Forget()
+		}
 	}
-	s.placed = true
+	s.placed, s.header = true, n.Stream.Here()
 	return nil
 }
 
