@@ -2,6 +2,7 @@ package backend
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"holdfast/backend/protocol"
 )
@@ -14,11 +15,17 @@ import (
 type addressFence struct {
 	mu    sync.Mutex // a probe must not wait for the engine lock
 	known protocol.Fence
+	told  atomic.Bool // the last probe had a grant; that of a leader of 0.3.0 has none
 
 	enforced protocol.Fence // no open link violates it; guarded by the engine lock
 }
 
-// learn records a grant, and reports whether enforce has to follow.
+// noteProbe records the leader's grant, and reports whether enforce has to follow.
+func (f *addressFence) noteProbe(g protocol.Grant) bool {
+	f.told.Store(g.Generation > 0)
+	return f.learn(g)
+}
+
 func (f *addressFence) learn(g protocol.Grant) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -43,11 +50,21 @@ func (f *addressFence) enforce(links map[string]*session) {
 	}
 }
 
-// admit reports whether a link with the grant g may open, after it has closed those of earlier grants. promised is the
-// node's epoch: no leader could correct a grant of a later one. The engine lock is held.
-func (f *addressFence) admit(g protocol.Grant, promised uint64, links map[string]*session) bool {
-	g.Epoch = min(g.Epoch, promised)
+// admit returns the error for a link with the grant g, or "" once the links of earlier grants are closed. promised is the
+// node's epoch. A proxy with limited rights must not end the links of others, so it waits until the leader names its
+// grant. The engine lock is held.
+func (f *addressFence) admit(g protocol.Grant, promised uint64, limited bool, links map[string]*session) string {
+	switch isNews := g.After(f.current().Latest()); {
+	case g.Epoch > promised:
+		return "TRYAGAIN the grant is from a later epoch than this node"
+	case isNews && limited && f.told.Load():
+		return "TRYAGAIN the sentinels have not named this grant yet"
+	case isNews && limited:
+		return ""
+	}
 	f.learn(g)
-	f.enforce(links)
-	return f.enforced.Admits(g)
+	if f.enforce(links); !f.enforced.Admits(g) {
+		return protocol.FencedText
+	}
+	return ""
 }

@@ -17,7 +17,7 @@ import (
 // acknowledgements count. probe waits for the engine lock only when a promoted master can start serving.
 func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	st := n.SharedRole.Load()
-	if n.links.address.learn(r.Grant) {
+	if n.links.address.noteProbe(r.Grant) {
 		n.Tasks.Go(func() {
 			n.Mu.LockDuringScript()
 			defer n.Mu.Unlock()

@@ -73,9 +73,11 @@ func nativeLink(s *session, x *commands.Ctx) {
 		x.Err(notOwnLink)
 		return
 	}
-	if grant != (protocol.Grant{}) && (s.proxy.token != "" || !n.links.address.admit(grant, n.Role.Epoch, n.links.conns)) { // only machines hold the address
-		x.Err(protocol.FencedText)
-		return
+	if grant != (protocol.Grant{}) {
+		if text := n.links.address.admit(grant, n.Role.Epoch, s.proxy.limited, n.links.conns); text != "" {
+			x.Err(text)
+			return
+		}
 	}
 	if !shared && !s.slot.BecomeClient(n.Config().MaxClients) {
 		n.Counters.Rejected++

@@ -87,6 +87,7 @@ func (s *Server) acceptTLS(conn net.Conn, cfg *tls.Config) {
 		return
 	}
 	KeepAlive(conn, s.keepAliveIdle())
+	began := time.Now()
 	s.handshaking <- struct{}{}
 	most := handshakeTimeout
 	if len(s.handshaking) > maxHandshakes/2 {
@@ -105,10 +106,20 @@ func (s *Server) acceptTLS(conn net.Conn, cfg *tls.Config) {
 			return
 		}
 		s.assign(conn, func(c *Conn) {
-			c.tls = secret
+			if c.tls = secret; secret != nil {
+				secret.began = began
+			}
 			if s.greet(c); secret != nil {
 				c.arrived(nil) // deliver data that arrived together with the end of the handshake
 			}
 		})
 	})
+}
+
+// HandshakeBegan returns when a TLS connection was accepted, and the zero time for any other.
+func (c *Conn) HandshakeBegan() time.Time {
+	if c.tls == nil {
+		return time.Time{}
+	}
+	return c.tls.began
 }

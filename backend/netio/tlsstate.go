@@ -16,7 +16,8 @@ import (
 // Write leaves ciphertext in wire.out. Its tls.Conn runs on top of a tlsWire.
 type tlsState struct {
 	*tls.Conn
-	wire *tlsWire
+	wire  *tlsWire
+	began time.Time // see Conn.HandshakeBegan
 }
 
 // tlsWire is the transport under a tls.Conn. During the handshake and after Detach it is the real connection
@@ -70,7 +71,7 @@ func (w *tlsWire) SetWriteDeadline(t time.Time) error {
 // returned state no longer uses conn, so that an event loop can take over the socket.
 func tlsHandshake(ctx context.Context, conn net.Conn, side func(net.Conn) *tls.Conn) (*tlsState, error) {
 	w := &tlsWire{Conn: conn}
-	s := &tlsState{side(w), w}
+	s := &tlsState{Conn: side(w), wire: w}
 	if err := s.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func parseGrant(text string) Grant {
 // model can run it against the rules of the sentinels and the proxies.
 //
 //  1. A node admits only the latest grant that it knows.
-//  2. It learns grants from the leader and from the proxies alike, so a new holder never waits for the leader.
+//  2. It learns grants from the leader and from the proxies alike, so a new holder need not wait for the leader.
 //  3. A later epoch with an earlier generation shows that the sentinels have lost entries. All grants that were read
 //     before then end, because the sentinels may give a former holder the same generation again.
 type Fence struct {

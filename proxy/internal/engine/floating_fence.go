@@ -1,9 +1,13 @@
 package engine
 
 import (
+	"cmp"
+	"time"
+
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/proxy/internal/floating"
+	"holdfast/proxy/internal/reload"
 )
 
 // A request that came in at the floating address takes effect before the next holder answers its first request, or
@@ -22,7 +26,21 @@ func (eng *Engine) grantFor(conn *netio.Conn) protocol.Grant {
 	if !eng.floating.Has(conn) {
 		return protocol.Grant{}
 	}
-	return eng.grants.Current()
+	return eng.grants.At(cmp.Or(conn.HandshakeBegan(), time.Now()))
+}
+
+// inheritGrant completes the state of a client from the previous process. One of 0.3.0 has given it no grant.
+func (eng *Engine) inheritGrant(conn *netio.Conn, s *reload.Client) {
+	if s.Grant == (protocol.Grant{}) {
+		s.Grant = eng.grantFor(conn)
+	} else if s.Authenticated {
+		eng.grants.NoteAdmission(s.Grant)
+	}
+}
+
+// lacksGrant reports whether a link from the previous process breaks rule 2, and so has to be replaced.
+func (s *queueSet) lacksGrant(link *reload.Connection) bool {
+	return !link.Granted && s.key.grant.Args(link.Hello) != nil
 }
 
 // awaitsFence applies rule 3 to a new client. If the client has to wait, handled tells that its request has failed

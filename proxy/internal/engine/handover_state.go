@@ -9,7 +9,6 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
-	"holdfast/backend/protocol"
 	"holdfast/proxy/internal/catalog"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/link"
@@ -64,7 +63,7 @@ func sortedNames[V any](set map[string]V) (names [][]byte) {
 func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 	s := &reload.Connection{
 		Addr: qc.addr, Native: qc.native, Hello: qc.hello, ClientID: qc.clientID, Position: qc.position,
-		Answered: qc.nodeQueue.fifo.answered, Unread: shared.Unread,
+		Answered: qc.nodeQueue.fifo.answered, Unread: shared.Unread, Granted: true,
 	}
 	qc.link.Save(s)
 	return s
@@ -74,11 +73,6 @@ func (qc *queueConn) state(shared netio.Shared) *reload.Connection {
 // the client's dedicated connection to the master, if it has one.
 func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio.Session {
 	l := eng.loopOf(nc.Loop())
-	if grant := eng.grantFor(nc); s.Grant == (protocol.Grant{}) && grant != s.Grant { // from 0.3.0, whose links name no grant
-		if s.Grant = grant; s.NodeQueue != nil {
-			s.NodeQueue.SingleUse = true
-		}
-	}
 	c := l.adoptSession(nc, s, l.stripeOf(s.ID))
 	c.shared = c.shared.orNew(c).restore(s.SharedSubscriptions) // only earlier releases fill this field
 	if c.shared.needsItsConnection() {
@@ -103,6 +97,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.session = session{id: s.ID, Options: s.Options}
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
+	eng.inheritGrant(nc, s)
 	c.moveTo(c.loop.queueSetFor(eng.keyOf(s.Key, stripe)))
 	if !eng.reload.otherData {
 		c.queues.adoptGeneration(c, generation(s.UserGeneration))
@@ -169,8 +164,8 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 		nq.reconnect(s)
 		return
 	}
-	if l.engine.lacksTLS(own[0]) {
-		_ = own[0].(*net.TCPConn).CloseRead() // the node queue finds it broken, and sends a blocked request again
+	if l.engine.lacksTLS(own[0]) || nq.set.lacksGrant(s.Connection) {
+		_ = own[0].(interface{ CloseRead() error }).CloseRead() // the node queue finds it broken, and sends a blocked request again
 	}
 	c.suspend()
 	nq.arriving = true

@@ -2,6 +2,7 @@ package floating
 
 import (
 	"sync"
+	"time"
 
 	"holdfast/backend/protocol"
 )
@@ -9,7 +10,7 @@ import (
 var (
 	// undecided is the grant of a client that connects before a restarted or reloaded proxy has heard of its group.
 	undecided = protocol.Grant{Holder: "?"}
-	// ungranted is the grant of a client at a machine that has the address without being its holder. Masters refuse it.
+	// ungranted is the grant of a client at a machine that has the address without being its holder.
 	ungranted = protocol.Grant{Holder: "-"}
 )
 
@@ -18,15 +19,21 @@ var (
 type Grants struct {
 	mu       sync.Mutex
 	first    protocol.Grant // what undecided stands for
-	current  protocol.Grant // keeps its epoch, so that the clients of all epochs share their links
+	current  protocol.Grant // keeps its epoch once admitted, so that the clients of all epochs share their links
 	latest   protocol.Grant // current, as last read
 	admitted protocol.Grant // the last one that a master has admitted
+
+	changed time.Time // when current replaced another grant
+	ended   bool      // another machine has been named since
 }
 
-// Current returns the grant for a new client. It is zero in a proxy without a Keeper.
-func (gs *Grants) Current() protocol.Grant {
+// At returns the grant for a client that was accepted at the given time. It is zero in a proxy without a Keeper.
+func (gs *Grants) At(accepted time.Time) protocol.Grant {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
+	if accepted.Before(gs.changed) { // the address has left and returned during a TLS handshake
+		return ungranted
+	}
 	return gs.current
 }
 
@@ -53,30 +60,37 @@ func (gs *Grants) IsAdmitted(g protocol.Grant) bool {
 	g, _ = gs.Resolve(g)
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	return gs.admitted == g
+	return gs.admitted.Same(g)
 }
 
-// NoteRefusal records that the master has refused a grant. If the sentinels have issued the same generation again after
-// a loss of their log, the master admits the next clients by their later epoch.
+// NoteRefusal records that the master has refused a grant. The sentinels may have lost a move that this proxy has
+// missed too. The master then admits the next clients by their later epoch.
 func (gs *Grants) NoteRefusal() {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	gs.current = gs.latest
 }
 
+// await makes new clients wait for the first call of note.
+func (gs *Grants) await() { gs.first, gs.current, gs.latest = undecided, undecided, undecided }
+
 // note records the group's latest grant, which is this proxy's if own is set.
 func (gs *Grants) note(g protocol.Grant, own bool) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	if own {
+	switch {
+	case gs.first == undecided:
+		if !own {
+			g = ungranted
+		}
+		gs.first, gs.current, gs.latest = g, g, g
+	case !own:
+	case gs.ended || !g.Same(gs.current):
+		gs.current, gs.latest, gs.admitted, gs.changed = g, g, protocol.Grant{}, time.Now()
+	case !g.Same(gs.admitted): // if it comes from a log that was rolled back, it is valid only from the next epoch on
+		gs.current, gs.latest = g, g
+	default:
 		gs.latest = g
-	} else if gs.latest == undecided {
-		gs.latest = ungranted
 	}
-	if !gs.latest.Same(gs.current) {
-		gs.current = gs.latest
-	}
-	if gs.first == undecided {
-		gs.first = gs.current
-	}
+	gs.ended = !own
 }

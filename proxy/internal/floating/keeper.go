@@ -85,7 +85,7 @@ type Keeper struct {
 func NewKeeper(o Options) *Keeper {
 	addr := o.Clients.address
 	o.Log = o.Log.With("floating-address", addr.String())
-	*o.Grants = Grants{first: undecided, current: undecided, latest: undecided}
+	o.Grants.await()
 	return &Keeper{
 		Options: o, address: addr, due: make(chan struct{}, 1), heartbeats: map[string]chan struct{}{},
 		tenure: topology.Tenure{Machine: o.Machine, Address: addr, Patience: max(o.HoldTimeout, minPatience)},

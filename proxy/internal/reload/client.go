@@ -124,6 +124,7 @@ type Connection struct {
 	Window      int
 	UnchangedAt protocol.Position
 	Unread      []byte
+	Granted     bool `json:",omitempty"` // the link has named the grant of its clients, if they have one; false from 0.3.0
 }
 
 // Blocked describes a blocking command that is in flight.
