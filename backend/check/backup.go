@@ -27,6 +27,8 @@ type (
 	Range = archive.Range
 	// Target says which state of a Timeline to restore.
 	Target = archive.Target
+	// Selection limits a Target to the flushes of some keys.
+	Selection = archive.Selection
 	// Point is the fixed position that a Target stands for.
 	Point = archive.Point
 	// Identities are the private keys of an encrypted backup.

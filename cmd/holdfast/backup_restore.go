@@ -40,7 +40,7 @@ all of it, one database, or the keys of a pattern. Other keys are left alone.
 --to names the moment:
 
   latest                        the last write that was stored
-  last-flush                    just before the last FLUSHALL or FLUSHDB
+  last-flush                    just before the last FLUSHALL or FLUSHDB of the selected keys
   "2026-03-14 09:26:53 +01:00"  before the first write of that second; the zone is required
   "10m ago", 1773476813         the same, as a length of time or in Unix seconds
   7-3f9c…@81034                 a position that list or restore has printed
@@ -121,7 +121,7 @@ func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target c
 	if err := r.source.Open(ctx); err != nil {
 		return nil, err
 	}
-	m, err := r.source.Find(ctx, backups.Server{Info: info, Ask: ask, Replace: o.Replace, Force: r.force}, target, now)
+	m, err := r.source.Find(ctx, backups.Server{Info: info, Ask: ask, Scope: o.Scope, Replace: o.Replace, Force: r.force}, target, now)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,21 @@ func TestRestoreRefusesWhatItWouldIgnore(t *testing.T) {
 	}
 }
 
+func TestRestoreRefusesARepeatedSelection(t *testing.T) {
+	server := startFake(t, "127.0.0.1:0", nil)
+	for _, command := range []string{"cli --restore backup.rdb", "backup restore backup.rdb"} {
+		for args, refused := range map[string]bool{
+			"--pattern a --pattern b": true, "--pattern=a --replace --pattern=b --pattern=a": true, "-n 1 --db 2 --keep-existing": true,
+			"--pattern a --pattern a": false,
+		} {
+			o := server.observe(t, command+" -h "+server.addr+" "+args)
+			if got := o.status == 1 && o.requests == "" && strings.Contains(o.errs, "one restore for each"); got != refused {
+				t.Errorf("%s %s: %+v", command, args, o)
+			}
+		}
+	}
+}
+
 func TestDatabaseIsAScopeOnlyIfItIsNamed(t *testing.T) {
 	for args, want := range map[string]bool{"": false, "-u redis://h/": false, "-n 0": true, "--db 2": true, "-u redis://h/0": true} {
 		f, _ := parseCLI(t, strings.Fields(args)...)

@@ -82,32 +82,40 @@ var idleRules = map[string][]idleRule{
 	"retire": {{flags: "dir", with: "force"}},
 }
 
-// warnOfIdleFlags reports what a command will ignore. args is the whole command line.
-func warnOfIdleFlags(cmd *cobra.Command, args []string) {
+// checkIdleFlags warns of what a command will ignore. It returns an error if that is a part of a restore's
+// selection, because the restore would report success without those keys. args is the whole command line.
+func checkIdleFlags(cmd *cobra.Command, args []string) error {
 	if cmd.DisableFlagParsing { // its flags are directives, which are checked where they are read
-		return
+		return nil
 	}
 	_, args, _ = cmd.Root().Find(args)
-	for _, text := range append(repeatedFlags(cmd.Flags(), args), idleFlags(cmd)...) {
+	for _, name := range repeatedFlags(cmd.Flags(), args) {
+		if (name == "pattern" || name == "db") && (cmd.Name() == "restore" || cliMode(cmd.Flags()) == "restore") {
+			return unchanged(fmt.Errorf("--%s is given more than once: run one restore for each value", name))
+		}
+		warn("--" + name + " is given more than once, and only its last value counts")
+	}
+	for _, text := range idleFlags(cmd) {
 		warn(text)
 	}
+	return nil
 }
 
 func warn(text string) { fmt.Fprintln(journal.At(os.Stderr, slog.LevelWarn), "Warning:", text) }
 
-// repeatedFlags describes the flags that take one value and were given several.
-func repeatedFlags(flags *pflag.FlagSet, args []string) (texts []string) {
+// repeatedFlags names the flags that take one value and were given several.
+func repeatedFlags(flags *pflag.FlagSet, args []string) (names []string) {
 	seen := map[string]string{}
 	_ = flags.ParseAll(args, func(f *pflag.Flag, value string) error { // it sets nothing, and has succeeded before
 		_, isList := f.Value.(pflag.SliceValue)
 		name := cmp.Or(map[string]string{"pass": "password"}[f.Name], f.Name)
 		if earlier, again := seen[name]; again && earlier != value && !isList {
-			texts = append(texts, "--"+name+" is given more than once, and only its last value counts")
+			names = append(names, name)
 		}
 		seen[name] = value
 		return nil
 	})
-	return slices.Compact(texts)
+	return slices.Compact(names)
 }
 
 // idleFlags describes the flags that have no effect. It unsets those that name a server, so that a bad value cannot

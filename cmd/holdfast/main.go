@@ -48,7 +48,7 @@ func execute(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetErr(journal.At(os.Stderr, slog.LevelWarn))
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { warnOfIdleFlags(cmd, args) }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return checkIdleFlags(cmd, args) }
 	err := root.ExecuteContext(ctx)
 	var status exitStatus
 	switch {

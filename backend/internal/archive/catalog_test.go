@@ -417,6 +417,22 @@ func TestLastFlush(t *testing.T) {
 	}
 }
 
+// The flush of a database is found behind hours of other flushes, whose segments do not name their database.
+func TestLastFlushOfADatabase(t *testing.T) {
+	m := newSimulation(t).newMaster(1)
+	m.write(2)
+	m.unit(2, "SET a b")
+	before := m.data()
+	m.unit(2, "FLUSHDB")
+	for range 10 {
+		m.now += 3600
+		m.unit(1, "FLUSHDB")
+		m.upload()
+	}
+	m.expect(m.load(), Target{LastFlush: true, Of: &Selection{OneDB: true, DB: 2}}, before)
+	m.expectError(m.load(), Target{LastFlush: true, Of: &Selection{OneDB: true, DB: 3}}, "no FLUSHALL")
+}
+
 func TestReadAvoidsADamagedSnapshot(t *testing.T) {
 	m := newSimulation(t).newMaster(1)
 	m.write(3)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"holdfast/backend/internal/aof"
@@ -13,11 +14,14 @@ import (
 // shortly is the number of seconds before the last flush in which another one is worth a warning.
 const shortly = 10 * 60
 
-// flush is a unit with a FLUSHALL or a FLUSHDB.
+// lastKept is how many flushes at the end of a long series are remembered.
+const lastKept = 4
+
+// flush is a FLUSHALL, a FLUSHDB, or one side of a SWAPDB, which also takes all keys out of a database.
 type flush struct {
 	write
-	all bool
-	db  int
+	all, swap bool
+	db        int
 }
 
 // RestoreFlush is the spelling of FLUSHALL that a restore uses if its user cannot delete keys one by one. The
@@ -28,6 +32,8 @@ func (f flush) command() string {
 	switch {
 	case f.all:
 		return "FLUSHALL"
+	case f.swap:
+		return fmt.Sprintf("SWAPDB of database %d", f.db)
 	case f.db == aof.Unselected:
 		return "FLUSHDB"
 	}
@@ -41,39 +47,59 @@ func (f flush) String() string {
 	return f.command() + " at " + formatSecond(f.second)
 }
 
-// flushList ends with the last flush, after some that came shortly before it.
+// flushList is in the order of the stream.
 type flushList []flush
 
-// add is a writeVisitor that adds the last flush in u, if it has one.
+// add is a writeVisitor that adds the flushes in u.
 func (l *flushList) add(u *aof.Unit, w write) {
-	for _, c := range slices.Backward(u.Commands) {
-		name := string(c.Args[0])
-		if all := strings.EqualFold(name, "flushall") && name != RestoreFlush; all || strings.EqualFold(name, "flushdb") {
-			*l = append(*l, flush{w, all, c.DB}).recent()
-			return
+	for _, c := range u.Commands {
+		switch name := string(c.Args[0]); {
+		case strings.EqualFold(name, "flushall") && name != RestoreFlush:
+			l.push(flush{write: w, all: true})
+		case strings.EqualFold(name, "flushdb"):
+			l.push(flush{write: w, db: c.DB})
+		case strings.EqualFold(name, "swapdb") && len(c.Args) == 3 && !slices.Equal(c.Args[1], c.Args[2]):
+			for _, arg := range c.Args[1:] {
+				db, _ := strconv.Atoi(string(arg)) // the master has accepted it
+				l.push(flush{write: w, swap: true, db: db})
+			}
 		}
 	}
 }
 
+// push appends flushes. Each drops only old ones of its own kind and database, so that a cache that is cleared
+// often cannot displace the flush of another database.
+func (l *flushList) push(flushes ...flush) {
+	for _, f := range flushes {
+		alike := func(e flush) bool { return e.all == f.all && e.swap == f.swap && e.db == f.db }
+		*l = append(l.where(func(e flush) bool { return e != f }), f) // a unit may repeat a command
+		kept := l.where(alike).recent()
+		*l = l.where(func(e flush) bool { return !alike(e) || slices.Contains(kept, e) })
+	}
+}
+
+func (l flushList) where(keep func(flush) bool) flushList {
+	return slices.DeleteFunc(slices.Clone(l), func(f flush) bool { return !keep(f) })
+}
+
 // recent drops the old flushes. Of a long series it keeps the last ones and the first, before which nothing was lost.
 func (l flushList) recent() flushList {
-	const most = 5
 	l = slices.DeleteFunc(slices.Clone(l), func(f flush) bool { return f.second < lastOf(l).second-shortly })
-	if len(l) > most {
-		return slices.Delete(l, 1, 1+len(l)-most)
+	if len(l) > lastKept {
+		return slices.Delete(l, 1, len(l)-lastKept)
 	}
 	return l
 }
 
 // searchFlushes searches the surviving history from its end, and then the unrelated ones before it.
-func (r resolver) searchFlushes() (flushSearch, error) {
+func (r resolver) searchFlushes(of *Selection) (flushSearch, error) {
 	var later []*chain // those that have no flush
 	for _, b := range r.all {
 		if b.undone() {
 			continue
 		}
 		for _, c := range slices.Backward(b.chains) {
-			found, err := r.lastFlushes(c)
+			found, err := r.lastFlushes(c, of)
 			if errors.Is(err, objectstore.ErrUnreadable) { // which come in thousands, too many to exclude one by one
 				return flushSearch{}, r.refuse("the last flush cannot be found: %v", err)
 			} else if err != nil {
@@ -120,8 +146,8 @@ func (v *view) hasHole(b *branch, offset uint64) bool {
 	})
 }
 
-// lastFlushes returns the recent flushes of a chain.
-func (r resolver) lastFlushes(c *chain) (found flushList, err error) {
+// lastFlushes returns the recent flushes of a chain that may concern a selection.
+func (r resolver) lastFlushes(c *chain, of *Selection) (found flushList, err error) {
 	pieces := slices.Clone(c.pieces)
 	slices.Reverse(pieces)
 	for got := range fetch(r.ctx, r.store, pieces) {
@@ -140,8 +166,9 @@ func (r resolver) lastFlushes(c *chain) (found flushList, err error) {
 				found[i].db = at.db
 			}
 		}
-		found = append(earlier, found...).recent()
-		if len(found) > 0 && got.object.time < lastOf(found).second-shortly && !slices.ContainsFunc(found, flush.lacksDB) {
+		earlier.push(found...)
+		found = earlier.where(of.includes)
+		if len(found) > 0 && got.object.time < lastOf(found).second-shortly && !slices.ContainsFunc(found.recent(), flush.lacksDB) {
 			break
 		}
 	}

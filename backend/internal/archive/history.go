@@ -15,7 +15,7 @@ type index interface {
 	atPlace(want place) (Point, error)
 	atSecond(second int64) (Point, error)
 	atLatest() (Point, error)
-	searchFlushes() (flushSearch, error)
+	searchFlushes(*Selection) (flushSearch, error)
 	// refuse returns an error with the reason, the known damage, and what can be restored.
 	refuse(format string, args ...any) error
 }
@@ -30,7 +30,7 @@ func resolve(h index, t Target) (Point, error) {
 		}
 		return h.atPlace(want)
 	case t.LastFlush:
-		return beforeLastFlush(h)
+		return beforeLastFlush(h, t.Of)
 	case !t.Time.IsZero():
 		return h.atSecond(t.Time.Unix())
 	}
@@ -44,12 +44,12 @@ type flushSearch struct {
 	hidden bool  // a later part of the stream is missing or damaged
 }
 
-func beforeLastFlush(h index) (Point, error) {
-	s, err := h.searchFlushes()
+func beforeLastFlush(h index, of *Selection) (Point, error) {
+	s, err := h.searchFlushes(of)
 	if err != nil {
 		return Point{}, err
 	} else if len(s.found) == 0 {
-		return Point{}, h.refuse("the backup has no FLUSHALL or FLUSHDB; one that precedes the first snapshot, or lies in a gap, cannot be undone")
+		return Point{}, h.refuse("the backup has no FLUSHALL or FLUSHDB of the keys to restore; one that precedes the first snapshot, or lies in a gap, cannot be undone")
 	}
 	f, p := lastOf(s.found), s.before
 	switch {
@@ -59,9 +59,18 @@ func beforeLastFlush(h index) (Point, error) {
 		return Point{}, h.refuse("missing or damaged data may hide the last flush; the last one that can be read is %s, "+
 			"and the position %s is just before it", f, p.Position)
 	}
+	i, err := of.choose(h, s.found)
+	if err == nil && s.found[i] != f {
+		f = s.found[i]
+		p, err = resolve(h, Target{Position: f.before.position()})
+		p.Warnings = s.before.Warnings
+	}
+	if err != nil {
+		return Point{}, err
+	}
 	p.Flush, p.FlushTime = f.command(), unixOrZero(f.second)
-	for _, e := range slices.Backward(s.found[:len(s.found)-1]) {
-		if e.restorable {
+	for _, e := range slices.Backward(s.found[:i+1].recent()) {
+		if e.restorable && e.before != f.before {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("There was an earlier %s. The position %s is just before it.", e, e.before.position()))
 		}
 	}

@@ -84,7 +84,9 @@ func (t *nodeTimeline) Resolve(ctx context.Context, target Target) (best Point, 
 		}
 		if unfit := h.unfitFor(target); unfit != nil {
 			err = cmp.Or(err, unfit)
-		} else if p, failed := resolve(nodeResolver{h, ctx}, target); failed != nil {
+		} else if p, failed := resolve(nodeResolver{h, ctx}, target); errors.As(failed, new(selectionError)) {
+			return Point{}, failed
+		} else if failed != nil {
 			err = cmp.Or(err, failed)
 		} else if best.in == nil || p.at.compare(best.at) > 0 {
 			best = p

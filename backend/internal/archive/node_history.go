@@ -100,18 +100,19 @@ func (h *nodeHistory) refuse(format string, args ...any) error {
 	reason := fmt.Sprintf(format, args...)
 	if h.damage != nil {
 		reason += fmt.Sprintf("; %v; the last position is %s (before the damage)", h.damage, h.last.position())
-	} else if len(h.flushes) > 0 {
-		reason += "; last-flush can be restored"
+	} else if slices.ContainsFunc(h.flushes, func(f flush) bool { return !f.swap }) {
+		reason += "; last-flush can be restored for all keys"
 	}
 	return fmt.Errorf("%s; from %s, %s. Each rewrite has removed what came before it: another node's files or the backup-url may reach further back",
 		reason, h.files.name, describeRanges(h.ranges()))
 }
 
-func (h *nodeHistory) searchFlushes() (flushSearch, error) {
-	if len(h.flushes) == 0 {
+func (h *nodeHistory) searchFlushes(of *Selection) (flushSearch, error) {
+	found := h.flushes.where(of.includes)
+	if len(found) == 0 {
 		return flushSearch{}, nil
 	}
-	return flushSearch{h.flushes, h.point(lastOf(h.flushes).before), h.damage != nil}, nil
+	return flushSearch{found, h.point(lastOf(found).before), h.damage != nil}, nil
 }
 
 func (h *nodeHistory) atLatest() (Point, error) {

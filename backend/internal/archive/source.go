@@ -57,9 +57,10 @@ type Range struct {
 
 // Target says what to restore. The zero value is the latest state.
 type Target struct {
-	Time      time.Time // the state at the beginning of this second
-	LastFlush bool      // the state just before the last FLUSHALL or FLUSHDB
-	Position  string    // a Point.Position or Range.End
+	Time      time.Time  // the state at the beginning of this second
+	LastFlush bool       // the state just before the last FLUSHALL or FLUSHDB
+	Position  string     // a Point.Position or Range.End
+	Of        *Selection // for LastFlush: only flushes of these keys count
 }
 
 // Point is a fixed position in a history, at the end of a unit.

@@ -21,12 +21,41 @@ type Moment struct {
 }
 
 // find returns the moment of t that a target stands for.
-func (s *Source) find(ctx context.Context, t check.History, target check.Target, now time.Time) (*Moment, error) {
+func (s *Source) find(ctx context.Context, t check.History, target check.Target, scope restore.Scope, now time.Time) (*Moment, error) {
 	if ranges := t.Ranges(); isFuture(target.Time, now, ranges) {
 		return nil, fmt.Errorf("%s is in the future: it is %s now. The backup covers %s", stamp(target.Time), stamp(now), extent(ranges))
 	}
+	if target.LastFlush && !scope.Whole() {
+		target.Of = &check.Selection{OneDB: scope.OneDB, DB: scope.DB}
+		if scope.Pattern != "" {
+			target.Of.Holders = func(p check.Point) (map[int]bool, error) {
+				return (&Moment{p, target, t, s.Progress}).holders(ctx, scope)
+			}
+		}
+	}
 	p, err := t.Resolve(ctx, target)
 	return &Moment{p, target, t, s.Progress}, err
+}
+
+// holders returns the databases that have keys of a scope at this moment.
+func (m *Moment) holders(ctx context.Context, scope restore.Scope) (map[int]bool, error) {
+	file, err := restore.TempFile()
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if _, err := m.Snapshot(ctx, file); err != nil {
+		return nil, err
+	}
+	size, _ := file.Seek(0, io.SeekCurrent) // cannot fail for a regular file
+	found := map[int]bool{}
+	_, err = check.Keys(io.NewSectionReader(file, 0, size), "the backup", nil, func(k *check.Key) error {
+		if scope.Has(k.DB, k.Name) {
+			found[k.DB] = true
+		}
+		return ctx.Err()
+	})
+	return found, err
 }
 
 // FindKey prints the commands that changed a key.

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/check"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/restore"
 )
 
 // uploadPatience is how long a restore waits for the master's uploads. It exceeds the default backup-interval, and
@@ -21,6 +22,7 @@ const uploadPatience = 12 * time.Second
 type Server struct {
 	Info    resp.Info                                // from before the source was opened; nil if it did not answer
 	Ask     func(context.Context) (resp.Info, error) // returns the current INFO
+	Scope   restore.Scope                            // the keys that are restored
 	Replace bool                                     // the restore deletes keys
 	Force   bool                                     // a failed proof is only a warning
 }
@@ -36,7 +38,7 @@ func (s *Source) Find(ctx context.Context, server Server, target check.Target, n
 	case server.Info["loading"] == "1":
 		return nil, errors.New("the server is loading its data, and cannot be compared with the source: try again later")
 	case namesSnapshot || !s.isOwn(t, server.Info):
-		return s.find(ctx, t, target, now)
+		return s.find(ctx, t, target, server.Scope, now)
 	}
 	p := &proof{target, server.Info, neededOffset(server.Info, target, now)}
 	if p.check(t, "") != nil {
@@ -44,7 +46,7 @@ func (s *Source) Find(ctx context.Context, server Server, target check.Target, n
 			return nil, err
 		}
 	}
-	m, err := s.find(ctx, t, target, now)
+	m, err := s.find(ctx, t, target, server.Scope, now)
 	if err != nil {
 		if fault := p.check(t, ""); fault != nil {
 			err = fmt.Errorf("%w. The source %w", err, fault)

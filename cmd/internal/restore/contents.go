@@ -23,9 +23,8 @@ type source struct {
 func (s *source) read(ctx context.Context, stage string, visit func(*check.Key) error) (check.Extras, error) {
 	s.progress.begin(stage, Bytes, s.file.Size())
 	counted := io.NewSectionReader(watchedFile{ctx, s}, 0, s.file.Size())
-	pattern := []byte(s.scope.Pattern)
 	return check.Keys(counted, s.name, s.settings, func(k *check.Key) error {
-		if !s.scope.hasDB(k.DB) || !matches(pattern, k.Name) {
+		if !s.scope.Has(k.DB, k.Name) {
 			return nil
 		}
 		return visit(k)

@@ -22,6 +22,9 @@ type Scope struct {
 // Whole reports whether the scope covers all keys of all databases.
 func (s Scope) Whole() bool { return !s.OneDB && s.Pattern == "" }
 
+// Has reports whether the scope covers a key of a database.
+func (s Scope) Has(db int, key []byte) bool { return s.hasDB(db) && matches([]byte(s.Pattern), key) }
+
 func (s Scope) hasDB(db int) bool { return !s.OneDB || db == s.DB }
 
 // hasAllNames reports whether the scope consists of whole databases.
