@@ -202,7 +202,7 @@ func (l *denialLog) addLogin(s *session, command, name []byte) {
 func (s *controlSession) noteFailedLogin(command, name []byte) {
 	if n := s.node; n.Mu.TryLock() {
 		defer n.Mu.Unlock()
-		n.denials.add(acl.Entry{Reason: acl.DeniedAuth, Object: string(command), User: string(name), Client: "addr=" + s.addr + " control-port",
+		n.denials.add(acl.Entry{Reason: acl.DeniedAuth, Object: string(command), User: string(name), Client: "addr=" + s.addr + " name=control-port",
 			Created: time.Now().UnixMilli()})
 	}
 }

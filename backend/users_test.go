@@ -291,7 +291,7 @@ func TestControlPortAsksWho(t *testing.T) {
 		t.Error("a wrong password was taken")
 	}
 	v, err := ask(t, p.as("alice"), "ACL", "LOG")
-	if log := v.Elems; err != nil || len(log) != 1 || log[0].Pairs()["username"].Text != "sentinel" || !strings.HasSuffix(log[0].Pairs()["client-info"].Text, " control-port") {
+	if log := v.Elems; err != nil || len(log) != 1 || log[0].Pairs()["username"].Text != "sentinel" || !strings.HasSuffix(log[0].Pairs()["client-info"].Text, " name=control-port") {
 		t.Errorf("the log: %v, %v", log, err)
 	}
 }

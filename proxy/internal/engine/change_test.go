@@ -91,7 +91,7 @@ func TestClientListHasRedisFields(t *testing.T) {
 	want, got := named(connect(t, r.Addr).do("CLIENT", "INFO")), named(a.do("CLIENT", "INFO"))
 	want = strings.Replace(want, " sub psub multi", " sub psub ssub multi", 1)
 	want = strings.Replace(want, " multi qbuf", " multi watch qbuf", 1)
-	want = strings.TrimSuffix(strings.TrimSpace(want), " lib-name lib-ver") + " lib-name lib-ver tot-net-in tot-net-out tot-cmds"
+	want = strings.TrimSuffix(strings.TrimSpace(want), " lib-name lib-ver") + " lib-name lib-ver"
 	if got = strings.TrimSpace(got); got != want {
 		t.Errorf("CLIENT INFO has the fields\n%s, Redis\n%s", got, want)
 	}

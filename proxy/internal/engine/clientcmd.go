@@ -51,10 +51,7 @@ func (s *session) clientSetInfo(args [][]byte) []byte {
 }
 
 func (c *client) clientInfo(args [][]byte) bool {
-	size := len(resp.AppendRequest(nil, args))
-	c.totals.NetIn += uint64(size) // as in Redis, the bytes include this request, which Data counts later
-	line := c.describe(size)
-	c.totals.NetIn -= uint64(size)
+	line := c.describe(len(resp.AppendRequest(nil, args)))
 	return c.reply(resp.AppendVerbatim(nil, c.proto(), "txt", line+"\n"))
 }
 
@@ -142,9 +139,18 @@ func (s *session) helloReply() []byte {
 	return b
 }
 
-// describe returns the client's line for CLIENT LIST. The line has every field of Redis 7.2, since
-// programs look for them; fields that do not apply to a proxy are 0. If c is the client that sent the
-// CLIENT command, the parameter asking is the size of that request in bytes, which Redis reports as
+// listLine returns the client's line for CLIENT LIST, which libraries return as text or parse leniently.
+func (c *client) listLine(asking int) string {
+	line := fmt.Sprintf("%s tot-net-in=%d tot-net-out=%d tot-cmds=%d", c.describe(asking), c.totals.NetIn, c.totals.NetOut, c.totals.Commands)
+	if proxy := c.loop.engine.peers.Name(); proxy != "" {
+		line += " proxy=" + proxy
+	}
+	return line + "\n"
+}
+
+// describe returns the client's line for CLIENT INFO. It has exactly the fields of Redis 7.4: programs look for them,
+// and go-redis fails at a field that it does not know. Fields that do not apply to a proxy are 0. If c is the client
+// that sent the CLIENT command, the parameter asking is the size of that request in bytes, which Redis reports as
 // qbuf. Otherwise it is 0.
 func (c *client) describe(asking int) string {
 	now := c.loop.engine.clock.now()
@@ -179,17 +185,11 @@ func (c *client) describe(asking int) string {
 	if c.lastCommand != nil {
 		cmd = c.lastCommand.Full
 	}
-	proxy := c.loop.engine.peers.Name()
-	if proxy != "" {
-		proxy = " proxy=" + proxy
-	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
-		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s"+
-		" tot-net-in=%d tot-net-out=%d tot-cmds=%d%s",
+		" qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.conn.Fd(), c.Name, (now-c.connectedAt)/1000, (now-c.lastActive)/1000, c.flagLetters(),
 		c.queues.key.DB, sub[subscriber.Channels], sub[subscriber.Patterns], sub[subscriber.ShardChannels], multi, c.tx.watchedKeys,
-		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion,
-		c.totals.NetIn, c.totals.NetOut, c.totals.Commands, proxy)
+		unread, c.tx.bytes, list, unsent, unread+c.tx.bytes+unsent, events, cmd, c.queues.key.cred.UserName(), redirection, c.proto(), c.LibName, c.LibVersion)
 }
 
 // flagLetters returns the flags field of CLIENT LIST.

@@ -63,9 +63,9 @@ func listPart(eng *Engine, q peers.Question, caller *client) string {
 	}
 	return eng.matching(f, caller, func(c *client) string {
 		if c == caller {
-			return c.describe(len(resp.AppendCommand(nil, q.Args...))) + "\n"
+			return c.listLine(len(resp.AppendCommand(nil, q.Args...)))
 		}
-		return c.describe(0) + "\n"
+		return c.listLine(0)
 	})
 }
 

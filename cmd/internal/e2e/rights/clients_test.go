@@ -131,7 +131,8 @@ func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 			}
 		}
 	}
-	counted.want("CLIENT INFO", " tot-cmds=2 proxy="+harness.Local(ports[2])).want("CLIENT ID", id)
+	endpointAdmin.dial(t, ports[2]).want("CLIENT LIST LOCAL ID "+id, " tot-cmds=2 proxy="+harness.Local(ports[2]))
+	counted.want("CLIENT INFO", " lib-ver=\n").want("CLIENT ID", id)
 	endpointAdmin.dial(t, ports[0]).want("CLIENT TRACKING ON REDIRECT "+id, "does not exist")
 }
 
