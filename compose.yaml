@@ -1,6 +1,6 @@
 # A whole group: 3 nodes, 3 sentinels, and 2 proxies at ports 6380 and 6381.
 #
-#   docker compose up --build --detach
+#   docker compose --env-file conf/loopback.env up --build --detach
 #   redis-cli -p 6380 set abc hahahahah
 #   docker compose kill node1           # the endpoint stays up
 #
@@ -10,8 +10,8 @@
 # More replicas: add `--scale more-nodes=2`. A node that is recreated on its volume
 # keeps its identity; the named ones cannot be scaled, since a volume has one node.
 #
-# The endpoints are open to everybody who reaches this machine, unless a variable,
-# in the environment or in a file .env, says otherwise:
+# Without that --env-file, the endpoints are open to everybody who reaches this machine.
+# Set variables in the environment, or in that file, which takes the place of .env:
 #
 #   HOLDFAST_ADDRESS=127.0.0.1:    publish them at this address only (with the colon)
 #   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft

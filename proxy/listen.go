@@ -28,6 +28,14 @@ func listenAddrs(cfg *conf.ProxyConfig) []string {
 	return all
 }
 
+// admitsAnyHost reports whether the proxy itself asks other hosts for neither a password nor a certificate.
+func admitsAnyHost(cfg *conf.ProxyConfig) bool {
+	remote := func(b conf.BindAddr) bool { return b.Host != "localhost" && !net.ParseIP(b.Host).IsLoopback() }
+	return !cfg.ProtectedMode && cfg.RequirePass == "" && !cfg.PasswordRequired() &&
+		(cfg.Port != 0 || cfg.TLS.Port != 0 && cfg.TLS.AuthClients != "yes") &&
+		slices.ContainsFunc(withFloating(cfg.BindAddrs(), cfg.FloatingAddress), remote)
+}
+
 // withFloating adds the floating address, if there is one, unless the wildcard of its family includes it.
 func withFloating(binds []conf.BindAddr, address string) []conf.BindAddr {
 	addr, err := netip.ParseAddr(address)

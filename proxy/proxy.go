@@ -151,6 +151,9 @@ func (p *Proxy) open() error {
 		p.settings.Loaded.LogNew(p.settings.NotInForce(), p.log.Warn)
 	}
 	p.monitor.Start(p.engine, p.settings.Policy != route.MasterOnly)
+	if admitsAnyHost(p.cfg) {
+		p.tasks.Go(p.monitor.WatchExposure)
+	}
 	p.tasks.Go(p.certificates.Watch)
 	p.tasks.Go(p.server.Scheduler.Run)
 	if p.member != nil {

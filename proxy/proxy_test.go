@@ -113,3 +113,36 @@ func TestFloatingAddressIsBoundOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAdmitsAnyHost(t *testing.T) {
+	type config = conf.ProxyConfig
+	for name, c := range map[string]struct {
+		change func(*config)
+		want   bool
+	}{
+		"every address":       {func(*config) {}, true},
+		"protected mode":      {func(c *config) { c.ProtectedMode = true }, false},
+		"requirepass":         {func(c *config) { c.RequirePass = "secret" }, false},
+		"password":            {func(c *config) { c.Passwords = []string{"secret"} }, false},
+		"loopback":            {func(c *config) { c.Bind = []string{"127.0.0.2", "-::1", "localhost"} }, false},
+		"floating address":    {func(c *config) { c.Bind, c.FloatingAddress = []string{"127.0.0.1"}, "192.0.2.1" }, true},
+		"only a Unix socket":  {func(c *config) { c.Port = 0 }, false},
+		"TLS":                 {func(c *config) { c.Port, c.TLS.Port, c.TLS.AuthClients = 0, 6381, "optional" }, true},
+		"client certificates": {func(c *config) { c.Port, c.TLS.Port, c.TLS.AuthClients = 0, 6381, "yes" }, false},
+	} {
+		var cfg config
+		cfg.Bind, cfg.Port = []string{"*"}, 6380
+		if c.change(&cfg); admitsAnyHost(&cfg) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}
+
+func TestMissingPasswordIsOnlyANotice(t *testing.T) {
+	p, _ := startProxy(t, "--master", redistest.Start(t).Addr)
+	p.tasks.Go(p.monitor.WatchExposure) // the test's own port stays on loopback
+	testkit.Eventually(t, "a healthy proxy has the notice", func() bool {
+		cs := p.report.Conditions()
+		return cs.Err() == nil && strings.Contains(cs.InfoLines(), "no-password")
+	})
+}

@@ -89,6 +89,23 @@ func TestUsersPagesOmitTestsAndHistory(t *testing.T) {
 	}
 }
 
+// compose.yaml has no password. A variable in front of the command would not work in the shells of Windows.
+func TestComposeCommandsPublishOnLoopback(t *testing.T) {
+	const env = "conf/loopback.env"
+	files, up := trackedFiles(t, "*.md", "compose.yaml", env), regexp.MustCompile(`docker[ -]compose (-\S+ \S+ )*up\b`)
+	for path, text := range files {
+		for _, command := range up.FindAllString(text, -1) {
+			if !strings.Contains(command, "--env-file "+env) {
+				t.Errorf("%s: %q publishes on every interface", path, command)
+			}
+		}
+	}
+	if compose := files["compose.yaml"]; !strings.Contains(files[env], "\nHOLDFAST_ADDRESS=127.0.0.1:\n") ||
+		strings.Count(compose, " ports:") != strings.Count(compose, ` ports: ["${HOLDFAST_ADDRESS:-}`) {
+		t.Errorf("%s does not limit every published port", env)
+	}
+}
+
 // recorder is a test that only records its failures.
 type recorder struct {
 	testing.TB

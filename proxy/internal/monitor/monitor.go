@@ -3,7 +3,8 @@
 // It polls the replication state of each shard (poller.go), sums up the nodes' counters (totals.go), listens
 // for requests that run long (longrequest.go), and tells the sentinels when only the proxy cannot reach the
 // master (reach.go). Without the sentinels, it has the master confirm its role (confirm.go). The loops get its
-// observations through Loops. Operators and a reload get its judgement of the masters (health.go, probe.go).
+// observations through Loops. Operators and a reload get its judgement of the masters (health.go, probe.go,
+// exposure.go).
 //
 // The monitor routes no request and chooses no master: the topology is that of package discovery.
 package monitor
@@ -50,6 +51,7 @@ type Monitor struct {
 	loops  Loops
 
 	pollers atomic.Pointer[[]*poller] // by shard index; only Follow replaces the slice
+	exposed atomic.Bool               // only WatchExposure sets it
 
 	mu      sync.Mutex
 	polls   map[string]Poll   // the latest result, by address

@@ -38,6 +38,9 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 	if warning, _ := r.Config.Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
+	if r.Monitor.Exposed() {
+		cs.Noticef("no-password", "%s", monitor.ExposureAdvice)
+	}
 	r.Certificates.List().Report(cs.Noticef)
 	return cs
 }
