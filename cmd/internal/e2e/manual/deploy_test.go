@@ -108,8 +108,14 @@ func TestApplicationAndMachines(t *testing.T) {
 
 const debianPython = "/usr/bin/python3"
 
-// continuation follows the manual's Python program. It writes again when it gets a line.
+// continuation follows the manual's Python program. It waits for longer than the read timeout of ordinary requests,
+// and writes again when it gets a line.
 const continuation = `
+import threading
+news = waiting.pubsub(ignore_subscribe_messages=True)
+news.subscribe("news")
+threading.Thread(target=lambda: r.publish("news", repr(waiting.blpop("empty", 4)))).start()
+assert next(news.listen())["data"] == b"None"
 print("proxy", r.client_info()["laddr"], flush=True)
 input()
 r.set("afterwards", "written")
