@@ -61,7 +61,7 @@ func NewestWithout(t *testing.T, f Feature) string {
 // VersionOf returns the version of one of the ReleasedPrograms.
 func VersionOf(t *testing.T, released string) string {
 	t.Helper()
-	return []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0"}[slices.Index(ReleasedPrograms(t), released)]
+	return []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0"}[slices.Index(ReleasedPrograms(t), released)]
 }
 
 // OldestAndNewest returns the first and the last of the programs, so that a test does not take longer with

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"slices"
 	"testing"
 
 	"holdfast/cmd/internal/docpage"
@@ -11,7 +12,7 @@ import (
 // at a time.
 func TestUpgrade(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
-		released, previous := harness.NewestWithout(t, harness.Backup), harness.ReleasesWith(t, harness.Backup)[0]
+		released, later := harness.NewestWithout(t, harness.Backup), harness.ReleasesWith(t, harness.Backup)
 		s.installProgram(released)
 		s.startStore()
 		_, _, c, app := s.newMachine(1), s.newMachine(2), s.newMachine(3), s.newMachine(9)
@@ -48,9 +49,11 @@ func TestUpgrade(t *testing.T) {
 		s.do(docpage.Procedure(t, "security.md", "Turn TLS off"))
 		app.expect("3", endpoint+"incr steps")
 
-		s.installProgram(previous)
-		s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
-		c.await("holdfast status", "upgrade: complete (all 10 components run 0.2.0)", "backup: ok")
+		for _, previous := range slices.Backward(later) {
+			s.installProgram(previous)
+			s.do(docpage.Procedure(t, "upgrade.md", "Go back"))
+			c.await("holdfast status", "upgrade: complete (all 10 components run "+harness.VersionOf(t, previous)+")", "backup: ok")
+		}
 
 		s.installProgram(released)
 		s.do(docpage.Procedure(t, "upgrade.md", "Go back to 0.1.0"))

@@ -49,9 +49,10 @@ var upgradeOrders = []struct{ name, steps, args string }{
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
 	releases := harness.ReleasedPrograms(t)
-	for i, released := range releases {
+	usual := map[string]int{releases[0]: 0, releases[len(releases)-1]: len(upgradeOrders) - 1}
+	for _, released := range releases {
 		for j, order := range upgradeOrders {
-			if !*upgradeAll && (j != i%len(upgradeOrders) || !slices.Contains(harness.OldestAndNewest(releases), released)) {
+			if only, ok := usual[released]; !*upgradeAll && (!ok || j != only) {
 				continue
 			}
 			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
@@ -153,6 +154,16 @@ func (u *upgrade) checkLeftOverProxy() {
 	}
 	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.VersionOf(u.T, u.released), name, conf.Version))
 	stop()
+	if !slices.Contains(harness.ReleasesWithout(u.T, harness.ReleaseGate), u.released) { // the sentinels remember such a proxy
+		harness.Await(u.T, 40*time.Second, "SENTINEL RESET forgets the stopped proxy", func() error {
+			leader := u.Leader().Addr
+			_, err := harness.Do(u.T, 5*time.Second, leader, "SENTINEL", "RESET", "*")
+			if err == nil && strings.Contains(harness.MustDo(u.T, leader, "INFO"), name) {
+				err = errors.New("it is still listed")
+			}
+			return err
+		})
+	}
 	u.checkVersions()
 }
 
