@@ -134,7 +134,11 @@ func debug(s *session, x *commands.Ctx) {
 
 // debugReplicate sends a command to the replicas without executing it here.
 func debugReplicate(s *session, x *commands.Ctx) {
-	if n := s.node; n.Unit.Leads {
+	switch n := s.node; {
+	case !n.Unit.Leads:
+	case repl.IsControl(x.Args[2]): // replicas do not count it as a request's write
+		n.Stream.Add(s.db, x.Args[2:])
+	default:
 		n.Unit.Add(s.db, x.Args[2:])
 	}
 	x.OK()

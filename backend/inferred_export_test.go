@@ -15,8 +15,9 @@ import (
 // Inferred is the state that docs/internals/protocol.md lists under "State that a node infers".
 type Inferred struct {
 	At        protocol.Position
-	Stream    map[string]string // what every node has
-	Confirmed uint64            // a lower bound after a snapshot
+	Stream    map[string]string    // what every node has
+	Confirmed uint64               // a lower bound after a snapshot
+	Source    protocol.StreamPoint // of a standby; only its master counts every heartbeat
 	Replies   string
 	Links     map[string]InferredLink // without those of which the node knows nothing
 	Messages  string                  // the frames of the channel "news"
@@ -48,7 +49,7 @@ func (n *Node) Inferred(since protocol.Position, links ...string) Inferred {
 		"setup":   fmt.Sprint(setup),
 		"write":   fmt.Sprint(n.Stream.Stamps().WriteEnd(), n.Stream.Stamps().TimeAt(repl.Everything)),
 	}}
-	s.Confirmed = n.Stream.CommitInfo().Confirmed()
+	s.Confirmed, s.Source = n.Stream.CommitInfo().Confirmed(), n.Followed
 	for _, id := range links {
 		if replies, missing, known := n.links.replies.After(id, 0, protocol.Position{}); known {
 			s.Links[id] = InferredLink{missing, map[uint64]string{}, string(appendReplies(nil, n.links.replies.OvertakenAfter(id, 0)))}

@@ -59,6 +59,7 @@ var storedUnits = []unitKind{
 	{"site record", siteRecord},
 	{"site record of 0.3.0", func(s *unitSource) { s.master.node.WriteRecordLike030() }},
 	{"heartbeat", func(s *unitSource) { s.master.node.Heartbeat() }},
+	{"commands that replicas skip", onLink("DEBUG REPLICATE PING", "INCR n", "DEBUG REPLICATE replconf x")},
 	{"expiry", func(s *unitSource) { s.awaitRise("expired_keys", func() { s.ask("SET brief v PX 20") }) }},
 	{"eviction", func(s *unitSource) {
 		s.ask("SET victim v EX 1000")
@@ -198,10 +199,54 @@ func TestWritesOfASourceBelongToNoLink(t *testing.T) {
 	copyServer(all, source)
 	all[0].caughtUpWith(source)
 	source.counted("bb", 2).ask("INCR", "n")
-	source.mustAll("PUBLISH news a", "FLUSHALL", "INCR n")
+	source.mustAll("PUBLISH news a", "FLUSHALL", "SELECT 3")
+	before := uint64(source.offset())
+	source.must("INCR n")
 	all[0].caughtUpWith(source)
 	want, got := atSameOffset(all[0], all[1], protocol.Position{})
 	checkInferred(t, "the source's writes", want, got, true)
+	if got.Source.ID != want.Source.ID || got.Source.DB != 3 || got.Source.Offset <= before || got.Source.Offset > want.Source.Offset {
+		t.Errorf("the replica is at %v of the source, want %v", got.Source, want.Source)
+	}
+}
+
+// An old master gives up the end of its stream, and with it the replies to those requests.
+func TestInferredStateAfterARewind(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, lost        string
+		restart, complete bool
+	}{
+		{name: "record", lost: "DEBUG REPLICATE PING", complete: true},
+		{name: "message", lost: "PUBLISH news a"},
+		{name: "write in the file", lost: "INCR n", restart: true, complete: true},
+		{name: "message in the file", lost: "PUBLISH news a", restart: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			all := found(t, 2, 1, "--appendonly", "yes", "--hz", "100", "--repl-ping-replica-period", "3600")
+			old, m := all[0], all[1]
+			s := &unitSource{master: old, link: old.counted("aa", 2), random: rand.New(rand.NewPCG(0, 0))}
+			for _, kind := range storedUnits {
+				kind.write(s)
+				s.ask("INCR n")
+			}
+			settle(t, old, m)
+			replace(t, old, m)
+			s.awaitRise("master_repl_offset", func() { s.link.post(strings.Fields(tc.lost)...) })
+			if tc.restart {
+				old.stop()
+				old = begin(t, old.dir, "--appendonly", "yes")
+				testkit.Eventually(t, "it is loaded", func() bool { return old.fact("g 0 0 0", "loading") == "0" })
+			}
+			m.must("INCR n")
+			if old.followed(t, m); m.info("sync_full") != "0" {
+				t.Fatal("the old master did not rewind")
+			}
+			want, got := atSameOffset(m, old, protocol.Position{})
+			checkInferred(t, "the rewind", want, got, tc.complete)
+		})
+	}
 }
 
 // A master's next command ends the link explicitly, whatever its replicas have assumed or it has forgotten.
@@ -213,6 +258,11 @@ func TestWriteOfNoLinkIsMarked(t *testing.T) {
 			return m, r
 		},
 		"reload": func(m, r *process) (*process, *process) { m.must("DEBUG RELOAD"); return m, r },
+		"partial resync": func(m, r *process) (*process, *process) {
+			m.node.WriteRecordLike030()
+			(&unitSource{master: m}).awaitRise("sync_partial_ok", func() { m.must("CLIENT KILL TYPE replica") })
+			return m, r
+		},
 		"promotion": func(m, r *process) (*process, *process) {
 			m.node.WriteRecordLike030()
 			settle(m.t, m, r)

@@ -98,6 +98,9 @@ func psync(s *session, x *commands.Ctx) {
 	n.Stream.Activate()
 	n.noReplicaSince = time.Time{} // reset the repl-backlog-ttl timer, because this client is about to become a replica
 	n.gate.AnnounceHolders()
+	if n.Role.Managed {
+		n.links.replies.ExpectMarks()
+	}
 	if h := &s.replica.hello; h.Setup == repl.LacksSetup && s.replica.request.ID != "?" { // the replica lacks the group's scripts, users and settings, and a partial resync would not bring them
 		n.setup.ScheduleResend()
 	}

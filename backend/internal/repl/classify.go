@@ -63,6 +63,11 @@ func (s *splitter) classify(args [][]byte) (kind, error) {
 	return isCommand, nil
 }
 
+// IsControl reports whether readers of the stream pass over a command of this name instead of executing it.
+func IsControl(name []byte) bool {
+	return is(name, "ping") || is(name, "replconf") || is(name, "select")
+}
+
 func pingKind(args [][]byte) kind {
 	if len(args) == 2 {
 		if IsMark(args[1]) {

@@ -295,8 +295,8 @@ func (c *Cache) Forget() {
 }
 
 // ExpectMarks makes this node mark the next unit that it writes, unless no link has ever written. It is called after
-// a full resync and at a promotion. The other nodes may then attribute the last unit to another link than this one
-// does: it may have loaded no cache, or they may run 0.3.0 and have missed a mark.
+// a full resync, at a promotion and when a replica connects. The nodes may then disagree about the link of the last
+// unit: one may have loaded no cache or a suspect one, or may run 0.3.0 and have missed a mark.
 func (c *Cache) ExpectMarks() {
 	if c.blind || c.incomplete || len(c.links) > 0 {
 		c.last.unknown = true
