@@ -27,11 +27,11 @@ func TestLastFlushOfASelection(t *testing.T) {
 		"one script":               {"EVAL redis.call('flushdb')redis.call('select',1)redis.call('flushdb') 0; " + cache, always},
 		"others are swapped":       {accident + "SWAPDB 1 2; SWAPDB 0 0; " + cache, always},
 		"swapped earlier":          {"SWAPDB 0 1; SWAPDB 1 0; " + accident, always},
-		"swapped later":            {accident + "SWAPDB 1 0; ", map[string]string{db: listed, both: listed, pattern: undone}},
+		"swapped later":            {accident + "SWAPDB 1 0; ", map[string]string{db: listed, both: "error: .*Choose the position", pattern: undone}},
 		"many later flushes":       {accident + strings.Repeat(cache, 8), map[string]string{db: undone, both: undone, pattern: listed}},
 		"two databases match":      {accident + "SELECT 1; SET order:x 1; " + cache, map[string]string{db: undone, both: undone, pattern: listed}},
 		"a flush of other keys":    {"FLUSHDB; SET page 1; FLUSHALL; ", map[string]string{pattern: undone, both: undone}},
-		"never flushed":            {"DEL order:lost; SET order:x 1; " + cache, map[string]string{db: "error: .*no FLUSHALL.*Nothing was changed", pattern: listed}},
+		"never flushed":            {"DEL order:lost; SET order:x 1; " + cache, map[string]string{db: "error: .*no FLUSHALL.*Nothing was changed", pattern: "error: .*--db, or an earlier time.*FLUSHDB in database 1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

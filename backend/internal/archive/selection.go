@@ -41,7 +41,7 @@ func (s *Selection) choose(h index, l flushList) (int, error) {
 		case chosen >= 0 && (s.OneDB || l[chosen].all || f.all || f.db == l[chosen].db || f.before == l[chosen].before):
 			continue // only a separate FLUSHDB of another database can compete
 		case f.swap, f.lacksDB(), !f.restorable, passes == lastKept:
-			return 0, l.ambiguous("they may have been removed by the " + f.String())
+			return 0, s.ambiguous(l, "they may have been removed by the "+f.String(), chooseListed)
 		case s.Holders == nil:
 			return i, nil
 		}
@@ -55,13 +55,13 @@ func (s *Selection) choose(h index, l flushList) (int, error) {
 		case err != nil:
 			return 0, selectionError{err}
 		case removed && chosen >= 0:
-			return 0, l.ambiguous("they were flushed in several databases")
+			return 0, s.ambiguous(l, "they were flushed in several databases", chooseListed)
 		case removed:
 			chosen = i
 		}
 	}
 	if chosen < 0 {
-		return 0, l.ambiguous("the most recent flushes removed none of them")
+		return 0, s.ambiguous(l, "the most recent flushes removed none of them", chooseEarlier)
 	}
 	return chosen, nil
 }
@@ -72,12 +72,21 @@ type selectionError struct{ error }
 // Is stands in for Unwrap, which would let Catalog.Resolve retry after damage that Read has already excluded.
 func (e selectionError) Is(target error) bool { return errors.Is(e.error, target) }
 
-func (l flushList) ambiguous(reason string) error {
+const (
+	chooseListed = "the position before one of these"
+	// The list may lack the flush that the user means, and --replace at another position would only delete.
+	chooseEarlier = "an earlier time with --to, and check it with --dry-run. The last flushes are"
+)
+
+func (s *Selection) ambiguous(l flushList, reason, choice string) error {
+	if !s.OneDB {
+		choice = "a database with --db, or " + choice
+	}
 	var list string
 	for _, f := range l {
 		if list += "\n  " + f.String(); f.restorable {
 			list += ": --to " + f.before.position()
 		}
 	}
-	return selectionError{fmt.Errorf("last-flush is ambiguous for the selected keys: %s. Choose a database with --db, or the position before one of these:%s", reason, list)}
+	return selectionError{fmt.Errorf("last-flush is ambiguous for the selected keys: %s. Choose %s:%s", reason, choice, list)}
 }
