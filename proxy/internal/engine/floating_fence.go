@@ -70,7 +70,7 @@ func (s *queueSet) awaitsFence(c *client) (waits, handled bool) {
 // take them.
 func (s *queueSet) closeFenced() {
 	eng := s.loop.engine
-	eng.grants.NoteRefusal()
+	eng.grants.NoteRefusal(s.key.grant)
 	for _, c := range s.loop.clients {
 		if c.queues.key.grant == s.key.grant && !eng.awaitsMove(c) {
 			c.conn.Close()

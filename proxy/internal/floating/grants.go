@@ -65,10 +65,13 @@ func (gs *Grants) IsAdmitted(g protocol.Grant) bool {
 
 // NoteRefusal records that the master has refused a grant. The sentinels may have lost a move that this proxy has
 // missed too. The master then admits the next clients by their later epoch.
-func (gs *Grants) NoteRefusal() {
+func (gs *Grants) NoteRefusal(g protocol.Grant) {
+	g, _ = gs.Resolve(g)
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
-	gs.current = gs.latest
+	if g == gs.current {
+		gs.current, gs.admitted = gs.latest, protocol.Grant{}
+	}
 }
 
 // await makes new clients wait for the first call of note.

@@ -43,7 +43,7 @@ func TestGrantsOfNewClients(t *testing.T) {
 		t.Errorf("a client whose handshake has outlasted a move gets %v", got)
 	}
 	gs.note(grant(4, 3, "a"), true)
-	if gs.NoteRefusal(); gs.At(time.Now()) != grant(4, 3, "a") {
-		t.Errorf("after a refusal, clients get %v", gs.At(time.Now()))
+	if gs.NoteRefusal(grant(3, 3, "a")); gs.At(time.Now()) != grant(4, 3, "a") || gs.IsAdmitted(grant(4, 3, "a")) {
+		t.Errorf("after a refusal, clients get %v, or do not wait for its admission", gs.At(time.Now()))
 	}
 }

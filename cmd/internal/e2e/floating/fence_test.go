@@ -52,13 +52,13 @@ func (g *group) awaitBlocked(n int) {
 
 // lateWrites lists the ways of a write through a proxy: what its client has done before, and the write.
 var lateWrites = [][2]string{
+	{"WATCH other;MULTI;SADD late watch", "EXEC"},
 	{"SET warm 1", "SADD late plain"},
 	{"HELLO 3;SET warm 1", "SADD late resp3"},
 	{"RESET;AUTH " + password + ";SET warm 1", "SADD late reset"},
 	{"SELECT 1;SELECT 0", "SADD late select"},
 	{"ACL SETUSER app on >secret ~* +@all;AUTH app secret", "SADD late user"},
 	{"MULTI;SADD late multi", "EXEC"},
-	{"WATCH other;MULTI;SADD late watch", "EXEC"},
 	{"HELLO 3;CLIENT TRACKING ON", "SADD late tracking"},
 	{"PING", "EVAL redis.call('sadd','late','script') 0"},
 }
@@ -67,48 +67,74 @@ func TestFormerHolderChangesNothing(t *testing.T) {
 	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
 		g, h := newGroup(t, floating4, floats(floating4), patient).start(), newHost(t, 50)
-		for _, with := range []string{"a reload", "a failover"} {
-			holder := g.whole()
-			writers := map[*client.Conn]string{}
-			for _, w := range lateWrites {
-				writers[g.connect(h, w[0])] = w[1]
-			}
-			post(t, g.connect(h, "DEL jobs"), "BLPOP jobs 0")
-			own, err := client.Dial(t.Context(), holder.ip+":6380", client.Options{Password: password, Timeout: time.Minute})
-			must(t, err)
-			defer own.Close()
-			if g.awaitBlocked(1); with == "a reload" {
-				holder.reload()
-			}
-
-			master := g.theOne("master", (*machine).isMaster)
-			_, err = master.ask(6379, "CLIENT", "PAUSE", "60000", "WRITE") // so that the writes wait in its buffers
-			must(t, err)
-			for c, write := range writers {
-				post(t, c, write)
-			}
-			post(t, own, "INCR own")
-			g.awaitBlocked(len(writers) + 2)
-			holder.signal("proxy", syscall.SIGSTOP)
-			next := g.theOne("next holder", func(m *machine) bool { return m != holder && m.has(g.addr) })
-			g.connect(h, "CLIENT UNPAUSE;RPUSH jobs a")
-			if with == "a failover" {
-				master.crash("node")
-				g.connect(h, "SET warm 1")
-			}
-			holder.signal("proxy", syscall.SIGCONT)
-
-			_, err = own.Receive(t.Context())
-			must(t, err)
-			g.whole()
-			late, err := next.ask(6380, "SMEMBERS", "late")
-			must(t, err)
-			if jobs, _ := next.ask(6380, "LLEN", "jobs"); len(late.Elems) > 0 || jobs.Int != 1 {
-				t.Errorf("with %s, the former holder has written %v, and left %d of 1 jobs", with, late.Strings(), jobs.Int)
-			}
-		}
+		freeze{writes: lateWrites, reload: true}.play(g, h)
+		freeze{writes: lateWrites, failover: true}.play(g, h)
 		nextHolderAwaitsTheMaster(g, h)
 	})
+}
+
+func TestClientsFromAReleaseAreFenced(t *testing.T) {
+	testkit.Long(t)
+	released := harness.NewestWithout(t, harness.AddressFence)
+	onBridge(t, func(t *testing.T) {
+		install := func(from string) { shell(t, "cp --remove-destination %s %s", from, program) }
+		shell(t, "umount %s", program)
+		install(harness.Program())
+		g := newGroup(t, floating4, floats(floating4), patient).start()
+		holder := g.whole()
+		install(released)
+		holder.reload()
+		install(harness.Program())
+		freeze{writes: lateWrites[1:], reload: true}.play(g, newHost(t, 50)) // that reload ends a WATCH
+	})
+}
+
+// freeze stops the holder's proxy, while its clients have a blocked pop and writes in flight, until the address has moved.
+type freeze struct {
+	writes   [][2]string
+	reload   bool // before the writes
+	failover bool // before the proxy continues
+}
+
+func (f freeze) play(g *group, h *host) {
+	t, holder := g.t, g.whole()
+	writers := map[*client.Conn]string{}
+	for _, w := range f.writes {
+		writers[g.connect(h, w[0])] = w[1]
+	}
+	post(t, g.connect(h, "DEL jobs"), "BLPOP jobs 0")
+	own, err := client.Dial(t.Context(), holder.ip+":6380", client.Options{Password: password, Timeout: time.Minute})
+	must(t, err)
+	defer own.Close()
+	if g.awaitBlocked(1); f.reload {
+		holder.reload()
+	}
+
+	master := g.theOne("master", (*machine).isMaster)
+	_, err = master.ask(6379, "CLIENT", "PAUSE", "60000", "WRITE") // so that the writes wait in its buffers
+	must(t, err)
+	for c, write := range writers {
+		post(t, c, write)
+	}
+	post(t, own, "INCR own")
+	g.awaitBlocked(len(writers) + 2)
+	holder.signal("proxy", syscall.SIGSTOP)
+	next := g.theOne("next holder", func(m *machine) bool { return m != holder && m.has(g.addr) })
+	g.connect(h, "CLIENT UNPAUSE;RPUSH jobs a")
+	if f.failover {
+		master.crash("node")
+		g.connect(h, "SET warm 1")
+	}
+	holder.signal("proxy", syscall.SIGCONT)
+
+	_, err = own.Receive(t.Context())
+	must(t, err)
+	g.whole()
+	late, err := next.ask(6380, "SMEMBERS", "late")
+	must(t, err)
+	if jobs, _ := next.ask(6380, "LLEN", "jobs"); len(late.Elems) > 0 || jobs.Int != 1 {
+		t.Errorf("the former holder has written %v, and left %d of 1 jobs", late.Strings(), jobs.Int)
+	}
 }
 
 // Without a master, nothing keeps the former holder's requests from following the next holder's first reply.

@@ -25,6 +25,7 @@ const (
 	Versions      Feature = 3 // a proxy names its version to the sentinels
 	Zones         Feature = 3
 	ReleaseGate   Feature = 4 // feature level 2
+	AddressFence  Feature = 5 // a master refuses a former holder of the floating address
 )
 
 // ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest
