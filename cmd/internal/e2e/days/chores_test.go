@@ -17,6 +17,7 @@ var chores = []event{
 	{name: "a machine is removed", play: (*day).removeRunning},
 	{name: "a lost machine is removed, and returns", play: (*day).removeLost},
 	{name: "a switchover", play: (*day).switchOver},
+	{name: "the sites switch, and switch back", play: (*day).switchSites, possible: hasStandby},
 	{name: "all machines stop and start", play: (*day).stopAndStart},
 	{name: "the password changes", play: (*day).changePassword},
 	{name: "manual: restart", play: func(d *day) { d.follow("maintenance.md", "Restart", d.members[0]) }},
@@ -158,7 +159,7 @@ func (d *day) changePassword() {
 			d.password = next
 			d.clients.start(d.members)
 		}
-		for _, m := range d.members {
+		for _, m := range without(append([]*machine{d.standby}, d.members...), nil) {
 			m.setPasswords(passwords...)
 			d.systemctl(m, "reload")
 		}
@@ -190,6 +191,7 @@ func (d *day) loseMost() {
 	d.replenish()
 	if d.oneIn(2) {
 		d.awaitWhole()
+		d.clients.avoidSecondGroup()
 		for _, other := range lost {
 			d.revive(other)
 		}

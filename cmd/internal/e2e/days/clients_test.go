@@ -5,54 +5,49 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"holdfast/backend/client"
-	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/load"
 )
 
 // clients are the group's applications. They remember every write that was acknowledged to them.
 type clients struct {
-	day      *day
-	loads    []*load.Verified // of the current event; only the last may still run
-	halt     func()           // stops that load
-	slowRead []string
+	day              *day
+	direct, floating *crowd      // at the machines' own addresses, and at the floating one
+	crowds           []*crowd    // of the current event, also those that have stopped
+	registers        []*register // of those crowds
+	slowRead         []string
 
 	receipts  receipts
 	announced int // how often the sentinels had announced a possible loss before the event
 }
 
-// start moves the load to these machines' endpoints.
+// patient is a timeout that outlasts the proxy's hold-timeout.
+const patient = 20 * time.Second
+
+// start moves the load to these machines' endpoints. The clients of the floating address stay with its holder.
 func (c *clients) start(machines []*machine) {
 	d := c.day
-	c.stop()
-	endpoints, options := addrs(machines, d.endpointPort()), c.options()
-	v, err := load.StartVerified(d.Context(), load.VerifiedOptions{
-		Login: load.Login{Password: d.password, TLS: d.tls}, Addrs: endpoints, Clients: len(machines), Reads: 0.3,
-		Interval: 20 * time.Millisecond, Timeout: 20 * time.Second, Prefix: fmt.Sprint("load", harness.LoadID.Add(1)),
-	})
-	d.must(v, err)
-	c.loads = append(c.loads, v)
+	c.direct.stop()
 	if c.slowRead == nil {
 		c.slowRead = d.slowRead(200 * time.Millisecond)
 	}
-	ctx, cancel := context.WithCancel(d.Context())
-	var others sync.WaitGroup
-	others.Go(func() { readSlowly(ctx, endpoints, options, c.slowRead) })
-	for i, m := range machines {
-		others.Go(func() { c.receipts.collect(ctx, m, endpoints[i], options) })
+	if d.floats() && !c.floating.runs() {
+		c.floating = c.newCrowd(slices.Repeat([]string{floatingIP}, 4))
 	}
-	c.halt = func() {
-		cancel()
-		others.Wait()
-		v.Stop()
+	direct, endpoints, options := c.newCrowd(addrs(machines, "")), addrs(machines, d.endpointPort()), c.options()
+	direct.others.Go(func() { readSlowly(direct.running, endpoints, options, c.slowRead) })
+	for _, m := range machines {
+		direct.add(m.ip, 50*time.Millisecond, patient, c.receipts.collectAt(m))
 	}
+	if d.expiring {
+		direct.add(pick(d, machines).ip, time.Second, patient, fillCache)
+	}
+	c.direct = direct
 }
 
 func (c *clients) options() client.Options {
-	return client.Options{Password: c.day.password, TLS: c.day.tls, Timeout: 20 * time.Second}
+	return client.Options{Password: c.day.password, TLS: c.day.tls, Timeout: patient}
 }
 
 // readSlowly sends a request to one endpoint after the other, with pauses, until ctx is done.
@@ -71,16 +66,18 @@ func readSlowly(ctx context.Context, endpoints []string, options client.Options,
 }
 
 func (c *clients) stop() {
-	if c.halt != nil {
-		c.halt()
-	}
-	c.halt = nil
+	c.direct.stop()
+	c.floating.stop()
 }
+
+// avoidSecondGroup stops the clients of the floating address before the operator starts another group that claims it.
+// What that group acknowledges is no write of this one.
+func (c *clients) avoidSecondGroup() { c.floating.stop() }
 
 // write sets a new key through a machine's endpoint.
 func (c *clients) write(m *machine, limit time.Duration) error {
 	key := c.receipts.newKey()
-	_, err := m.do(proxyPort, limit, "SET", key, "1")
+	err := c.reportFalse(wantOK(m.do(proxyPort, limit, "SET", key, "1")))
 	if err == nil {
 		c.receipts.add(key, m)
 	}
@@ -120,17 +117,15 @@ func (c *clients) verify() {
 			c.checkVisible(other, keys[len(keys)-1])
 		}
 	}
+	c.checkRegisters()
 	excused := len(c.receipts.excused) > 0
 	missing := c.findMissing(d.members[0])
 	if err := c.receipts.settle(missing); err != nil {
 		d.Fatalf("a promise was broken: %v", err)
 	}
 	lost := len(missing) > 0
-	for _, v := range c.loads {
-		ctx, cancel := context.WithTimeout(d.Context(), time.Minute)
-		audit, err := v.AuditAt(ctx, d.members[0].ip+d.endpointPort())
-		cancel()
-		d.must(audit, err)
+	for _, cr := range c.crowds {
+		audit := cr.audit()
 		d.tally["~ acknowledged writes that were read back"] += int(audit.Acknowledged)
 		if excused { // the load does not know when a write was acknowledged, so only the receipts can judge
 			lost = lost || audit.Lost > 0
@@ -139,6 +134,9 @@ func (c *clients) verify() {
 		if !audit.Clean() {
 			d.Fatalf("a promise was broken: %v", audit)
 		}
+	}
+	if d.Failed() {
+		d.FailNow()
 	}
 	if lost {
 		d.count("~ writes were lost with their last copy")
@@ -149,7 +147,7 @@ func (c *clients) verify() {
 	for _, m := range d.members {
 		d.await("the endpoint has every acknowledged write", func() error { return c.missing(m, c.receipts.keys()...) })
 	}
-	c.loads = nil
+	c.crowds = nil
 }
 
 // findMissing returns the keys of the receipts that an endpoint lacks. It writes there first, and names that key in

@@ -61,6 +61,9 @@ type day struct {
 
 	named    bool              // the machines know each other by host names
 	limited  bool              // each machine has memoryLimit
+	twoSites bool              // the group gets a standby once it has begun
+	expiring bool              // a client writes keys that soon expire
+	idle     time.Duration     // added to each pause of a client
 	tls      *tls.Config       // nil on a day without TLS
 	settings map[string]string // of all machines
 	password string
@@ -68,6 +71,7 @@ type day struct {
 	machines []*machine // all that the day has created
 	members  []*machine
 	founder  *machine // the machine that bootstrapped the group alone, if any
+	standby  *machine // the only machine of the other site, if any
 	resized  bool     // machines have come or gone since the bootstrap
 
 	clients clients
@@ -96,12 +100,16 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 func (d *day) play() {
 	defer d.clients.stop()
 	d.perform(d.draw(*daysBegin, beginnings, beginnings, pairs(firstGrowth)))
+	if d.twoSites {
+		d.installStandby()
+	}
 	for i := range *daysEvents {
 		d.Rand = rand.New(rand.NewPCG(d.seed, uint64(i+1))) // how much an event draws depends on what the group does
 		if d.oneIn(3) {
 			d.backUp(pick(d, d.members))
 		}
 		d.clients.start(d.members)
+		d.linger(4 * time.Second) // the event finds the clients at any point of their work
 		d.perform(d.draw(*daysOnly, faults, faults, chores, mistakes, pairs(states...), pairs(states...)))
 	}
 }
@@ -136,6 +144,7 @@ func (d *day) perform(e event) {
 	d.awaitOneHolder()
 	d.clients.verify()
 	d.checkReplicas()
+	d.checkStandby()
 	d.checkEpochs(epoch)
 	d.checkAdvice()
 	d.checkWholeVerdicts()
@@ -179,13 +188,15 @@ func (d *day) linger(limit time.Duration) { time.Sleep(time.Duration(d.Int64N(in
 
 func pick[T any](d *day, from []T) T { return from[d.IntN(len(from))] }
 
-// victim draws a member, and favors the master's machine.
+// victim draws a member, and favors the machines with the master and the floating address.
 func (d *day) victim() *machine {
 	m := pick(d, d.members)
 	if d.oneIn(3) {
 		m = d.master()
+	} else if holders := d.holders(d.members); d.oneIn(2) && len(holders) > 0 {
+		m = holders[0]
 	}
-	d.note("the machine is %s; the master is on %s", m, d.master())
+	d.note("the machine is %s; the master is on %s, and the floating address on %v", m, d.master(), d.holders(d.members))
 	return m
 }
 
@@ -206,6 +217,9 @@ func (d *day) newMachine() *machine {
 	m.log = filepath.Join(d.logs, m.name+".log")
 	m.setPasswords(d.password)
 	m.set("password-file", fmt.Sprintf("%q", filepath.Join(m.etc, "password")))
+	if d.twoSites {
+		m.set("source-password-file", fmt.Sprintf("%q", filepath.Join(m.etc, "password")))
+	}
 	m.setAll(d.settings)
 	d.machines = append(d.machines, m)
 	return m

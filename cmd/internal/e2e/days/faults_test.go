@@ -16,6 +16,7 @@ var faults = []event{
 	{name: "a process is killed", play: (*day).killProcess},
 	{name: "a machine or a process freezes", play: (*day).freeze},
 	{name: "a machine is cut off", play: (*day).cutOff},
+	{name: "a machine is off the network", play: (*day).pullCable},
 	{name: "a machine drops large packets", play: (*day).dropLargePackets},
 	{name: "a machine with waiting workers is lost", play: (*day).loseWorkers},
 	{name: "two machines cannot reach each other", play: (*day).cutLink},
@@ -59,6 +60,20 @@ func (d *day) freeze() {
 	d.clients.awaitService("only one machine is frozen", without(d.members, m)...)
 	d.endure(d.members)
 	m.signal(syscall.SIGCONT, "")
+}
+
+func (d *day) pullCable() {
+	m := d.victim()
+	if d.oneIn(2) {
+		d.note("it loses the other machines before its clients")
+		m.isolate()
+		d.linger(time.Second)
+	}
+	m.unplug()
+	d.clients.awaitService("only one machine is off the network", without(d.members, m)...)
+	d.endure(without(d.members, m))
+	m.reconnect()
+	m.plugIn()
 }
 
 func (d *day) cutLink() {

@@ -63,6 +63,9 @@ func (d *day) reinstall() {
 	}
 	d.replace(m)
 	m.empty()
+	if m == d.founder {
+		d.clients.avoidSecondGroup()
+	}
 	key := d.startCutOff(m)
 	switch knowsMember := slices.ContainsFunc(without(d.members, m), func(other *machine) bool {
 		return strings.Contains(m.read(m.file()), fmt.Sprintf("%q", other.name))
@@ -124,7 +127,10 @@ func (d *day) rollBack() {
 	m.disk.RollBack(pick(d, m.snapshots))
 	if m != d.founder {
 		d.startAsMember(m)
-	} else if key := d.startCutOff(m); key != "" {
+		return
+	}
+	d.clients.avoidSecondGroup()
+	if key := d.startCutOff(m); key != "" {
 		d.awaitWhole()
 		d.checkKept(m, key)
 	}
@@ -208,6 +214,7 @@ func (d *day) reuseAddress() {
 	d.moveAside(m)
 	m.set("join", "")
 	m.set("peers", names(m))
+	d.clients.avoidSecondGroup()
 	m.isolate()
 	m.start()
 	serves := func() error {

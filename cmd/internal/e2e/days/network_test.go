@@ -128,6 +128,11 @@ func (h *host) drop(addresses string) {
 // reconnect undoes isolate and drop.
 func (h *host) reconnect() { h.admit("cut") }
 
+// unplug takes the host off the network, for clients too.
+func (h *host) unplug() { shell(h.t, `ip link set "$0" down`, h.cable) }
+
+func (h *host) plugIn() { shell(h.t, `ip link set "$0" up`, h.cable) }
+
 // discard drops the arriving packets that match one of the nft expressions, so their senders notice nothing. Each
 // fault has its own table, and can end while another lasts.
 func (h *host) discard(table string, matches ...string) {

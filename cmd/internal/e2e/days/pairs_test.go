@@ -69,6 +69,10 @@ var blows = []blow{
 		m.isolate()
 		return m.reconnect
 	}},
+	{name: "a machine is off the network", lasting: true, strike: func(_ *day, m *machine) func() {
+		m.unplug()
+		return m.plugIn
+	}},
 	{name: "a machine drops large packets", strike: (*day).limitPackets},
 	{name: "all machines lose power", everyone: true, destroys: unsyncedWrites, strike: func(d *day, _ *machine) func() {
 		running := slices.DeleteFunc(slices.Clone(d.members), func(m *machine) bool { return m.process == nil })

@@ -66,12 +66,17 @@ func (r *receipts) excuse(from time.Time) {
 	r.excused = append(r.excused, period{from, time.Now().Add(100 * time.Millisecond)})
 }
 
+// excuses reports whether a write may be lost that took effect at some time in a period.
+func (r *receipts) excuses(write period) bool {
+	return slices.ContainsFunc(r.excused, func(p period) bool { return !write.to.Before(p.from) && !write.from.After(p.to) })
+}
+
 // settle forgets the missing writes and the excuses. It returns an error if a write is missing without an excuse.
 func (r *receipts) settle(missing map[string]bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	broken := slices.DeleteFunc(slices.Clone(r.all), func(one receipt) bool {
-		return !missing[one.key] || slices.ContainsFunc(r.excused, func(p period) bool { return !one.when.Before(p.from) && !one.when.After(p.to) })
+		return !missing[one.key] || r.excuses(period{one.when, one.when})
 	})
 	if len(broken) > 0 {
 		first, last := broken[0], broken[len(broken)-1]
@@ -97,19 +102,14 @@ func (r *receipts) pauses(m *machine, from time.Time) (longest, current time.Dur
 // padding makes a write larger than one packet.
 var padding = strings.Repeat("x", 2000)
 
-// collect sends large writes to the endpoint of m at addr, one at a time, until ctx is done.
-func (r *receipts) collect(ctx context.Context, m *machine, addr string, options client.Options) {
-	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		conn, err := client.Dial(ctx, addr, options)
-		if err != nil {
-			continue
+// collectAt returns the work of a client that sends large writes to the endpoint of m.
+func (r *receipts) collectAt(m *machine) work {
+	return func(ctx context.Context, conn *client.Conn) error {
+		key := r.newKey()
+		err := wantOK(conn.Do(ctx, "MSET", key, "1", "padding", padding))
+		if err == nil {
+			r.add(key, m)
 		}
-		for ; err == nil; time.Sleep(50 * time.Millisecond) {
-			key := r.newKey()
-			if _, err = conn.Do(ctx, "MSET", key, "1", "padding", padding); err == nil {
-				r.add(key, m)
-			}
-		}
-		conn.Close()
+		return err
 	}
 }

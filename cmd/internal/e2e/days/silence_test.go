@@ -56,11 +56,11 @@ func (d *day) dropLargePackets() {
 		paused = false
 		for _, healthy := range without(d.members, m) {
 			longest, current := d.clients.receipts.pauses(healthy, began)
-			if worst = max(worst, longest); longest > fewSeconds() {
+			if worst = max(worst, longest); longest > fewSeconds()+d.idle {
 				report, _ := healthy.run("status")
 				d.Fatalf("%s has acknowledged no write for %v, although only %s drops large packets:\n%s", healthy, longest.Round(time.Second), m, report)
 			}
-			paused = paused || current > time.Second
+			paused = paused || current > time.Second+d.idle
 		}
 	}
 	d.note("the longest pause was %v", worst.Round(time.Millisecond))

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/conf"
 )
 
-// traits are the ways in which all machines of a day may differ from the defaults.
+// traits are the ways in which the machines and clients of a day may differ from the defaults.
 var traits = []struct {
 	name  string
 	oneIn int
@@ -21,6 +22,9 @@ var traits = []struct {
 	{"TLS", 3, (*day).useTLS},
 	{"memory limits", 3, func(d *day) { d.limited = true }},
 	{"a floating address", 2, func(d *day) { d.settings["floating-address"] = `"` + floatingIP + `"` }},
+	{"a standby", 2, func(d *day) { d.twoSites = true }},
+	{"expiring keys", 2, func(d *day) { d.expiring = true }},
+	{"idle clients", 3, func(d *day) { d.idle = time.Duration(500+d.IntN(1500)) * time.Millisecond }},
 }
 
 // memoryLimit is shared by the processes of a machine, on a day with that trait.
