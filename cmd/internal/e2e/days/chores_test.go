@@ -25,7 +25,7 @@ var chores = []event{
 	{name: "manual: back up and restore", play: (*day).backUpAndRestore},
 	{name: "manual: damaged files", play: (*day).damageFiles},
 	{name: "manual: most sentinels are lost", play: func(d *day) { d.bootstrapAgain("Most sentinels are lost") }},
-	{name: "manual: reset the group's id", play: func(d *day) { d.bootstrapAgain("Reset the group's id") }},
+	{name: "manual: reset the group's id", play: (*day).resetID},
 }
 
 func (d *day) join() { d.add(d.newMachine()) }
@@ -230,6 +230,14 @@ func (d *day) bootstrapAgain(heading string) {
 		m.copies, m.snapshots = nil, nil
 	}
 	d.follow("recovery.md", heading, d.members[0])
+}
+
+// resetID makes the group a stranger to its standby, which needs a new copy.
+func (d *day) resetID() {
+	d.bootstrapAgain("Reset the group's id")
+	if hasStandby(d) {
+		d.followMembers("--replace")
+	}
 }
 
 // follow enters the commands of a section of the manual on m, or on each member if a block says so.

@@ -20,7 +20,7 @@ import (
 
 var (
 	daysFor      = flag.Duration("days.for", 0, "how long days are played; 0: one day")
-	daysSeed     = flag.Uint64("days.seed", 9041292, "seed of the first day; 0: a new one")
+	daysSeed     = flag.Uint64("days.seed", 338329498, "seed of the first day; 0: a new one")
 	daysEvents   = flag.Int("days.events", 2, "number of events in a day")
 	daysOnly     = flag.String("days.only", "", "draw only the events whose names match this regular expression")
 	daysBegin    = flag.String("days.begin", "", "draw only the beginnings whose names match this regular expression")
@@ -32,14 +32,14 @@ var (
 // TestOperatorDays plays random days. A day that fails ends there, and the next one begins.
 func TestOperatorDays(t *testing.T) {
 	testkit.Long(t)
-	harness.Sandboxed(t, func(t *testing.T) {
+	sideBySide(t, func(t *testing.T) {
 		seed := *daysSeed
 		if seed == 0 {
 			seed = uint64(time.Now().UnixNano())
 		}
 		net, tally := newNetwork(t), map[string]int{}
 		for began := time.Now(); ; seed++ {
-			t.Run(fmt.Sprint("-days.seed=", seed), func(t *testing.T) { newDay(t, net, seed, tally).play() })
+			t.Run(fmt.Sprint("-days.seed=", seed), func(t *testing.T) { newDay(t, net, seed, *daysWith, tally).play(*daysEvents) })
 			if time.Since(began) >= *daysFor {
 				break
 			}
@@ -48,6 +48,23 @@ func TestOperatorDays(t *testing.T) {
 			t.Logf("%4d %s", tally[name], name)
 		}
 	})
+}
+
+// TestFeaturesTogether plays one day with traits that the default day of TestOperatorDays lacks. With its seed, the
+// master freezes, and then the holder of the floating address is off the network.
+func TestFeaturesTogether(t *testing.T) {
+	testkit.Long(t)
+	sideBySide(t, func(t *testing.T) {
+		newDay(t, newNetwork(t), 496163231, "floating|standby|expiring|idle", map[string]int{}).play(2)
+	})
+}
+
+// sideBySide runs a test in a sandbox, in parallel with the others.
+func sideBySide(t *testing.T, play func(t *testing.T)) {
+	if os.Getenv(harness.SandboxEnv) == "" { // inside, the name server needs t.Setenv, which a parallel test cannot use
+		t.Parallel()
+	}
+	harness.Sandboxed(t, play)
 }
 
 // day is the life of one group.
@@ -84,10 +101,10 @@ type event struct {
 	possible func(d *day) bool // nil: always
 }
 
-func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day {
+func newDay(t *testing.T, net *network, seed uint64, with string, tally map[string]int) *day {
 	d := &day{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), seed: seed, net: net, tally: tally, logs: t.TempDir(), password: "first-password"}
 	d.settings = map[string]string{"enable-debug-command": `"yes"`, "admin": `"0.0.0.0` + adminPort + `"`}
-	d.drawTraits()
+	d.drawTraits(with)
 	d.clients.day = d
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -97,13 +114,13 @@ func newDay(t *testing.T, net *network, seed uint64, tally map[string]int) *day 
 	return d
 }
 
-func (d *day) play() {
+func (d *day) play(events int) {
 	defer d.clients.stop()
 	d.perform(d.draw(*daysBegin, beginnings, beginnings, pairs(firstGrowth)))
 	if d.twoSites {
 		d.installStandby()
 	}
-	for i := range *daysEvents {
+	for i := range events {
 		d.Rand = rand.New(rand.NewPCG(d.seed, uint64(i+1))) // how much an event draws depends on what the group does
 		if d.oneIn(3) {
 			d.backUp(pick(d, d.members))

@@ -71,7 +71,10 @@ func (d *day) pullCable() {
 	}
 	m.unplug()
 	d.clients.awaitService("only one machine is off the network", without(d.members, m)...)
-	d.endure(without(d.members, m))
+	d.linger(6 * time.Second)
+	if d.oneIn(3) { // this may outlast the requests that the machine holds
+		d.endure(without(d.members, m))
+	}
 	m.reconnect()
 	m.plugIn()
 }

@@ -16,16 +16,18 @@ func (d *day) installStandby() {
 	m.set("floating-address", "")
 	m.start()
 	d.standby = m
-	d.await("the standby follows", func() error { return d.followMembers() })
+	d.followMembers()
 }
 
-func (d *day) followMembers(flags ...string) error {
+func (d *day) followMembers(flags ...string) {
 	var sources []string
 	for _, m := range d.members {
 		sources = append(sources, m.name)
 	}
-	_, err := d.standby.run(append([]string{"follow", strings.Join(sources, ",")}, flags...)...)
-	return err
+	d.await("the standby follows", func() error {
+		_, err := d.standby.run(append([]string{"follow", strings.Join(sources, ",")}, flags...)...)
+		return err
+	})
 }
 
 // checkStandby waits until the standby has the group's data. Restarts and lost writes at the source may leave it
@@ -39,9 +41,7 @@ func (d *day) checkStandby() {
 		if info["holdfast_site_state"] == "stuck" {
 			d.count("~ the standby was stuck")
 			d.note("it says: %s", info["holdfast_site_error"])
-			if err := d.followMembers("--replace"); err != nil {
-				return err
-			}
+			d.followMembers("--replace")
 		}
 		want, err := d.master().do(nodePort, 10*time.Second, "DEBUG", "DIGEST")
 		if got, _ := d.standby.do(nodePort, 10*time.Second, "DEBUG", "DIGEST"); err == nil && got.Text != want.Text {

@@ -30,9 +30,10 @@ var traits = []struct {
 // memoryLimit is shared by the processes of a machine, on a day with that trait.
 const memoryLimit = 160 << 20
 
-func (d *day) drawTraits() {
+// drawTraits gives the day random traits, and those whose names match the pattern with, unless that is empty.
+func (d *day) drawTraits(with string) {
 	for _, trait := range traits {
-		if d.oneIn(trait.oneIn) || *daysWith != "" && regexp.MustCompile(*daysWith).MatchString(trait.name) {
+		if d.oneIn(trait.oneIn) || with != "" && regexp.MustCompile(with).MatchString(trait.name) {
 			d.count("~ a day with " + trait.name)
 			trait.apply(d)
 		}
