@@ -190,8 +190,11 @@ func (d *day) wrongClock() {
 		}
 		return nil
 	})
+	skewed := m.process
 	d.endure(d.members)
-	m.setClock(0)
+	if m.process == skewed { // new processes have the right time, and may not be ready to be changed
+		m.setClock(0)
+	}
 }
 
 // staleNames gives machines new addresses under their old names, one after the other, and then stops the master.
