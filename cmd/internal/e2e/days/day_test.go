@@ -55,7 +55,7 @@ func TestOperatorDays(t *testing.T) {
 func TestFeaturesTogether(t *testing.T) {
 	testkit.Long(t)
 	sideBySide(t, func(t *testing.T) {
-		newDay(t, newNetwork(t), 496163231, "floating|standby|expiring|idle", map[string]int{}).play(2)
+		newDay(t, newNetwork(t), 220210083, "floating|standby|expiring|idle", map[string]int{}).play(2)
 	})
 }
 

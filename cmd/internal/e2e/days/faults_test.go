@@ -75,8 +75,24 @@ func (d *day) pullCable() {
 	if d.oneIn(3) { // this may outlast the requests that the machine holds
 		d.endure(without(d.members, m))
 	}
+	d.heal(m)
+}
+
+// heal ends a machine's partition. Each connection recovers at its own next retransmission, so the nodes may be
+// reachable seconds before the sentinels, or after them. heal often forces such an order.
+func (d *day) heal(m *machine) {
+	late := pick(d, []string{"", "{ 6379, 16379 }", "{ 26379, 27379 }", "{ 26379, 27379 }"})
+	if late != "" {
+		d.note("the ports %s recover late", late)
+		m.discard("late", "iif eth0 tcp sport "+late, "iif eth0 tcp dport "+late)
+	}
 	m.reconnect()
 	m.plugIn()
+	if late != "" {
+		time.Sleep(3 * time.Second)
+		d.linger(3 * time.Second)
+		m.admit("late")
+	}
 }
 
 func (d *day) cutLink() {

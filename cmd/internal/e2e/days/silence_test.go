@@ -145,7 +145,7 @@ func (d *day) cutOff() {
 		d.checkStaleReadsEnd(m, key, began)
 	}
 	d.endure(d.members)
-	m.reconnect()
+	d.heal(m)
 }
 
 // checkStaleReadsEnd reads a key at a machine that was cut off before the key changed, until two reads in a row
