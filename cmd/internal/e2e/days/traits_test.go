@@ -45,7 +45,7 @@ func (d *day) useTLS() {
 	harness.MustRun(d.T, harness.Program(), "ca", "create", ca)
 	d.settings["tls-group-ca"] = fmt.Sprintf("%q", ca)
 	var err error
-	d.tls, err = netio.ClientTLS(&conf.TLS{GroupCA: ca})
+	d.tls, err = netio.ClientTLS(&conf.TLS{GroupCA: ca, GroupLifetime: 72 * time.Hour}) // also valid where the clock is a day ahead
 	d.must(nil, err)
 }
 
