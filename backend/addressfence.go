@@ -17,7 +17,7 @@ type addressFence struct {
 	known protocol.Fence
 	told  atomic.Bool // the last probe had a grant; that of a leader of 0.3.0 has none
 
-	enforced protocol.Fence // no open link violates it; guarded by the engine lock
+	enforced protocol.Fence // the links were last checked against it; guarded by the engine lock
 }
 
 // noteProbe records the leader's grant, and reports whether enforce has to follow.
@@ -52,7 +52,7 @@ func (f *addressFence) enforce(links map[string]*session) {
 
 // admit returns the error for a link with the grant g, or "" once the links of earlier grants are closed. promised is the
 // node's epoch. A proxy with limited rights must not end the links of others, so it waits until the leader names its
-// grant. The engine lock is held.
+// grant. Under a leader that names none, it is admitted and fences nobody. The engine lock is held.
 func (f *addressFence) admit(g protocol.Grant, promised uint64, limited bool, links map[string]*session) string {
 	switch isNews := g.After(f.current().Latest()); {
 	case g.Epoch > promised:

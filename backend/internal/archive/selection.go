@@ -11,8 +11,8 @@ type Selection struct {
 	OneDB bool // only database DB
 	DB    int
 
-	// Holders returns the databases that have selected keys at a point. It is nil if keys are not selected by name.
-	Holders func(Point) (map[int]bool, error)
+	// Databases returns the databases that have selected keys at a point. It is nil if keys are not selected by name.
+	Databases func(Point) (map[int]bool, error)
 }
 
 // includes reports whether f may have removed selected keys, judging only by its database.
@@ -42,7 +42,7 @@ func (s *Selection) choose(h index, l flushList) (int, error) {
 			continue // only a separate FLUSHDB of another database can compete
 		case f.swap, f.lacksDB(), !f.restorable, passes == lastKept:
 			return 0, s.ambiguous(l, "they may have been removed by the "+f.String(), chooseListed)
-		case s.Holders == nil:
+		case s.Databases == nil:
 			return i, nil
 		}
 		passes++
@@ -50,8 +50,8 @@ func (s *Selection) choose(h index, l flushList) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		holders, err := s.Holders(p)
-		switch removed := holders[f.db] || f.all && len(holders) > 0; {
+		databases, err := s.Databases(p)
+		switch removed := databases[f.db] || f.all && len(databases) > 0; {
 		case err != nil:
 			return 0, selectionError{err}
 		case removed && chosen >= 0:

@@ -28,8 +28,8 @@ func (s *Source) find(ctx context.Context, t check.History, target check.Target,
 	if target.LastFlush && !scope.Whole() {
 		target.Of = &check.Selection{OneDB: scope.OneDB, DB: scope.DB}
 		if scope.Pattern != "" {
-			target.Of.Holders = func(p check.Point) (map[int]bool, error) {
-				return (&Moment{p, target, t, s.Progress}).holders(ctx, scope)
+			target.Of.Databases = func(p check.Point) (map[int]bool, error) {
+				return (&Moment{p, target, t, s.Progress}).databases(ctx, scope)
 			}
 		}
 	}
@@ -37,8 +37,8 @@ func (s *Source) find(ctx context.Context, t check.History, target check.Target,
 	return &Moment{p, target, t, s.Progress}, err
 }
 
-// holders returns the databases that have keys of a scope at this moment.
-func (m *Moment) holders(ctx context.Context, scope restore.Scope) (map[int]bool, error) {
+// databases returns the databases that have keys of a scope at this moment.
+func (m *Moment) databases(ctx context.Context, scope restore.Scope) (map[int]bool, error) {
 	file, err := restore.TempFile()
 	if err != nil {
 		return nil, err

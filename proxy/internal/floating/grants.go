@@ -74,7 +74,7 @@ func (gs *Grants) NoteRefusal(g protocol.Grant) {
 	}
 }
 
-// await makes new clients wait for the first call of note.
+// await leaves the grant of new clients undecided until the first call of note.
 func (gs *Grants) await() { gs.first, gs.current, gs.latest = undecided, undecided, undecided }
 
 // note records the group's latest grant, which is this proxy's if own is set.
