@@ -1,0 +1,140 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	keptReply          = 64 << 10 // the largest reply to a write that survives a failover
+	keptOvertakenReply = 2 << 10  // the same for a request that changed nothing
+	timerSlack         = 10 * time.Millisecond
+)
+
+// checkReply judges what does not depend on the order of the requests. sameKey has all operations on o's key.
+func (c checker) checkReply(o *operation, sameKey []*operation) error {
+	switch {
+	case o.errorCode() != "" && !c.explainsError(o, sameKey):
+		return violation("an error has none of its listed causes", o)
+	case o.aborted() && !c.explainsAbort(o, sameKey):
+		return violation("a transaction was aborted, although neither its key nor the master changed", o.watch, o)
+	case o.reply == null && o.took() < o.blocksFor()-timerSlack:
+		return violation("a blocking pop ended before its timeout", o)
+	case o.answered() && o.key == key{} && !fitsKeyless(o.commands[0], o.reply):
+		return violation("a reply does not fit its request", o)
+	}
+	return nil
+}
+
+func (c checker) explainsError(o *operation, sameKey []*operation) bool {
+	heldTooLong := c.Delays.during(o) && o.took() >= c.target.holdTimeout()-timerSlack
+	switch o.errorCode() {
+	case "UNAVAILABLE":
+		return heldTooLong
+	case "UNKNOWN":
+		return heldTooLong || c.LostLinks.during(o) && c.overtaken(o) &&
+			(largestReply(o, sameKey) > keptOvertakenReply || c.NodeRestarts.during(o))
+	case "NOACKS":
+		return c.Delays.during(o) && !c.target.Unconfirmed
+	case "APPLIED":
+		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
+	case "NOTAPPLIED":
+		return c.LostLinks.during(o) && c.NodeRestarts.during(o)
+	case "OOM":
+		return c.evicts && !o.isRead()
+	case "READONLY":
+		return c.Standby.during(o) && !o.isRead()
+	case "UNBLOCKED": // as when a Redis becomes a replica
+		return c.Standby.during(o) && o.blocksFor() > 0
+	case "NOSCRIPT":
+		return o.name() == "EVALSHA" && (c.mayHaveLost(o.basis) || c.Standby.during(o) || c.Standby.during(o.basis))
+	}
+	return false
+}
+
+// overtaken reports whether a write that was pipelined behind o may have touched its key. For a transaction, and a
+// request without keys, the proxy has to assume so.
+func (c checker) overtaken(o *operation) bool {
+	opaque := func(o *operation) bool { return o.isTransaction() || o.key == key{} || o.key.use == subscriptions }
+	return slices.ContainsFunc(c.operations, func(w *operation) bool {
+		return w.conn == o.conn && o.sent < w.sent && w.sent < o.ended && w.mayHaveWritten() && (w.key == o.key || opaque(o) || opaque(w))
+	})
+}
+
+// largestReply returns an upper bound for the size of the reply that o did not get.
+func largestReply(o *operation, sameKey []*operation) int {
+	const framing = 64
+	largest, sum := 0, 0
+	for _, w := range sameKey {
+		if w.sent < o.ended {
+			for _, word := range slices.Concat(w.commands...) {
+				size := repetitions(word) * (len(word) + 1)
+				largest, sum = max(largest, size), sum+size
+			}
+		}
+	}
+	if o.key.use == queues {
+		largest = sum
+	}
+	return len(o.commands) * (largest + framing)
+}
+
+func (c checker) explainsAbort(o *operation, sameKey []*operation) bool {
+	return c.LostLinks.touch(o.conn.endpoint, o.watch.sent, o.ended) || c.Standby.touch(o.conn.endpoint, o.watch.sent, o.ended) ||
+		slices.ContainsFunc(sameKey, func(w *operation) bool {
+			return w.mayHaveWritten() && w.sent < o.ended && o.watch.sent < c.latestEffect(w)
+		})
+}
+
+// checkEnd judges how a connection has ended.
+func (c checker) checkEnd(conn *connection) error {
+	if conn.failure == nil || c.explainsFailure(conn) {
+		return nil
+	}
+	return violation(fmt.Sprintf("the connection of %v from %v failed at %v without a listed cause: %v", conn, conn.dialed, conn.closed, conn.failure))
+}
+
+func (c checker) explainsFailure(conn *connection) bool {
+	sinceHeard := func(s Spans) bool { return s.touch(conn.endpoint, c.lastHeard(conn), conn.closed) }
+	switch {
+	case errors.As(conn.failure, new(unexpectedReply)):
+		return false
+	case sinceHeard(c.Disconnections):
+		return true
+	case os.IsTimeout(conn.failure):
+		return c.Delays.touch(conn.endpoint, conn.waitingSince, conn.closed)
+	}
+	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) || sinceHeard(c.LostLinks) && sinceHeard(c.NodeRestarts))
+}
+
+// lastHeard returns the latest time at which the connection is known to have worked.
+func (c checker) lastHeard(conn *connection) instant {
+	heard := conn.dialed
+	for _, o := range c.operations {
+		if o.conn == conn && o.reply != "" {
+			heard = o.sent
+		}
+	}
+	if n := len(conn.messages); n > 0 {
+		heard = conn.messages[n-1].at
+	}
+	return heard
+}
+
+func fitsKeyless(c command, reply string) bool {
+	switch c[0] {
+	case "HELLO":
+		return strings.Contains(reply, " proto :3 ")
+	case "CLIENT":
+		return strings.Contains(reply, " proxy=")
+	case "SCRIPT":
+		return reply == scriptDigest(c[2])
+	case "SUBSCRIBE", "PSUBSCRIBE":
+		return reply == array(strings.ToLower(c[0]), c[1], integer(1))
+	}
+	return reply == "+OK"
+}

@@ -1,0 +1,140 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"holdfast/cmd/internal/sessions"
+)
+
+// connect makes one attempt to connect, and pauses after a failure.
+func (c *client) connect() bool {
+	c.dials++
+	c.conn = c.ledger.dial(fmt.Sprint(c.name, ".", c.dials), oneOf(c.r, c.w.target.Endpoints()...))
+	var err error
+	if c.socket, err = sessions.Dial(c.conn.endpoint, min(c.timeout, 2*time.Second)); err != nil {
+		c.conn.closed, c.conn.failure = c.ledger.now(), err
+	} else if c.greet() {
+		return true
+	}
+	time.Sleep(50*time.Millisecond + upTo(c.r, 500*time.Millisecond))
+	return false
+}
+
+// greet sets up the connection, and asks which proxy it has reached.
+func (c *client) greet() bool {
+	if password := c.w.target.Password; password != "" && !c.require(request(key{}, "AUTH", password)) {
+		return false
+	}
+	if c.resp3 && !c.require(request(key{}, "HELLO", "3")) || c.db != 0 && !c.selectDB(c.db) {
+		return false
+	}
+	info := request(key{}, "CLIENT", "INFO")
+	if !c.require(info) {
+		return false
+	}
+	for field := range strings.FieldsSeq(info.reply) {
+		if name, ok := strings.CutPrefix(field, "proxy="); ok {
+			c.conn.proxy = name
+		}
+	}
+	return true
+}
+
+func (c *client) hangUp(failure error) {
+	if c.socket == nil {
+		return
+	}
+	c.socket.Close()
+	c.socket, c.conn.closed, c.conn.failure = nil, c.ledger.now(), failure
+	c.w.target.Log.Debug("closed", "connection", c.conn, "failure", failure)
+}
+
+// require is like do, for requests without which the connection is of no use.
+func (c *client) require(operations ...*operation) bool {
+	ok := c.do(operations...)
+	if !ok {
+		c.hangUp(nil)
+	}
+	return ok
+}
+
+// do sends a pipeline, and reports whether all of it was answered without an error.
+func (c *client) do(operations ...*operation) bool {
+	for _, o := range operations {
+		c.queue(o)
+	}
+	c.flush()
+	return !slices.ContainsFunc(operations, func(o *operation) bool { return !o.answered() })
+}
+
+func (c *client) queue(o *operation) {
+	c.ledger.begin(o, c.conn)
+	c.queued = append(c.queued, o)
+}
+
+// flush sends the queued requests, and records their replies.
+func (c *client) flush() {
+	var out []byte
+	for _, o := range c.queued {
+		out = appendOperation(out, o)
+	}
+	c.send(out)
+	for _, o := range c.queued {
+		c.ledger.end(o, c.receiveReply(o))
+		c.w.target.Log.Debug("request", "operation", o)
+		if o.inDoubt() && !o.isRead() && o.key != (key{}) && o.key.use != subscriptions {
+			c.doubts = append(c.doubts, o.key)
+		}
+	}
+	c.queued = nil
+}
+
+func (c *client) send(out []byte) {
+	c.conn.waitingSince = c.ledger.now()
+	if err := c.socket.Send(out, c.timeout); err != nil {
+		c.hangUp(err)
+	}
+}
+
+func (c *client) receiveReply(o *operation) string {
+	if o.isTransaction() {
+		want := "+OK"
+		for range 1 + len(o.commands) {
+			if got := c.receive(c.timeout); got != want {
+				c.hangUp(unexpectedReply(got + " instead of " + want))
+			}
+			want = "+QUEUED"
+		}
+	}
+	return c.receive(c.timeout + o.blocksFor())
+}
+
+// receive returns the next reply, or nothing if the connection has ended.
+func (c *client) receive(timeout time.Duration) string {
+	if c.socket == nil {
+		return ""
+	}
+	v, err := c.socket.ReadFrame(timeout)
+	if err != nil {
+		c.hangUp(err)
+		return ""
+	}
+	return render(v, c.resp3)
+}
+
+// unexpectedReply is the failure of a connection whose replies no longer fit its requests. Nothing excuses it.
+type unexpectedReply string
+
+func (u unexpectedReply) Error() string { return "received " + string(u) }
+
+func (o *operation) blocksFor() time.Duration {
+	if o.name() != "BLPOP" {
+		return 0
+	}
+	seconds, _ := strconv.ParseFloat(o.commands[0][2], 64)
+	return time.Duration(seconds * float64(time.Second))
+}

@@ -1,0 +1,85 @@
+package workload
+
+import (
+	"slices"
+	"time"
+)
+
+// Facts are the events of a day that may excuse an exception. The zero value excuses nothing. Each span lasts until
+// the group has had the time to recover.
+type Facts struct {
+	// Delays are the times in which a request may have to wait. They excuse a client's timeout, NOACKS and, after
+	// hold-timeout, UNAVAILABLE and UNKNOWN.
+	Delays Spans
+	// LostLinks are the times in which a proxy may have lost its connection to the master, as it does when the master
+	// changes. They excuse an aborted EXEC, an uncounted subscriber, and the loss of a large reply.
+	LostLinks Spans
+	// NodeRestarts are the times in which a node died, restarted or took a new copy. They excuse NOTAPPLIED and, together
+	// with a lost link, a disconnected subscriber.
+	NodeRestarts Spans
+	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
+	// were broken. They excuse the end of a connection that existed then, and end the promise of session consistency.
+	Disconnections Spans
+	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data: at any time with
+	// eventual and session consistency, and for 5 seconds after one of MasterChanges with fresh.
+	CutOffs Spans
+	// MasterChanges are the times at which another node became the master.
+	MasterChanges []time.Time
+	// Standby are the times in which an endpoint's site did not have the writes. They excuse READONLY and old data.
+	Standby Spans
+	// Losses are the failovers that were allowed to lose acknowledged writes.
+	Losses []Loss
+}
+
+// Loss lets each key return once, within the span, to a state that it has had at some time after Since.
+type Loss struct {
+	Span
+	Since time.Time
+}
+
+// Span is a period in which something was true of an endpoint.
+type Span struct {
+	From, To time.Time // a zero To means that it has not ended
+	Endpoint string    // as in Target.Endpoints; empty for all of them
+}
+
+func (s Span) start() instant { return instantOf(s.From) }
+
+func (s Span) end() instant {
+	if s.To.IsZero() {
+		return never
+	}
+	return instantOf(s.To)
+}
+
+func (s Span) touches(endpoint string, from, to instant) bool {
+	return (s.Endpoint == "" || s.Endpoint == endpoint) && s.start() <= to && from <= s.end()
+}
+
+// Spans are periods in any order. They may overlap.
+type Spans []Span
+
+func (spans Spans) touch(endpoint string, from, to instant) bool {
+	return slices.ContainsFunc(spans, func(s Span) bool { return s.touches(endpoint, from, to) })
+}
+
+func (spans Spans) during(o *operation) bool { return spans.touch(o.conn.endpoint, o.sent, o.ended) }
+
+// reachBack returns the start of the unbroken series of spans that includes t, or t if there is none.
+func (spans Spans) reachBack(endpoint string, t instant) instant {
+	for _, s := range spans {
+		if s.start() < t && s.touches(endpoint, t, t) {
+			return spans.reachBack(endpoint, s.start())
+		}
+	}
+	return t
+}
+
+func (f Facts) lossBetween(from, to instant) bool {
+	return slices.ContainsFunc(f.Losses, func(l Loss) bool { return l.start() <= to && from <= l.end() })
+}
+
+// mayHaveLost reports whether a loss may have undone o.
+func (f Facts) mayHaveLost(o *operation) bool {
+	return slices.ContainsFunc(f.Losses, func(l Loss) bool { return instantOf(l.Since) <= o.ended && o.sent <= l.end() })
+}

@@ -1,0 +1,83 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// feature is something that the clients of a day do either often or not at all.
+type feature string
+
+const (
+	overwrites    feature = "overwrites"
+	counters      feature = "counters"
+	expiry        feature = "expiry"
+	queues        feature = "queues"
+	subscriptions feature = "subscriptions"
+	eviction      feature = "eviction"
+
+	pipelines    feature = "pipelines"
+	transactions feature = "transactions"
+	scripts      feature = "scripts"
+	largeValues  feature = "large-values"
+	databases    feature = "databases"
+	resp3        feature = "resp3"
+	impatience   feature = "impatience"
+	lulls        feature = "lulls"
+)
+
+// Mix describes the clients of one day.
+type Mix struct {
+	seed    uint64
+	clients int
+	keys    int           // of each use
+	think   time.Duration // a client's mean pause between two actions
+	uses    []feature     // what keys are used for; never empty
+	habits  []feature     // how they are used
+	policy  string        // of eviction
+}
+
+// Draw chooses the clients. It leaves out about half of the features, because a day with all of them never reaches a
+// rare state, such as an idle proxy.
+func Draw(r *rand.Rand) Mix {
+	m := Mix{
+		seed: r.Uint64(), clients: 2 + r.IntN(7), keys: 1 + r.IntN(3),
+		think:  oneOf(r, 300*time.Millisecond, 300*time.Millisecond, time.Second, 4*time.Second, 10*time.Second),
+		habits: someOf(r, pipelines, transactions, scripts, largeValues, databases, resp3, impatience, lulls),
+		policy: oneOf(r, "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"),
+	}
+	for len(m.uses) == 0 {
+		m.uses = someOf(r, overwrites, counters, expiry, queues, subscriptions)
+	}
+	if r.IntN(6) == 0 {
+		m.uses = append(m.uses, eviction)
+	}
+	return m
+}
+
+// String describes the mix in one line.
+func (m Mix) String() string {
+	return fmt.Sprintf("%d clients that act every %v: %v", m.clients, m.think, slices.Concat(m.uses, m.habits))
+}
+
+// Settings returns the directives that the nodes need.
+func (m Mix) Settings() map[string]string {
+	if !m.has(eviction) {
+		return map[string]string{}
+	}
+	return map[string]string{"maxmemory": "256kb", "maxmemory-policy": m.policy}
+}
+
+func (m Mix) has(f feature) bool { return slices.Contains(m.uses, f) || slices.Contains(m.habits, f) }
+
+func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+func someOf(r *rand.Rand, choices ...feature) []feature {
+	return slices.DeleteFunc(choices, func(feature) bool { return r.IntN(2) == 0 })
+}
+
+func upTo(r *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(r.Int64N(int64(limit)))
+}

@@ -1,0 +1,102 @@
+package workload
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	replicaLag  = 1500 * time.Millisecond // max-replica-lag, and two of the polls by which a proxy measures it
+	cutOffGrace = 5 * time.Second         // for which a fresh read may come from a replaced master
+)
+
+// step is something that takes effect on a key at one moment between earliest and latest.
+type step struct {
+	op               *operation // nil for a loss
+	lostSince        instant    // of a loss: Loss.Since
+	earliest, latest instant
+	optional         bool    // it may also never take effect
+	after            []*step // cannot take effect after this one, although their times allow it
+
+	taken bool // by the search, with or without effect
+}
+
+// steps translates the promises into limits on when each of a key's operations takes effect.
+func (c checker) steps(operations []*operation) []*step {
+	var steps []*step
+	for _, o := range operations {
+		if !o.answered() && !o.mayHaveWritten() {
+			continue
+		}
+		st := &step{op: o, earliest: c.earliestEffect(o), latest: c.latestEffect(o), optional: o.inDoubt()}
+		for _, before := range steps {
+			if before.latest >= st.earliest && c.ordered(before.op, o) {
+				st.after = append(st.after, before)
+			}
+		}
+		steps = append(steps, st)
+	}
+	for _, l := range c.Losses {
+		steps = append(steps, lossSteps(l, operations)...)
+	}
+	slices.SortStableFunc(steps, func(a, b *step) int { return cmp.Compare(a.latest, b.latest) })
+	return steps
+}
+
+// lossSteps returns the loss itself, and the first execution of each write that it may have undone in flight.
+func lossSteps(l Loss, operations []*operation) []*step {
+	loss := &step{lostSince: instantOf(l.Since), earliest: l.start(), latest: l.end(), optional: true}
+	for _, o := range operations {
+		if !o.isRead() && o.sent <= l.end() && l.start() <= o.ended {
+			loss.after = append(loss.after, &step{op: o, earliest: o.sent, latest: min(o.ended, l.end()), optional: true})
+		}
+	}
+	return append(slices.Clone(loss.after), loss)
+}
+
+// earliestEffect returns the time of the oldest state that o may see.
+func (c checker) earliestEffect(o *operation) instant {
+	t, endpoint := o.sent, o.conn.endpoint
+	switch {
+	case !o.isRead():
+		return t
+	case c.target.readsMayLag():
+		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-replicaLag))
+	case c.CutOffs.during(o) && (c.target.Consistency != "strong" || c.target.Unconfirmed):
+		for _, change := range c.MasterChanges {
+			if at := instantOf(change); o.sent <= at.add(cutOffGrace) {
+				t = min(t, at)
+			}
+		}
+	}
+	return c.Standby.reachBack(endpoint, t)
+}
+
+// latestEffect returns the time after which o can no longer take effect. Without a reply from a master, that is only
+// when another proxy has answered at the same address.
+func (c checker) latestEffect(o *operation) instant {
+	if o.reply != "" && o.errorCode() != "UNKNOWN" {
+		return o.ended
+	}
+	fenced := never
+	for _, next := range c.operations {
+		if n := next.conn; n.dialed > o.conn.dialed && n.endpoint == o.conn.endpoint && n.proxy != "" && n.proxy != o.conn.proxy && next.answered() {
+			fenced = min(fenced, next.ended)
+		}
+	}
+	return fenced
+}
+
+// ordered reports whether b, which was sent after a, must not take effect before it.
+func (c checker) ordered(a, b *operation) bool {
+	switch {
+	case a.errorCode() == "UNKNOWN":
+		return false
+	case !b.isRead():
+		return a.conn == b.conn
+	case c.target.Consistency == "eventual" || a.inDoubt():
+		return false
+	}
+	return a.conn == b.conn || a.ended < b.sent && a.conn.proxy == b.conn.proxy && !c.Disconnections.touch(a.conn.endpoint, a.sent, b.ended)
+}

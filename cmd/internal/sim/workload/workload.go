@@ -1,0 +1,114 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// Target is what the clients connect to, and what it promises.
+type Target struct {
+	// Endpoints returns the addresses that clients should use now. It must not block. A client whose address is no longer
+	// among them soon moves. An address at which different proxies answer is taken to be a floating address.
+	Endpoints   func() []string
+	Password    string
+	Consistency string        // of the proxies; empty means fresh
+	Unconfirmed bool          // write-acks is 0
+	HoldTimeout time.Duration // of the proxies; 0 means their default
+	Log         *slog.Logger  // gets every request at the level Debug; may be nil
+}
+
+func (t Target) holdTimeout() time.Duration { return cmp.Or(t.HoldTimeout, 15*time.Second) }
+
+func (t Target) readsMayLag() bool { return t.Consistency == "eventual" || t.Consistency == "session" }
+
+// patience is the timeout of a client that waits for whatever a proxy may hold.
+func (t Target) patience() time.Duration { return t.holdTimeout() + 5*time.Second }
+
+// Workload is the running clients and their history.
+type Workload struct {
+	mix    Mix
+	target Target
+	ledger *ledger
+	pace   *pace
+
+	clients, subscribers sync.WaitGroup
+	published            chan struct{} // closed after the last PUBLISH
+	unread               error         // why Stop could not read everything back
+}
+
+// Start runs the clients until Stop.
+func Start(mix Mix, t Target) *Workload {
+	t.Log = cmp.Or(t.Log, slog.New(slog.DiscardHandler))
+	w := &Workload{mix: mix, target: t, ledger: newLedger(), pace: newPace(mix), published: make(chan struct{})}
+	for i := range mix.clients {
+		w.clients.Go(w.newClient("client", i).work)
+	}
+	if mix.has(subscriptions) {
+		for i := range 3 {
+			w.subscribers.Go(w.newClient("subscriber", mix.clients+i).listen)
+		}
+	}
+	return w
+}
+
+func (w *Workload) newClient(role string, number int) *client {
+	r := rand.New(rand.NewPCG(w.mix.seed, uint64(number)))
+	c := &client{w: w, name: fmt.Sprint(role, number), timeout: w.target.patience(), generator: generator{r: r, mix: w.mix, ledger: w.ledger}}
+	c.resp3 = c.sometimes(resp3, 2)
+	if c.sometimes(databases, 2) {
+		c.db = otherDB
+	}
+	if c.sometimes(impatience, 2) {
+		c.timeout = 300*time.Millisecond + upTo(r, 3*time.Second)
+	}
+	return c
+}
+
+// Burst makes the clients send without pauses for about 10 ms, so that a fault finds requests in flight. It does not
+// block, and any process may call it.
+func (w *Workload) Burst() { w.pace.burst() }
+
+// Stop lets the clients finish their requests, and reads every key back. Call it when all faults have healed, in a
+// process that reaches the endpoints.
+func (w *Workload) Stop() {
+	w.pace.stop()
+	w.clients.Wait()
+	close(w.published)
+	w.subscribers.Wait()
+	w.unread = w.readBack()
+}
+
+// readBack reads every key when no replica may lack the last write any more.
+func (w *Workload) readBack() error {
+	c := w.newClient("auditor", 0)
+	c.timeout = w.target.patience()
+	defer c.hangUp(nil)
+	if w.target.readsMayLag() {
+		time.Sleep(replicaLag)
+	}
+	keys, _ := w.ledger.byKey()
+	for range 5 {
+		if keys = c.audit(keys); len(keys) == 0 {
+			return nil
+		}
+		c.hangUp(nil)
+		time.Sleep(time.Second)
+	}
+	return violation(fmt.Sprintf("%d keys cannot be read after all faults have healed, such as %s", len(keys), keys[0].name))
+}
+
+// Requests returns the number of requests so far. A transaction counts as one.
+func (w *Workload) Requests() int { return w.ledger.requests() }
+
+// Check returns the violations in the history. Call it after Stop.
+func (w *Workload) Check(f Facts) []error {
+	violations := checker{history: w.ledger.history, Facts: f, target: w.target, evicts: w.mix.has(eviction)}.check()
+	if w.unread != nil {
+		violations = append(violations, w.unread)
+	}
+	return violations
+}
