@@ -1,0 +1,83 @@
+package kernel
+
+import (
+	"net/netip"
+	"time"
+)
+
+// neighbor is an entry of a machine's ARP cache.
+type neighbor struct {
+	machine *Machine
+	doubted time.Time // since when it has been used although it is wrong
+}
+
+// staleNeighborTime is the least time for which Linux uses a wrong entry: a delay of five seconds and three probes.
+const staleNeighborTime = 8 * time.Second
+
+// AddAddress gives the machine a further address, or renews its lifetime.
+func (m *Machine) AddAddress(a netip.Addr, lifetime time.Duration) {
+	m.floating[a] = time.Now().Add(lifetime)
+}
+
+// RemoveAddress removes a further address. Its connections remain, but can neither send nor receive.
+func (m *Machine) RemoveAddress(a netip.Addr) { delete(m.floating, a) }
+
+// HasAddress reports whether the machine takes packets for an address.
+func (m *Machine) HasAddress(a netip.Addr) bool {
+	return a == m.Addr || a.IsLoopback() || time.Now().Before(m.floating[a])
+}
+
+// Announce is a gratuitous ARP: the machines that hear it send to m from now on.
+func (m *Machine) Announce(a netip.Addr) {
+	for _, other := range machines {
+		if m.reaches(other) {
+			other.neighbors[a] = neighbor{machine: m}
+		}
+	}
+}
+
+// Probe is an ARP request. It returns another machine that answers for the address, or nil.
+func (m *Machine) Probe(a netip.Addr) *Machine {
+	for _, other := range machines {
+		if m.getsAnswer(other, a) {
+			return other
+		}
+	}
+	return nil
+}
+
+// SendAck sends a segment that fits no connection. If the receiver has one with these ports, it answers, and so gets a
+// reset unless m has the connection too.
+func (m *Machine) SendAck(from, to netip.AddrPort) { m.send(packet{kind: stray, from: from, to: to}) }
+
+func (m *Machine) reaches(other *Machine) bool {
+	_, arrives := transit(m, other, new(packet))
+	return arrives && other != m && m.Responds() && other.Responds()
+}
+
+func (m *Machine) getsAnswer(other *Machine, a netip.Addr) bool {
+	return other.HasAddress(a) && m.reaches(other) && other.reaches(m)
+}
+
+// route returns the machine to which m sends the packets for an address, or nil. Only further addresses need ARP.
+func (m *Machine) route(a netip.Addr) *Machine {
+	for _, other := range machines {
+		if other.Addr == a {
+			return other
+		}
+	}
+	if m.HasAddress(a) {
+		return m
+	}
+	n := m.neighbors[a]
+	switch {
+	case n.machine != nil && m.getsAnswer(n.machine, a):
+		n.doubted = time.Time{}
+	case n.machine != nil && n.doubted.IsZero():
+		n.doubted = time.Now()
+	case time.Since(n.doubted) >= staleNeighborTime:
+		n = neighbor{machine: m.Probe(a)}
+	}
+	m.neighbors[a] = n
+	return n.machine
+}

@@ -1,0 +1,94 @@
+package kernel
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"path"
+	"strings"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// sharedDir is the host's directory that every machine has at /mnt.
+const sharedDir = "mnt"
+
+// disk is a machine's file system: a directory of the host.
+type disk struct {
+	root  string
+	delay time.Duration // of each sync, beyond the usual
+}
+
+func newDisk(name string, addr netip.Addr) disk {
+	d := disk{root: path.Join("machines", name)}
+	d.put("tmp/.keep", "")
+	d.put("proc/meminfo", "MemTotal: 16777216 kB\nMemAvailable: 15728640 kB\n")
+	d.put("proc/self/net/fib_trie", fmt.Sprintf("|-- 127.0.0.1\n /32 host LOCAL\n|-- %s\n /32 host LOCAL\n", addr))
+	d.put("proc/self/ns/.keep", "")
+	outside(func() { check(os.Symlink("pid:[1]", d.hostPath("proc/self/ns/pid"))) })
+	return d
+}
+
+// hostPath translates a path of the machine. Every process works in the root directory.
+func (d *disk) hostPath(name string) string {
+	name = path.Clean("/" + name)
+	if strings.HasPrefix(name+"/", "/"+sharedDir+"/") {
+		return name[1:]
+	}
+	return d.root + name
+}
+
+func (d *disk) put(name, content string) {
+	outside(func() {
+		check(os.MkdirAll(path.Dir(d.hostPath(name)), 0o700))
+		check(os.WriteFile(d.hostPath(name), []byte(content), 0o600))
+	})
+}
+
+// RemoveAll removes a file or directory of the machine, also while it is off.
+func (m *Machine) RemoveAll(name string) {
+	outside(func() { check(os.RemoveAll(m.disk.hostPath(name))) })
+}
+
+// SlowDisk makes each sync take longer, until end is called.
+func (m *Machine) SlowDisk(delay time.Duration) (end func()) {
+	m.disk.delay += delay
+	return func() { m.disk.delay -= delay }
+}
+
+// resolve translates the directory and the path in the arguments i and i+1 into those of the host.
+func (c call) resolve(i int) call {
+	name := unix.BytePtrToString(argument[byte](c, i+1))
+	if dir, ok := c.object(c.int(i)).(*file); ok && !path.IsAbs(name) {
+		return c.with(i, dir.fd)
+	}
+	c.pointers[i+1] = unsafe.Pointer(unsafe.StringData(c.machine.disk.hostPath(name) + "\x00"))
+	return c.with(i, unix.AT_FDCWD)
+}
+
+func onPath(c call) int     { return c.resolve(0).host() }
+func onTwoPaths(c call) int { return c.resolve(0).resolve(2).host() }
+
+func makeDirectory(c call) int {
+	c = c.resolve(0)
+	result := c.host()
+	if result == 0 {
+		newInode(c.hostInode())
+	}
+	return result
+}
+
+func truncatePath(c call) int {
+	at := call{Process: c.Process, pointers: [6]unsafe.Pointer{1: c.pointers[0]}}.resolve(0)
+	c.pointers[0] = at.pointers[1]
+	inodeOf(at.hostInode()).modified = time.Now()
+	return c.host()
+}
+
+func statFileSystem(c call) int {
+	const blocks = 1 << 24
+	*argument[unix.Statfs_t](c, 1) = unix.Statfs_t{Type: unix.XFS_SUPER_MAGIC, Bsize: 4096, Blocks: blocks, Bfree: blocks, Bavail: blocks}
+	return 0
+}

@@ -1,0 +1,122 @@
+package kernel
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+)
+
+type packetKind uint8
+
+const (
+	syn packetKind = iota
+	synAck
+	ack
+	data
+	fin
+	reset
+	probe // asks for an acknowledgement
+	stray // belongs to no connection; see SendAck
+)
+
+type packet struct {
+	kind                    packetKind
+	from, to                netip.AddrPort
+	position, acked, window int
+	segmentSize             int
+	data                    []byte
+	delay, echoedDelay      time.Duration // of this packet, and of the one that it acknowledges
+}
+
+// size returns the size of the packet's largest segment on the wire.
+func (p *packet) size() int {
+	const headers = 52
+	return headers + min(len(p.data), p.segmentSize)
+}
+
+// Latency is the usual time that a packet takes between two machines. Each takes from half to one and a half times that.
+var Latency = 300 * time.Microsecond
+
+const loopbackLatency = 20 * time.Microsecond
+
+// Impairment drops or delays the packets between machines that match all of its conditions. A zero condition matches all.
+type Impairment struct {
+	From, To   *Machine
+	Ports      []uint16      // of the destination
+	LargerThan int           // in bytes
+	Percent    int           // the share of the matching packets that it affects
+	Delay      time.Duration // without a delay, they are dropped
+}
+
+var impairments []*Impairment
+
+// Impair applies impairments until end is called.
+func Impair(list ...Impairment) (end func()) {
+	for i := range list {
+		impairments = append(impairments, &list[i])
+	}
+	return func() {
+		for i := range list {
+			impairments = without(impairments, &list[i])
+		}
+	}
+}
+
+func (i *Impairment) affects(from, to *Machine, p *packet) bool {
+	return (i.From == nil || i.From == from) && (i.To == nil || i.To == to) &&
+		(i.Ports == nil || slices.Contains(i.Ports, p.to.Port())) && p.size() > i.LargerThan &&
+		(i.Percent == 0 || rand.N(100) < i.Percent)
+}
+
+// transit decides how long a packet takes, and whether it arrives.
+func transit(from, to *Machine, p *packet) (delay time.Duration, arrives bool) {
+	if from == to {
+		return rand.N(loopbackLatency), true
+	}
+	delay = Latency/2 + rand.N(Latency)
+	for _, i := range impairments {
+		if i.affects(from, to, p) {
+			if i.Delay == 0 {
+				return 0, false
+			}
+			delay += i.Delay
+		}
+	}
+	return delay, true
+}
+
+func (m *Machine) send(p packet) {
+	if !m.Responds() || !m.HasAddress(p.from.Addr()) {
+		return
+	}
+	to := m.route(p.to.Addr())
+	if to == nil {
+		return
+	}
+	delay, arrives := transit(m, to, &p)
+	if !arrives {
+		return
+	}
+	now := time.Now()
+	p.delay = max(delay, m.lastArrival[to].Sub(now)+1)
+	m.lastArrival[to] = now.Add(p.delay)
+	after(p.delay, func() {
+		if to.Responds() && to.HasAddress(p.to.Addr()) {
+			record(&p)
+			to.receive(p)
+		}
+	})
+}
+
+var trace uint64
+
+// Trace returns a hash of the time, ports and content of every packet that has arrived.
+func Trace() uint64 { return trace }
+
+func record(p *packet) {
+	header := uint64(p.kind)<<32 | uint64(p.from.Port())<<16 | uint64(p.to.Port())
+	trace = xxh3.Hash(p.data) + xxh3.HashSeed(nil, trace+header+uint64(time.Now().UnixNano()))
+}

@@ -1,0 +1,111 @@
+package kernel
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+	"unsafe"
+)
+
+// Process is a simulated process: a goroutine with its descendants, and their descriptors.
+type Process struct {
+	Name string
+
+	machine     *Machine
+	pid         int
+	group       unsafe.Pointer
+	descriptors []*description
+	done        chan struct{}
+
+	dead                 bool
+	freezes, starvations int
+	callsLeft            int // until it is killed; 0 if there is no limit
+}
+
+var lastPID = 100
+
+// Start runs main as a new process, which ends when main returns. If the machine is off, the process has ended already.
+func (m *Machine) Start(name string, main func()) *Process {
+	lastPID++
+	p := &Process{Name: name, machine: m, pid: lastPID, done: make(chan struct{})}
+	p.group = scheduler.NewGroup(p)
+	m.processes = append(m.processes, p)
+	if p.reschedule(); !m.On() {
+		p.Kill()
+	}
+	go func() {
+		scheduler.Enter(p.group)
+		scheduler.Checkpoint()
+		main()
+		p.Kill()
+	}()
+	return p
+}
+
+// Run starts a process, and waits until it has ended.
+func (m *Machine) Run(name string, main func()) { <-m.Start(name, main).done }
+
+func currentProcess() *Process { return scheduler.Owner().(*Process) }
+
+// Done returns a channel that is closed when the process has ended.
+func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Kill is SIGKILL: the process makes no further system call, and its descriptors are closed.
+func (p *Process) Kill() {
+	if p.dead {
+		return
+	}
+	p.dead = true
+	p.reschedule()
+	for fd := range p.descriptors {
+		p.close(fd)
+	}
+	p.machine.processes = without(p.machine.processes, p)
+	close(p.done)
+}
+
+// KillAtCall kills the process at its nth system call from now. Computing takes no time, so Kill would never strike
+// between two steps of one task, such as the writes to two replicas.
+func (p *Process) KillAtCall(n int) { p.callsLeft = n }
+
+// Freeze is SIGSTOP. The machine continues to accept connections and data for the process.
+func (p *Process) Freeze() (thaw func()) {
+	p.freezes++
+	p.reschedule()
+	return func() {
+		p.freezes--
+		p.reschedule()
+	}
+}
+
+// Starve delays single goroutines as an overloaded machine does, each time for up to about longest.
+func (p *Process) Starve(longest time.Duration) (end func()) {
+	p.starvations++
+	var turn *time.Timer
+	ended := false
+	turn = after(0, func() {
+		if p.reschedule(); !ended && !p.dead {
+			turn.Reset(rand.N(longest))
+		}
+	})
+	return func() {
+		p.starvations--
+		ended = true
+	}
+}
+
+// reschedule tells the scheduler whether the goroutines may run.
+func (p *Process) reschedule() {
+	switch {
+	case p.dead || p.freezes > 0 || p.machine.freezes > 0:
+		scheduler.Hold(p.group, 100)
+	case p.starvations > 0:
+		scheduler.Hold(p.group, 10)
+	default:
+		scheduler.Hold(p.group, 0)
+	}
+}
+
+func without[T comparable](list []T, element T) []T {
+	return slices.DeleteFunc(list, func(e T) bool { return e == element })
+}

@@ -1,0 +1,12 @@
+package kernel
+
+import (
+	"runtime"
+	"syscall"
+)
+
+// init connects the kernel to the names that the overlay adds to the standard library.
+func init() {
+	scheduler, hostCall = runtime.Simulator{}, syscall.SimHost
+	syscall.SimKernel, syscall.SimPoller = SystemCall, Poller{}
+}
