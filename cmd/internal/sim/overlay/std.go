@@ -21,8 +21,7 @@ var kernelEdits = []Edit{
 
 	// The kernel holds the goroutines of a process that is dead, frozen or starved.
 	prologue("runtime/proc.go", "ready", "if gp.waitreason.isIdleInSynctest() && simHold(gp) { return }"),
-	everywhere("time/sleep.go", "\npackage time\n", "\npackage time; import \"runtime\"\n"),
-	prologue("time/sleep.go", "AfterFunc", "f = runtime.SimInherit(f)"),
+	prologue("time/sleep.go", "AfterFunc", "f = simInherit(f)"),
 
 	// The kernel has no locks, so neither the monitor thread, the collector nor a finalizer may interrupt it.
 	prologue("runtime/proc.go", "runqput", "if simEnqueue(gp) { return }"),

@@ -67,16 +67,6 @@ func (Simulator) Checkpoint() {
 //go:nosplit
 func SimInProcess() bool { return getg().labels != nil }
 
-// SimInherit makes a timer's function run in the process that sets the timer.
-func SimInherit(f func()) func() {
-	group := getg().labels
-	return func() {
-		getg().labels = group
-		Simulator{}.Checkpoint()
-		f()
-	}
-}
-
 // simHold decides whether a goroutine keeps waiting although it could run.
 func simHold(gp *g) bool {
 	group := (*simGroup)(gp.labels)
