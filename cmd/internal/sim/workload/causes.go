@@ -130,7 +130,7 @@ func fitsKeyless(c command, reply string) bool {
 	case "HELLO":
 		return strings.Contains(reply, " proto :3 ")
 	case "CLIENT":
-		return strings.Contains(reply, " proxy=")
+		return reply[0] == ':'
 	case "SCRIPT":
 		return reply == scriptDigest(c[2])
 	case "SUBSCRIBE", "PSUBSCRIBE":

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"holdfast/cmd/internal/sessions"
@@ -32,15 +31,11 @@ func (c *client) greet() bool {
 	if c.resp3 && !c.require(request(key{}, "HELLO", "3")) || c.db != 0 && !c.selectDB(c.db) {
 		return false
 	}
-	info := request(key{}, "CLIENT", "INFO")
-	if !c.require(info) {
+	id := request(key{}, "CLIENT", "ID")
+	if !c.require(id) {
 		return false
 	}
-	for field := range strings.FieldsSeq(info.reply) {
-		if name, ok := strings.CutPrefix(field, "proxy="); ok {
-			c.conn.proxy = name
-		}
-	}
+	c.conn.id, c.conn.greeted = number(id.reply[1:]), id.ended
 	return true
 }
 

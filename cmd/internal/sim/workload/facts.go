@@ -18,8 +18,11 @@ type Facts struct {
 	// with a lost link, a disconnected subscriber.
 	NodeRestarts Spans
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
-	// were broken. They excuse the end of a connection that existed then, and end the promise of session consistency.
+	// were broken. They excuse the end of a connection that existed then.
 	Disconnections Spans
+	// Moves are the moments at which another machine took a floating address. They excuse nothing: the requests that
+	// were given up at the former holder must not take effect once the next one has answered.
+	Moves Spans
 	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data: at any time with
 	// eventual and session consistency, and for 5 seconds after one of MasterChanges with fresh.
 	CutOffs Spans

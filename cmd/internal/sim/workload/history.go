@@ -29,8 +29,9 @@ type history struct {
 type connection struct {
 	name           string
 	endpoint       string
-	proxy          string // the name of the proxy that answered there
+	id             int // from CLIENT ID; 0 if that was not answered
 	dialed, closed instant
+	greeted        instant // when the id arrived
 	failure        error   // nil if the client closed it of its own accord
 	waitingSince   instant // the start of the wait that ended in the failure
 
@@ -121,11 +122,11 @@ func (o *operation) String() string {
 	return fmt.Sprintf("%v to %v, %v: %s -> %s", o.sent, o.ended, o.conn, text, reply)
 }
 
-func (c *connection) String() string {
-	if c.proxy == "" || c.proxy == c.endpoint {
-		return c.name + " at " + c.endpoint
-	}
-	return fmt.Sprintf("%s at %s (%s)", c.name, c.endpoint, c.proxy)
+func (c *connection) String() string { return c.name + " at " + c.endpoint }
+
+// sharesProxy reports whether one process serves both connections. Each counts its clients from a random 46-bit number.
+func (c *connection) sharesProxy(other *connection) bool {
+	return max(c.id-other.id, other.id-c.id) < 100_000
 }
 
 // byKey returns the keys in the order of their first use, and the operations on each.

@@ -74,18 +74,23 @@ func (c checker) earliestEffect(o *operation) instant {
 }
 
 // latestEffect returns the time after which o can no longer take effect. Without a reply from a master, that is only
-// when another proxy has answered at the same address.
+// when the next holder of the floating address has answered.
 func (c checker) latestEffect(o *operation) instant {
 	if o.reply != "" && o.errorCode() != "UNKNOWN" {
 		return o.ended
 	}
 	fenced := never
 	for _, next := range c.operations {
-		if n := next.conn; n.dialed > o.conn.dialed && n.endpoint == o.conn.endpoint && n.proxy != "" && n.proxy != o.conn.proxy && next.answered() {
+		if next.answered() && c.atLaterHolder(next.conn, o.conn) {
 			fenced = min(fenced, next.ended)
 		}
 	}
 	return fenced
+}
+
+func (c checker) atLaterHolder(next, old *connection) bool {
+	return next.endpoint == old.endpoint && next.dialed > old.dialed && next.id != 0 && !next.sharesProxy(old) &&
+		c.Moves.touch(old.endpoint, old.greeted, next.greeted)
 }
 
 // ordered reports whether b, which was sent after a, must not take effect before it.
@@ -98,5 +103,5 @@ func (c checker) ordered(a, b *operation) bool {
 	case c.target.Consistency == "eventual" || a.inDoubt():
 		return false
 	}
-	return a.conn == b.conn || a.ended < b.sent && a.conn.proxy == b.conn.proxy && !c.Disconnections.touch(a.conn.endpoint, a.sent, b.ended)
+	return a.conn == b.conn || a.ended < b.sent && a.conn.sharesProxy(b.conn)
 }

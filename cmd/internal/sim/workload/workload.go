@@ -12,7 +12,7 @@ import (
 // Target is what the clients connect to, and what it promises.
 type Target struct {
 	// Endpoints returns the addresses that clients should use now. It must not block. A client whose address is no longer
-	// among them soon moves. An address at which different proxies answer is taken to be a floating address.
+	// among them soon moves.
 	Endpoints   func() []string
 	Password    string
 	Consistency string        // of the proxies; empty means fresh
