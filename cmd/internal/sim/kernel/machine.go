@@ -1,7 +1,8 @@
 package kernel
 
 import (
-	"crypto/rand"
+	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -51,7 +52,7 @@ func (m *Machine) Responds() bool { return m.On() && m.freezes == 0 }
 func (m *Machine) PowerOn() {
 	if !m.On() {
 		m.booted = time.Now()
-		m.disk.put("proc/sys/kernel/random/boot_id", rand.Text())
+		m.disk.put("proc/sys/kernel/random/boot_id", fmt.Sprintf("%016x", rand.Uint64()))
 	}
 }
 
@@ -78,4 +79,13 @@ func (m *Machine) Freeze() (thaw func()) {
 	}
 	change(1)
 	return func() { change(-1) }
+}
+
+// ResetConnections aborts about half of the connections to other machines, as a firewall does that has lost its state.
+func (m *Machine) ResetConnections() {
+	for f, c := range m.connections {
+		if !m.HasAddress(f.remote.Addr()) && rand.N(2) == 0 {
+			c.abort()
+		}
+	}
 }

@@ -50,6 +50,9 @@ func currentProcess() *Process { return scheduler.Owner().(*Process) }
 // Done returns a channel that is closed when the process has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
+// Runs reports whether the process is neither dead nor frozen.
+func (p *Process) Runs() bool { return !p.dead && p.freezes == 0 && p.machine.freezes == 0 }
+
 // Kill is SIGKILL: the process makes no further system call, and its descriptors are closed.
 func (p *Process) Kill() {
 	if p.dead {
@@ -97,7 +100,7 @@ func (p *Process) Starve(longest time.Duration) (end func()) {
 // reschedule tells the scheduler whether the goroutines may run.
 func (p *Process) reschedule() {
 	switch {
-	case p.dead || p.freezes > 0 || p.machine.freezes > 0:
+	case !p.Runs():
 		scheduler.Hold(p.group, 100)
 	case p.starvations > 0:
 		scheduler.Hold(p.group, 10)

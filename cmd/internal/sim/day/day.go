@@ -1,0 +1,109 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+	"holdfast/cmd/internal/sim/workload"
+)
+
+const (
+	recoveryLimit = time.Minute // after a long cut, TCP alone may wait for half of it
+	dayLimit      = 15 * time.Minute
+)
+
+// day carries out a plan.
+type day struct {
+	plan
+	began      time.Time
+	violations chan error
+
+	application, operator *kernel.Machine
+	sites                 sites
+	workload              *workload.Workload
+	strikes               []*strike
+	wholeAt               time.Time // when all groups were last seen whole
+}
+
+func newDay(p plan) *day {
+	return &day{
+		plan: p, began: time.Now(), violations: make(chan error, 1),
+		application: kernel.NewMachine("application", netip.MustParseAddr("203.0.113.1")),
+		operator:    kernel.NewMachine("operator", netip.MustParseAddr("203.0.113.2")),
+	}
+}
+
+// run is the course of a day. The first failed check ends it.
+func (d *day) run() {
+	d.report(d.sites.start(d))
+	d.wholeAt = time.Now()
+	d.workload = workload.Start(d.clients, d.target())
+	for _, r := range d.rounds {
+		time.Sleep(r.pause)
+		d.play(r)
+	}
+	d.awaitWhole()
+	time.Sleep(time.Second) // the clients use the group that has recovered
+	d.workload.Stop()
+	d.report(errors.Join(d.workload.Check(d.facts())...))
+	d.report(d.sites.finish(d))
+}
+
+// firstViolation runs the day on the application's machine. It returns nil if all checks hold.
+func (d *day) firstViolation() error {
+	d.application.Start("day", func() {
+		d.run()
+		d.violations <- nil
+	})
+	select {
+	case err := <-d.violations:
+		return err
+	case <-time.After(dayLimit):
+		return fmt.Errorf("hang: the day has not ended after %v", dayLimit)
+	}
+}
+
+// report ends the day unless err is nil, and then does not return.
+func (d *day) report(err error) {
+	if err != nil {
+		d.violations <- err
+		select {}
+	}
+}
+
+// awaitWhole checks that the deployment recovers by itself once all faults have ended.
+func (d *day) awaitWhole() {
+	for _, g := range d.sites.groups {
+		d.report(g.AwaitWhole(recoveryLimit))
+	}
+	d.report(d.sites.settle())
+	d.wholeAt = time.Now()
+}
+
+// endpoints returns the addresses that the application has for a group.
+func endpoints(g *deploy.Group) []string {
+	if g.Spec.Floating {
+		return []string{g.Address()}
+	}
+	return g.Endpoints()
+}
+
+func (d *day) summary() string {
+	changes, requests := 0, 0
+	for _, g := range d.sites.groups {
+		changes += len(g.MasterChanges())
+	}
+	if d.workload != nil {
+		requests = d.workload.Requests()
+	}
+	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, trace %016x", time.Since(d.began).Seconds(), changes, requests, kernel.Trace())
+}
+
+// say adds a line to the merged log.
+func say(format string, args ...any) {
+	fmt.Println(time.Now().Format("04:05.000000"), fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+)
+
+// The kinds that other code refers to.
+const (
+	machineCrash  = "machine crash"
+	lostDirectory = "lost directory"
+)
+
+var faults = []*kind{
+	{"crash", 8, oneMachine, crash},
+	{"stop", 2, oneMachine, stop},
+	{"freeze", 4, oneMachine, freeze},
+	{machineCrash, 4, oneMachine, crashMachine},
+	{"machine freeze", 3, oneMachine, func(s *strike) func() { return s.machine.Freeze() }},
+	{"starvation", 2, oneMachine, starve},
+	{"slow disk", 1, oneMachine, slowDisk},
+	{lostDirectory, 2, oneMachine, loseDirectory},
+	{"crash of several", 3, manyMachines, crashSeveral},
+	{"crash of all machines", 1, manyMachines, crashAllMachines},
+
+	{"isolation", 2, oneMachine, isolate},
+	{"partition", 4, oneMachine, partition},
+	{"one-way cut", 2, oneMachine, cutOneWay},
+	{"cut link", 2, oneMachine, cutLink},
+	{"cut from the clients", 1, oneMachine, cutClients},
+	{"closed port", 3, oneMachine, closePorts},
+	{"size limit", 2, oneMachine, limitSize},
+	{"slow link", 2, oneMachine, slowLink},
+	{"packet loss", 1, oneMachine, losePackets},
+	{"resets", 2, oneMachine, func(s *strike) func() { s.machine.ResetConnections(); return func() {} }},
+}
+
+// crash kills a component at one of its next system calls.
+func crash(s *strike) (end func()) {
+	c := s.chooseComponent()
+	p := c.Process()
+	p.KillAtCall(1 + s.r.IntN(30))
+	time.AfterFunc(10*time.Millisecond, p.Kill) // it may be idle
+	return c.Start
+}
+
+func stop(s *strike) (end func()) {
+	c := s.chooseComponent()
+	c.Stop()
+	return c.Start
+}
+
+func freeze(s *strike) (end func()) { return s.chooseComponent().Process().Freeze() }
+
+func crashMachine(s *strike) (end func()) {
+	s.machine.PowerOff()
+	return s.machine.Boot
+}
+
+func starve(s *strike) (end func()) {
+	victims, delay := components(s.machine), between(s.r, time.Millisecond, time.Second)
+	if oneIn(s.r, 2) {
+		victims = []*deploy.Component{s.chooseComponent()}
+	}
+	s.describe("by up to %v", delay)
+	return each(victims, func(c *deploy.Component) func() { return c.Process().Starve(delay) })
+}
+
+func slowDisk(s *strike) (end func()) {
+	delay := between(s.r, 20*time.Millisecond, 3*time.Second)
+	s.describe("by %v", delay)
+	return s.machine.SlowDisk(delay)
+}
+
+// loseDirectory deletes the files of a component or a machine.
+func loseDirectory(s *strike) (end func()) {
+	if len(s.group.Machines()) < 3 || s.spareIsUsed() {
+		return nil
+	}
+	if oneIn(s.r, 2) {
+		s.chooseComponent().Wipe()
+		return s.component.Start
+	}
+	s.machine.PowerOff()
+	s.machine.Wipe()
+	return s.machine.Boot
+}
+
+// spareIsUsed reports whether the group has lost a member's files since it was last whole. A second loss could take the
+// sentinels' majority or all copies of a write, and the group does not promise to recover from that by itself.
+func (s *strike) spareIsUsed() bool {
+	return slices.ContainsFunc(s.day.strikes, func(past *strike) bool {
+		return past.group == s.group && !past.from.Before(s.day.wholeAt) && (past.kind.name == lostDirectory || past.kind.name == leave)
+	})
+}
+
+// crashSeveral kills the same component on all machines, or on all others. They return one by one.
+func crashSeveral(s *strike) (end func()) {
+	machines, name := s.group.Machines(), s.chooseComponent().Name
+	if oneIn(s.r, 2) {
+		machines = except(machines, s.machine)
+		s.describe("which alone survives")
+	}
+	var starts []func()
+	for _, m := range machines {
+		for _, c := range components(m) {
+			if c.Name == name {
+				c.Process().Kill()
+				starts = append(starts, c.Start)
+			}
+		}
+	}
+	return s.oneByOne(starts)
+}
+
+func crashAllMachines(s *strike) (end func()) {
+	var boots []func()
+	for _, m := range s.group.Machines() {
+		m.PowerOff()
+		boots = append(boots, m.Boot)
+	}
+	return s.oneByOne(boots)
+}
+
+// oneByOne returns a function that takes the steps in any order, with pauses.
+func (s *strike) oneByOne(steps []func()) func() {
+	return func() {
+		for _, i := range s.r.Perm(len(steps)) {
+			time.Sleep(between(s.r, time.Millisecond, 2*time.Second))
+			steps[i]()
+		}
+	}
+}
+
+// each begins a fault for every victim, and returns the function that ends them all.
+func each[T any](victims []T, begin func(T) (end func())) (end func()) {
+	var ends []func()
+	for _, v := range victims {
+		ends = append(ends, begin(v))
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}

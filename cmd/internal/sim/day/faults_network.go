@@ -1,0 +1,110 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+// everybody stands for all machines, with those of the clients and the operator.
+var everybody = []*kernel.Machine{nil}
+
+type direction string
+
+const (
+	inward   direction = "inward"
+	outward  direction = "outward"
+	bothWays direction = "both ways"
+)
+
+// impair applies an impairment to the packets between the victim and others.
+func (s *strike) impair(others []*kernel.Machine, d direction, i kernel.Impairment) (end func()) {
+	var list []kernel.Impairment
+	for _, other := range others {
+		if i.From, i.To = other, s.machine.Machine; d != outward {
+			list = append(list, i)
+		}
+		if i.From, i.To = i.To, i.From; d != inward {
+			list = append(list, i)
+		}
+	}
+	return kernel.Impair(list...)
+}
+
+func (s *strike) chooseDirection(among ...direction) direction {
+	d := oneOf(s.r, among...)
+	s.describe("%s", d)
+	return d
+}
+
+// chooseNetwork returns the machines that a fault separates from the victim. A group may have a network of its own.
+func (s *strike) chooseNetwork() []*kernel.Machine {
+	if oneIn(s.r, 2) {
+		return everybody
+	}
+	s.describe("within the group")
+	return s.peers()
+}
+
+func isolate(s *strike) (end func()) { return s.impair(everybody, bothWays, kernel.Impairment{}) }
+
+// partition cuts a machine off from its group. The clients still reach it.
+func partition(s *strike) (end func()) { return s.impair(s.peers(), bothWays, kernel.Impairment{}) }
+
+func cutOneWay(s *strike) (end func()) {
+	return s.impair(s.chooseNetwork(), s.chooseDirection(inward, outward), kernel.Impairment{})
+}
+
+// cutLink separates two machines, both of which the others still reach.
+func cutLink(s *strike) (end func()) {
+	if len(s.peers()) == 0 {
+		return nil
+	}
+	peer := oneOf(s.r, s.peers()...)
+	s.describe("to %s", peer.Name)
+	return s.impair([]*kernel.Machine{peer}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{})
+}
+
+func cutClients(s *strike) (end func()) {
+	if s.postpones(ailingHolder) {
+		return nil
+	}
+	return s.impair([]*kernel.Machine{s.day.application, s.day.operator}, bothWays, kernel.Impairment{})
+}
+
+// closePorts is a firewall that drops what arrives for one port, for a component or for all. Outgoing connections work.
+func closePorts(s *strike) (end func()) {
+	var all []uint16
+	for _, c := range components(s.machine) {
+		all = append(all, c.Ports...)
+	}
+	ports := oneOf(s.r, all, oneOf(s.r, components(s.machine)...).Ports, []uint16{oneOf(s.r, all...)})
+	if slices.Contains(ports, s.machine.Sentinel.Ports[1]) && s.postpones(unreachableLeader) {
+		return nil
+	}
+	s.describe("%v", ports)
+	return s.impair(s.chooseNetwork(), inward, kernel.Impairment{Ports: ports})
+}
+
+// limitSize is a wrong MTU or a bad tunnel.
+func limitSize(s *strike) (end func()) {
+	if s.postpones(holderDropsLargePackets) {
+		return nil
+	}
+	size := oneOf(s.r, 600, 1000, 1400)
+	s.describe("%d bytes", size)
+	return s.impair(s.chooseNetwork(), s.chooseDirection(inward, outward, bothWays), kernel.Impairment{LargerThan: size})
+}
+
+func slowLink(s *strike) (end func()) {
+	delay := between(s.r, 5*time.Millisecond, time.Second)
+	s.describe("by %v", delay)
+	return s.impair(s.chooseNetwork(), s.chooseDirection(inward, outward, bothWays), kernel.Impairment{Delay: delay})
+}
+
+func losePackets(s *strike) (end func()) {
+	percent := oneOf(s.r, 2, 10, 30)
+	s.describe("%d %%", percent)
+	return s.impair(s.chooseNetwork(), bothWays, kernel.Impairment{Percent: percent})
+}

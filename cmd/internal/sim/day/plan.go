@@ -1,0 +1,107 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// plan is all that a seed draws in advance. Events name their victims by role, so they make sense whatever has happened.
+type plan struct {
+	features
+	rounds []round
+	r      *rand.Rand // for the standby and the backup
+}
+
+// round is a series of events that overlap.
+type round struct {
+	style  style
+	pause  time.Duration // before it
+	events []event
+	r      *rand.Rand
+}
+
+type style int
+
+const (
+	storm   style = iota // faults come and go anywhere
+	outage               // faults anywhere last until status has been checked
+	ailment              // faults of one machine in a whole group last until progress and status have been checked
+)
+
+// event is a fault, or an action of the operator.
+type event struct {
+	number      int
+	kind        *kind
+	role        role
+	atStandby   bool
+	gap, length time.Duration // the gap begins with the previous event; only a storm uses the length
+	r           *rand.Rand
+}
+
+func drawPlan(seed uint64) plan {
+	r := rand.New(rand.NewPCG(seed, 0))
+	p := plan{features: drawFeatures(fork(r)), r: fork(r)}
+	styles := slices.Repeat([]style{storm}, 2+r.IntN(3))
+	styles[r.IntN(len(styles))] = oneOf(r, storm, outage, ailment)
+	today, number := drawKinds(r, p.features), 0
+	for _, s := range styles {
+		next := drawRound(fork(r), s, today)
+		for i := range next.events {
+			number++
+			next.events[i].number = number
+		}
+		p.rounds = append(p.rounds, next)
+	}
+	return p
+}
+
+// drawKinds chooses the kinds of events that a day has at all, each repeated by its weight. With few kinds, their
+// combinations are likely.
+func drawKinds(r *rand.Rand, f features) (today []*kind) {
+	for !slices.ContainsFunc(today, func(k *kind) bool { return k.scope == oneMachine }) {
+		for _, k := range slices.Concat(faults, actions, siteEvents(f)) {
+			if oneIn(r, 2) {
+				today = append(today, slices.Repeat([]*kind{k}, k.weight)...)
+			}
+		}
+	}
+	return today
+}
+
+func drawRound(r *rand.Rand, s style, today []*kind) round {
+	next := round{style: s, pause: between(r, 300*time.Millisecond, 4*time.Second), r: fork(r)}
+	count := map[style]int{storm: 1 + r.IntN(5), outage: 1 + r.IntN(3), ailment: oneOf(r, 1, 1, 2)}[s]
+	for len(next.events) < count {
+		e := event{
+			kind: oneOf(r, today...), role: oneOf(r, master, master, master, replica, replica, leader, holder, previous),
+			atStandby: s == storm && oneIn(r, 4), r: fork(r),
+			gap:    oneOf(r, between(r, time.Millisecond, 300*time.Millisecond), between(r, 300*time.Millisecond, 3*time.Second)),
+			length: oneOf(r, between(r, 20*time.Millisecond, 2*time.Second), between(r, time.Second, 8*time.Second)),
+		}
+		if s == ailment {
+			e.role = oneOf(r, master, leader, holder, replica)
+		}
+		if s == storm || e.kind.scope == oneMachine || s == outage && e.kind.scope == manyMachines {
+			next.events = append(next.events, e)
+		}
+	}
+	return next
+}
+
+// keepOnly removes the other events, and the rounds that become empty.
+func (p *plan) keepOnly(numbers []string) {
+	for i, r := range p.rounds {
+		p.rounds[i].events = slices.DeleteFunc(r.events, func(e event) bool { return !slices.Contains(numbers, fmt.Sprint(e.number)) })
+	}
+	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
+}
+
+func (p *plan) print(w io.Writer) {
+	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
+		p.machines, p.witness, p.zones, p.floating, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
+	fmt.Fprintln(w, "plan:", p.spec().Settings)
+	fmt.Fprintln(w, "plan:", p.clients)
+}

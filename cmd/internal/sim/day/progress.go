@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/sim/deploy"
+)
+
+const (
+	progressLimit = 10 * time.Second
+	visitEvery    = 500 * time.Millisecond
+	largeValue    = 3000 // bytes; it needs packets of full size
+)
+
+// checkProgress checks that clients are served while one machine ails: at the floating address, or else at each other
+// machine. Service may break some seconds after the fault, so it must also hold for clients that arrive later.
+func checkProgress(g *deploy.Group, ailing *deploy.Machine) error {
+	began := time.Now()
+	for _, arrival := range []time.Duration{visitEvery, progressLimit / 2, progressLimit} {
+		time.Sleep(time.Until(began.Add(arrival)))
+		if err := awaitService(g, except(endpoints(g), ailing.Endpoint()), largeValue, progressLimit-visitEvery); err != nil {
+			return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
+		}
+	}
+	return nil
+}
+
+// survivesLossOf reports whether a whole group promises to take writes without a machine.
+func survivesLossOf(g *deploy.Group, lost *deploy.Machine) bool {
+	return len(g.Machines()) >= 3 && len(servers(g)) >= 2 && policyAllowsWrites(g, except(servers(g), lost))
+}
+
+// checkCopies checks that write-acks-policy strict acknowledges no write while too few nodes run.
+func checkCopies(g *deploy.Group) error {
+	running := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool { return !m.Node.Process().Runs() })
+	if len(running) == 0 || len(running) > strictAcks(g) {
+		return nil
+	}
+	if awaitService(g, []string{running[0].Endpoint()}, 1, time.Second) == nil {
+		return fmt.Errorf("copies: a write was acknowledged while %d nodes ran, with a strict write-acks of %d", len(running), strictAcks(g))
+	}
+	return nil
+}
+
+// strictAcks returns the number of replicas without which a group takes no write.
+func strictAcks(g *deploy.Group) int {
+	if g.Spec.Settings["write-acks-policy"] != "strict" {
+		return 0
+	}
+	acks, _ := strconv.Atoi(g.Spec.Settings["sentinel.write-acks"])
+	return acks
+}
+
+func policyAllowsWrites(g *deploy.Group, nodes []*deploy.Machine) bool {
+	spansZones := slices.ContainsFunc(nodes, func(m *deploy.Machine) bool { return m.Zone != nodes[0].Zone })
+	return strictAcks(g) == 0 || len(nodes) > strictAcks(g) && (g.Spec.Zones == 0 || spansZones)
+}
+
+// awaitService returns an error unless a client is served at each address within the limit.
+func awaitService(g *deploy.Group, addrs []string, size int, limit time.Duration) error {
+	failures := make([]error, len(addrs))
+	var waiting sync.WaitGroup
+	for i, addr := range addrs {
+		waiting.Go(func() { failures[i] = awaitServiceAt(g, addr, size, limit) })
+	}
+	waiting.Wait()
+	return errors.Join(failures...)
+}
+
+// awaitServiceAt sends new clients until one is served. Each waits for as long as the limit allows.
+func awaitServiceAt(g *deploy.Group, addr string, size int, limit time.Duration) error {
+	var visitors sync.WaitGroup
+	ctx, stop := context.WithTimeout(context.Background(), limit)
+	defer stop()
+	served, problem := false, error(nil)
+	for ctx.Err() == nil {
+		visitors.Go(func() {
+			if err := visit(ctx, g, addr, size); err == nil {
+				served = true
+				stop()
+			} else if ctx.Err() == nil || problem == nil {
+				problem = err
+			}
+		})
+		poll.Sleep(ctx, visitEvery)
+	}
+	if visitors.Wait(); !served {
+		return fmt.Errorf("no client was served at %s for %v: %w", addr, limit, problem)
+	}
+	return nil
+}
+
+// visit writes a value and reads it, in one request that leaves no key behind.
+func visit(ctx context.Context, g *deploy.Group, addr string, size int) error {
+	conn, err := client.Dial(ctx, addr, client.Options{Password: g.Spec.Password})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	const script = "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], ARGV[1]) return redis.call('GETDEL', KEYS[1])"
+	_, err = conn.Do(ctx, "EVAL", script, "1", "visit", strings.Repeat("v", size))
+	return err
+}

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"sync"
+	"time"
+)
+
+// play lets the events of a round happen, and returns when all have ended.
+func (d *day) play(r round) {
+	if r.style != storm {
+		d.awaitWhole()
+	}
+	var strikes []*strike
+	var running sync.WaitGroup
+	checked := make(chan struct{})
+	for _, e := range r.events {
+		time.Sleep(e.gap)
+		if r.style == ailment && len(strikes) > 0 {
+			e.role = previous
+		}
+		if s := d.begin(e, r.style); s != nil {
+			strikes = append(strikes, s)
+			running.Go(func() { s.last(checked) })
+		}
+	}
+	if r.style != storm && len(strikes) > 0 {
+		d.checkDuring(r, strikes[0])
+	}
+	close(checked)
+	running.Wait()
+}
+
+// checkDuring makes the checks that need lasting faults. first is the earliest of them.
+func (d *day) checkDuring(r round, first *strike) {
+	settled := time.After(progressLimit)
+	if r.style == ailment && survivesLossOf(first.group, first.machine) {
+		d.report(checkProgress(first.group, first.machine))
+	}
+	<-settled
+	d.report(checkCopies(first.group))
+	d.report(d.checkStatus(first.group, r))
+}

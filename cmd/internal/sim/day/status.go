@@ -1,0 +1,68 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+)
+
+// checkStatus puts each verdict that says yes to the test, while faults last. awaitWhole covers a wrong no.
+func (d *day) checkStatus(g *deploy.Group, r round) error {
+	v, err := g.Status()
+	if err != nil {
+		return nil // it has reached no sentinel, and gives no verdict
+	}
+	say("status: serving=%t quorum=%t failover=%t whole=%t", v.Serving, v.Quorum, v.Failover, v.Whole)
+	for _, verdict := range []struct {
+		name    string
+		claimed bool
+		refute  func() error
+	}{
+		{"whole", v.Whole, func() error { return findMissing(g) }},
+		{"quorum", v.Quorum, func() error { return countSentinels(g) }},
+		{"serving", v.Serving, func() error { return awaitService(g, endpoints(g), 1, progressLimit) }},
+		{"failover possible", v.Failover, func() error { return d.loseMaster(g, r) }},
+	} {
+		if verdict.claimed {
+			if err := verdict.refute(); err != nil {
+				return fmt.Errorf("status: it says %q, but %w\n%s", verdict.name+": yes", err, v.Text)
+			}
+		}
+	}
+	return nil
+}
+
+func findMissing(g *deploy.Group) error {
+	for _, m := range g.Machines() {
+		for _, c := range components(m) {
+			if !c.Process().Runs() {
+				return fmt.Errorf("the %s of %s does not run", c.Name, m.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func countSentinels(g *deploy.Group) error {
+	running := slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return !m.Sentinel.Process().Runs() })
+	if len(running) <= len(g.Machines())/2 {
+		return fmt.Errorf("only %d of %d sentinels run", len(running), len(g.Machines()))
+	}
+	return nil
+}
+
+// loseMaster crashes the master's machine, and waits for another master.
+func (d *day) loseMaster(g *deploy.Group, r round) error {
+	before := len(g.MasterChanges())
+	s := d.begin(event{kind: &kind{name: machineCrash, begin: crashMachine}, role: master, r: r.r}, r.style)
+	defer s.finish()
+	for began := time.Now(); len(g.MasterChanges()) == before; time.Sleep(visitEvery) {
+		if time.Since(began) > recoveryLimit {
+			return errors.New("no master has followed when the master's machine crashed")
+		}
+	}
+	return nil
+}

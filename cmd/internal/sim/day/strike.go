@@ -1,0 +1,151 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+// kind is a kind of event.
+type kind struct {
+	name   string
+	weight int
+	scope  scope
+	// begin starts a fault, and returns the function that ends it. For an action, that function is the action. It
+	// returns nil if the event cannot happen now.
+	begin func(*strike) (end func())
+}
+
+type scope int
+
+const (
+	oneMachine scope = iota
+	manyMachines
+	action // of the operator
+)
+
+// role says which machine an event strikes.
+type role int
+
+const (
+	master role = iota
+	replica
+	leader
+	holder
+	previous // the machine of the previous event
+)
+
+// strike is an event that happens, with its victim.
+type strike struct {
+	event
+	day       *day
+	style     style
+	group     *deploy.Group
+	machine   *deploy.Machine
+	component *deploy.Component // nil if the fault concerns the whole machine
+	detail    string
+	from, to  time.Time // to is zero while it lasts
+	end       func()
+}
+
+// begin starts an event. It returns nil if that cannot happen now.
+func (d *day) begin(e event, st style) *strike {
+	if !oneIn(e.r, 3) {
+		d.workload.Burst()
+		time.Sleep(between(e.r, 200*time.Microsecond, 8*time.Millisecond))
+	}
+	s := &strike{event: e, day: d, style: st, group: d.sites.choose(e.atStandby), from: time.Now()}
+	s.machine = s.victim()
+	roles := s.roles()
+	if s.end = e.kind.begin(s); s.end == nil {
+		return nil
+	}
+	d.strikes = append(d.strikes, s)
+	say("event %d: %s: %s %v%s%s", e.number, e.kind.name, s.machine.Name, roles, s.detail, s.duration())
+	return s
+}
+
+// last ends a fault after its length or the round's checks, or performs an action.
+func (s *strike) last(checked <-chan struct{}) {
+	if s.style != storm {
+		<-checked
+	} else if s.kind.scope != action {
+		time.Sleep(s.length)
+	}
+	s.finish()
+}
+
+func (s *strike) finish() {
+	s.end()
+	s.to = time.Now()
+	say("event %d has ended", s.number)
+}
+
+// victim returns the machine that has the event's role, or any if none has it.
+func (s *strike) victim() *deploy.Machine {
+	g, all := s.group, s.group.Machines()
+	byRole := map[role]*deploy.Machine{master: g.Master(), leader: g.Leader(), holder: g.Holder()}
+	if replicas := except(servers(g), g.Master()); len(replicas) > 0 {
+		byRole[replica] = oneOf(s.r, replicas...)
+	}
+	if past := s.day.strikes; len(past) > 0 && slices.Contains(all, past[len(past)-1].machine) {
+		byRole[previous] = past[len(past)-1].machine
+	}
+	return cmp.Or(byRole[s.role], oneOf(s.r, all...))
+}
+
+// chooseComponent narrows the fault to one component, mostly the one that gives the machine its role.
+func (s *strike) chooseComponent() *deploy.Component {
+	m := s.machine
+	s.component = map[role]*deploy.Component{master: m.Node, replica: m.Node, leader: m.Sentinel, holder: m.Proxy}[s.role]
+	if s.component == nil || oneIn(s.r, 6) {
+		s.component = oneOf(s.r, components(m)...)
+	}
+	s.describe("its %s", s.component.Name)
+	return s.component
+}
+
+// peers returns the group's other machines.
+func (s *strike) peers() (hosts []*kernel.Machine) {
+	for _, m := range except(s.group.Machines(), s.machine) {
+		hosts = append(hosts, m.Machine)
+	}
+	return hosts
+}
+
+func (s *strike) describe(format string, args ...any) {
+	s.detail += ", " + fmt.Sprintf(format, args...)
+}
+
+func (s *strike) roles() (names []string) {
+	for i, m := range []*deploy.Machine{s.group.Master(), s.group.Leader(), s.group.Holder()} {
+		if m == s.machine {
+			names = append(names, []string{"master", "leader", "holder"}[i])
+		}
+	}
+	return names
+}
+
+func (s *strike) duration() string {
+	if s.kind.scope == action {
+		return ""
+	}
+	return map[style]string{storm: ", for " + s.length.String(), outage: ", in an outage", ailment: ", in an ailment"}[s.style]
+}
+
+// servers returns the machines without the witness.
+func servers(g *deploy.Group) []*deploy.Machine {
+	return slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m.Node == nil })
+}
+
+func components(m *deploy.Machine) []*deploy.Component {
+	return except([]*deploy.Component{m.Node, m.Sentinel, m.Proxy}, nil)
+}
+
+func except[T comparable](list []T, unwanted T) []T {
+	return slices.DeleteFunc(list, func(e T) bool { return e == unwanted })
+}

@@ -1,0 +1,79 @@
+package sim
+
+import (
+	"flag"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/BurntSushi/toml"
+
+	"holdfast/cmd/internal/sim/overlay"
+)
+
+var planted = flag.String("planted", "", "plant the fault with this `name` in testdata/planted; TestPlanted also takes a pattern, or all")
+
+// plantedFault is a change to the product that the simulation must notice.
+type plantedFault struct {
+	Check string // that must fail; if empty, any but a crash
+	With  string // postponed draws that it needs
+	Edit  []overlay.Edit
+}
+
+func readPlanted(t *testing.T, name string) (f plantedFault) {
+	if name == "" {
+		return f
+	}
+	meta, err := toml.DecodeFile(filepath.Join("testdata/planted", name+".toml"), &f)
+	if must(t, err); len(meta.Undecoded()) > 0 {
+		t.Fatalf("%s has unknown keys: %v", name, meta.Undecoded())
+	}
+	return f
+}
+
+func forEachPlanted(t *testing.T, pattern string, test func(*testing.T, plantedFault)) {
+	if pattern == "all" {
+		pattern = "*"
+	}
+	files, _ := filepath.Glob(filepath.Join("testdata/planted", pattern+".toml"))
+	if len(files) == 0 {
+		t.Fatalf("no file in testdata/planted matches %q", pattern)
+	}
+	for _, file := range files {
+		name := strings.TrimSuffix(filepath.Base(file), ".toml")
+		t.Run(name, func(t *testing.T) { test(t, readPlanted(t, name)) })
+	}
+}
+
+func TestEditsFitTheProduct(t *testing.T) {
+	forEachPlanted(t, "all", func(t *testing.T, f plantedFault) { must(t, overlay.Overlay{}.Apply(moduleRoot(t), f.Edit)) })
+}
+
+// TestPlanted looks for a seed that fails with each fault, and passes without it.
+func TestPlanted(t *testing.T) {
+	if *planted == "" {
+		t.Skip("each fault needs a build: run it with -planted all")
+	}
+	sound := build(t, "./day")
+	forEachPlanted(t, *planted, func(t *testing.T, f plantedFault) {
+		faulty := sound
+		if len(f.Edit) > 0 {
+			faulty = build(t, "./day", f.Edit...)
+		}
+		all := trials(t, "1-1000", f.With)
+		for o := range faulty.tryAll(all) {
+			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
+				t.Logf("found by seed %d: %s", o.seed, o.headline())
+				return
+			}
+		}
+		t.Errorf("none of %d seeds finds it", len(all))
+	})
+}
+
+func (f plantedFault) explains(o outcome) bool {
+	if f.Check != "" {
+		return o.check() == f.Check
+	}
+	return o.violation != "" && o.check() != "crash"
+}
