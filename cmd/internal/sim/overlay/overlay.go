@@ -7,6 +7,7 @@ package overlay
 import (
 	"embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -29,7 +30,7 @@ func New(goroot, module string) (Overlay, error) {
 			return nil, err
 		}
 	}
-	return o, o.Apply(std, kernelEdits)
+	return o, errors.Join(o.Apply(std, kernelEdits), o.Apply(module, moduleEdits))
 }
 
 // MakeReplayable lets the seed decide all that Go leaves to chance. After an error, the overlay is unchanged.

@@ -1,0 +1,122 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"syscall"
+
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/sim/kernel"
+	"holdfast/election"
+)
+
+// Component is a child of a machine's supervisor. If it exits by itself, the supervisor restarts it. If it is killed
+// or stopped, it stays down until Start, or until the supervisor restarts all its children.
+type Component struct {
+	Name  string
+	Ports []uint16
+
+	machine *Machine
+	main    func(context.Context) error
+	process process
+
+	exited  func(status int) // tells the supervisor; nil unless that takes the component for running
+	stopped bool             // by Stop
+	awaited bool             // the supervisor has told it to stop
+	wiped   bool             // the supervisor has yet to write its file again
+}
+
+// Process returns the latest process, which may have ended.
+func (c *Component) Process() *kernel.Process { return c.process.Process }
+
+// Running reports whether the component has a process.
+func (c *Component) Running() bool { return c.process.running() }
+
+// Start ends the effect of a kill or of Stop, unless the machine is off. It does not wait.
+func (c *Component) Start() {
+	c.stopped = false
+	switch m := c.machine; {
+	case !m.On() || c.Running():
+	case !m.unit.running():
+		m.startUnit()
+	case c.awaited || c.wiped:
+		c.tellSupervisor(1)
+	case c.exited != nil:
+		c.launch()
+	}
+}
+
+// Stop sends SIGTERM. It does not wait.
+func (c *Component) Stop() {
+	c.stopped = true
+	c.process.terminate()
+}
+
+// Wipe kills the component, and deletes its directory. When serve notices that, it restarts all its children.
+func (c *Component) Wipe() {
+	c.process.Kill()
+	c.wiped = true
+	c.machine.RemoveAll(filepath.Join(Dir, c.Name))
+}
+
+// spawn starts the component for the supervisor.
+func (c *Component) spawn(exited func(status int)) (signal func(syscall.Signal)) {
+	c.exited, c.stopped, c.awaited = exited, false, false
+	c.launch()
+	return c.signal
+}
+
+func (c *Component) signal(sig syscall.Signal) {
+	switch sig {
+	case syscall.SIGKILL:
+		c.process.Kill()
+		c.tellSupervisor(1)
+	case syscall.SIGTERM:
+		c.awaited = true
+		if c.process.terminate(); !c.Running() {
+			c.tellSupervisor(1)
+		}
+	}
+}
+
+func (c *Component) launch() {
+	c.process = startProcess(c.machine.Machine, c.Name, func(ctx context.Context) {
+		status := c.run(ctx)
+		if !c.stopped || c.awaited {
+			c.tellSupervisor(status)
+		}
+	})
+}
+
+// run returns the exit status. The simulation damages no file, so a component has no reason to fail.
+func (c *Component) run(ctx context.Context) int {
+	if c.wiped = !exists(c.file()); c.wiped && len(c.Ports) > 0 { // the agent has neither
+		return 1
+	}
+	err := c.main(ctx)
+	if err == nil {
+		return 0
+	}
+	c.log().Error(err.Error())
+	if errors.Is(err, election.ErrRemoved) {
+		return serve.ExitForGood
+	}
+	if ctx.Err() == nil {
+		c.machine.group.report(fmt.Errorf("start: the %s of %s has exited: %w", c.Name, c.machine.Name, err))
+	}
+	return 1
+}
+
+func (c *Component) tellSupervisor(status int) {
+	if exited := c.exited; exited != nil {
+		c.exited = nil
+		exited(status)
+	}
+}
+
+func (c *Component) file() string { return filepath.Join(Dir, c.Name, c.Name+".toml") }
+
+func (c *Component) log() *slog.Logger { return kernel.Log(c.machine.Name + " " + c.Name) }

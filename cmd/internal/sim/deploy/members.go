@@ -1,0 +1,74 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/view"
+)
+
+var errResizing = errors.New("another machine is still joining or leaving")
+
+// Join starts a new machine with --join, and waits until the sentinels list its node. After a timeout the machine
+// keeps trying.
+func (g *Group) Join() error {
+	if g.unsettled() != nil {
+		return errResizing
+	}
+	g.resized = true
+	m := g.addMachine(false)
+	m.Boot()
+	return g.Operate(actionLimit, func(ctx context.Context) error {
+		return await(ctx, "the machine has not joined yet", func() bool { return g.lists(m) })
+	})
+}
+
+// Leave runs `holdfast remove`. If that fails without a refusal, AwaitWhole repeats it.
+func (g *Group) Leave(m *Machine) error {
+	if !slices.Contains(g.servers(), m) || len(g.servers()) == 1 {
+		return errNoNode
+	}
+	if g.unsettled() != nil {
+		return errResizing
+	}
+	m.leaving = true
+	return g.finishRemoval()
+}
+
+// finishRemoval removes the machine that is leaving, if there is one.
+func (g *Group) finishRemoval() error {
+	m := g.find(func(m *Machine) bool { return m.leaving })
+	if m == nil {
+		return nil
+	}
+	if g.removing {
+		return errResizing
+	}
+	g.removing = true
+	err := g.Operate(actionLimit, func(ctx context.Context) error {
+		return serve.Remove(ctx, m.Addr.String(), GroupName, g.Sentinels(), io.Discard)
+	})
+	g.removing = false
+	switch {
+	case err == nil || strings.Contains(err.Error(), "is not in the group"):
+		g.forget(m)
+		return nil
+	case strings.Contains(err.Error(), "strict"): // the refusal would last
+		m.leaving = false
+	}
+	return err
+}
+
+// unsettled returns a machine that is joining or leaving, or nil. The manual changes one at a time.
+func (g *Group) unsettled() *Machine {
+	return g.find(func(m *Machine) bool { return m.leaving || m.Node != nil && !g.lists(m) })
+}
+
+// lists reports whether the sentinels know the machine's node.
+func (g *Group) lists(m *Machine) bool {
+	return slices.Contains(view.Members(&g.seen.newest), m.NodeAddr())
+}

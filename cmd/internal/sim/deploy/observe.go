@@ -1,0 +1,71 @@
+package deploy
+
+import (
+	"slices"
+	"time"
+
+	"holdfast/election/topology"
+)
+
+// observedSentinel is what the overlay adds to election.Sentinel.
+type observedSentinel interface {
+	Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64))
+	LeadingTerm() uint64
+}
+
+// observations holds what the sentinels have committed, as of when the first of them applied it.
+type observations struct {
+	newest  topology.Topology
+	opened  uint64 // the last epoch that had a master
+	lossy   uint64 // the last epoch with +possible-loss
+	changes []time.Time
+	losses  []time.Time
+}
+
+func (o *observations) see(t *topology.Topology) {
+	if !t.Newer(&o.newest) {
+		return
+	}
+	if t.Serves() && t.Epoch != o.opened {
+		if o.opened != 0 {
+			o.changes = append(o.changes, time.Now())
+		}
+		o.opened = t.Epoch
+	}
+	o.newest = *t
+}
+
+func (o *observations) seeLoss(epoch uint64) {
+	if epoch > o.lossy {
+		o.lossy, o.losses = epoch, append(o.losses, time.Now())
+	}
+}
+
+// Master returns the machine whose node the sentinels have made the master, even if it has failed since. During a
+// failover it returns nil.
+func (g *Group) Master() *Machine {
+	t := &g.seen.newest
+	return g.find(func(m *Machine) bool { return t.Serves() && m.NodeAddr() == t.Master.Addr })
+}
+
+// Leader returns the machine whose sentinel leads in the highest term, or nil.
+func (g *Group) Leader() (leader *Machine) {
+	var highest uint64
+	for _, m := range g.machines {
+		if m.Sentinel.Running() && m.sentinel != nil && m.sentinel.LeadingTerm() > highest {
+			leader, highest = m, m.sentinel.LeadingTerm()
+		}
+	}
+	return leader
+}
+
+// Holder returns the machine to which the sentinels have given the floating address, or nil.
+func (g *Group) Holder() *Machine {
+	return g.find(func(m *Machine) bool { return m.Addr.String() == g.seen.newest.Floating.Holder })
+}
+
+// MasterChanges returns when each master after the first began to serve. A node may succeed itself.
+func (g *Group) MasterChanges() []time.Time { return slices.Clone(g.seen.changes) }
+
+// AnnouncedLosses returns when the sentinels have chosen a master with +possible-loss.
+func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losses) }

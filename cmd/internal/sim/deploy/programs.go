@@ -1,0 +1,71 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"syscall"
+
+	"holdfast/backend"
+	"holdfast/conf"
+	"holdfast/election"
+	"holdfast/proxy"
+)
+
+// These functions assemble the components as the subcommands in cmd/holdfast do.
+
+func (m *Machine) runNode(ctx context.Context) error {
+	settings, err := conf.Load[conf.NodeConfig](m.Node.file(), nil)
+	if err != nil {
+		return err
+	}
+	n, err := backend.New(settings, m.Node.log())
+	for ; err == nil && ctx.Err() == nil; n, err = n.Anew() {
+		if err := m.serveData(ctx, n); !errors.Is(err, backend.ErrStartAnew) {
+			return err
+		}
+	}
+	return err
+}
+
+func (m *Machine) serveData(ctx context.Context, n *backend.Node) error {
+	m.node, m.nodeProcess = n, m.Node.Process()
+	defer context.AfterFunc(ctx, func() { n.Signal(syscall.SIGTERM) })()
+	return n.Run(context.WithoutCancel(ctx))
+}
+
+func (m *Machine) runSentinel(ctx context.Context) error {
+	m.sentinel = nil
+	settings, err := conf.Load[conf.SentinelConfig](m.Sentinel.file(), nil)
+	if err != nil {
+		return err
+	}
+	s, err := election.New(settings, m.Sentinel.log())
+	if err != nil {
+		return err
+	}
+	m.sentinel = any(s).(observedSentinel)
+	go m.sentinel.Observe(GroupName, m.group.seen.see, m.group.seen.seeLoss)
+	return s.Run(ctx)
+}
+
+func (m *Machine) runProxy(ctx context.Context) error {
+	file, log := m.Proxy.file(), m.Proxy.log()
+	settings, err := conf.Load[conf.ProxyConfig](file, nil)
+	if err != nil {
+		return err
+	}
+	p, err := proxy.New(settings.Config(), log)
+	if err != nil {
+		return err
+	}
+	p.UseSettings(settings, func([]string) {}) // only a reload shows these warnings
+	p.OnSentinels(func(addrs []string) {
+		if err := conf.Rewrite(file, conf.Proxy, conf.Change{Key: "sentinels", Text: strings.Join(addrs, " ")}); err != nil {
+			log.Warn(err.Error())
+		}
+	})
+	p.SetMachine(m.Addr.String())
+	p.UseAddressAgent(agent{m.Machine})
+	return p.Run(ctx)
+}

@@ -1,0 +1,9 @@
+package overlay
+
+// moduleEdits disable the functions that files in testdata/module replace. They need exec, signals or Unix sockets.
+var moduleEdits = []Edit{
+	{File: "cmd/internal/child/child.go", Old: "Spawner) start(", New: "Spawner) _("},
+	{File: "cmd/internal/child/child.go", Old: "Process) Signal(", New: "Process) _("},
+	{File: "cmd/internal/reload/listen.go", Old: "func Listen(", New: "func _("},
+	{File: "cmd/internal/addressagent/socket.go", Old: "func Listen(", New: "func _("},
+}

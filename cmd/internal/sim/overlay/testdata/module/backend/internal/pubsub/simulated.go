@@ -1,0 +1,25 @@
+package pubsub
+
+import (
+	"bytes"
+	"fmt"
+
+	"holdfast/backend/protocol"
+)
+
+// Describe lists the messages since both logs are complete, without keyspace events, which only a master logs.
+func (l *Log) Describe(other *Log) (lines []string) {
+	from := l.floor
+	if from.Before(other.floor) {
+		from = other.floor
+	}
+	index, ok := l.Find(protocol.Cursor{Position: from})
+	for ok && other.id != 0 && index < l.end {
+		var m Message
+		c := l.chunkAt(index)
+		if m, index = c.read(max(index, c.index)); !bytes.HasPrefix(m.Channel, []byte("__key")) {
+			lines = append(lines, fmt.Sprintf("message %d on %s: %.80s", len(lines), m.Channel, m.Payload))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,80 @@
+package backend
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/repl"
+	"holdfast/conf"
+)
+
+// Compare returns how a replica differs from its master, in its data and in the state that docs/internals/protocol.md
+// lists under "State that a node infers". That is possible only while both are idle at the same position. Compare
+// never waits, because either node may be frozen.
+func (n *Node) Compare(master *Node) (compared bool, difference error) {
+	for _, node := range []*Node{n, master} {
+		if !node.Mu.TryLock() {
+			return false, nil
+		}
+		defer node.Mu.Unlock()
+		if node.Stopped || node.Loading.Load() {
+			return false, nil
+		}
+	}
+	if !master.Role.Serving || !n.upstream.Connected() || n.Stream.Position() != master.Stream.Position() {
+		return false, nil
+	}
+	return true, errors.Join(
+		compareLines(n.Store.Describe(), master.Store.Describe()),
+		compareLines(n.describeSetup(), master.describeSetup()),
+		compareLines(n.describeStream(), master.describeStream()),
+		n.links.replies.Compare(&master.links.replies),
+		compareLines(n.hub.cursors.log.Describe(&master.hub.cursors.log), master.hub.cursors.log.Describe(&n.hub.cursors.log)),
+	)
+}
+
+// describeSetup lists the setup both as the node has recorded it and as it is in force.
+func (n *Node) describeSetup() []string {
+	lines := slices.Clone(n.scripts.Codes())
+	_, changes, _ := groupsetup.Parse([]byte(n.setup.EncodeAll()))
+	for _, c := range changes {
+		if c.Name != "group.source" { // a master passes its source's heartbeats without a record
+			lines = append(lines, fmt.Sprint("setup ", c))
+		}
+		if d := conf.Lookup(conf.Node, c.Name); d != nil && c.Kind == groupsetup.Setting {
+			value, _ := n.Settings.Value(d.Name)
+			lines = append(lines, "setting "+d.Name+" "+value)
+		}
+	}
+	for _, u := range n.users.All() {
+		lines = append(lines, "user "+u.Name()+" "+u.Rules())
+	}
+	return lines
+}
+
+func (n *Node) describeStream() []string {
+	_, holders, _ := strings.Cut(n.Stream.Here().CommitInfo, ":")
+	lines := []string{"holders " + holders}
+	if stamps := n.Stream.Stamps(); n.Config().BackupURL != "" {
+		lines = append(lines, fmt.Sprint("last write ", stamps.WriteEnd(), stamps.TimeAt(repl.Everything)))
+	}
+	return lines
+}
+
+// compareLines ignores their order.
+func compareLines(got, want []string) error {
+	slices.Sort(got)
+	slices.Sort(want)
+	if slices.Equal(got, want) {
+		return nil
+	}
+	return fmt.Errorf("only the replica has %.300q, only the master %.300q", someMissing(got, want), someMissing(want, got))
+}
+
+func someMissing(lines, in []string) []string {
+	lines = slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(in, line) })
+	return lines[:min(len(lines), 3)]
+}

@@ -1,0 +1,33 @@
+package election
+
+import "holdfast/election/topology"
+
+// Observe reports a group's topologies, and the epoch of each +possible-loss. It ends with the process.
+func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64)) {
+	<-s.running
+	s.events.Subscribe(&lossObserver{s, seeLoss})
+	for {
+		t, next := s.machine.Watch(group).Next()
+		see(t)
+		<-next
+	}
+}
+
+type lossObserver struct {
+	sentinel *Sentinel
+	see      func(epoch uint64)
+}
+
+func (o *lossObserver) Event(group, name, _ string) {
+	if name == "+possible-loss" {
+		o.see(o.sentinel.machine.State().Groups[group].Epoch)
+	}
+}
+
+// LeadingTerm returns the raft term in which the sentinel takes itself for the leader, or 0. It takes no lock.
+func (s *Sentinel) LeadingTerm() uint64 {
+	if s.raft == nil || !s.raft.IsLeader() {
+		return 0
+	}
+	return s.raft.Term()
+}
