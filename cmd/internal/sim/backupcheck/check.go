@@ -1,0 +1,112 @@
+package backupcheck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"holdfast/backend/check"
+	"holdfast/cmd/internal/sim/dataset"
+)
+
+const (
+	uploadTime     = 500 * time.Millisecond
+	checkLimit     = time.Minute
+	earlierMoments = 2
+)
+
+// Check restores the latest state and some earlier ones. The group must be whole, and all writers must have stopped.
+// mayLose says that the group may have lost acknowledged writes, or that a new copy has replaced its data.
+func (b *Backup) Check(mayLose bool) error {
+	info, err := b.awaitReady()
+	if err := cmp.Or(b.startErr, err); err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	time.Sleep(b.duration("backup-interval") + uploadTime)
+	return b.group.Operate(checkLimit, func(ctx context.Context) error {
+		s, err := openStore(ctx, info["holdfast_group"])
+		if err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+		defer s.Close()
+		if err := b.checkStore(ctx, s, mayLose); err != nil {
+			var listing strings.Builder
+			s.List(&listing)
+			return fmt.Errorf("restore: %w\n%s", err, &listing)
+		}
+		return nil
+	})
+}
+
+func (b *Backup) checkStore(ctx context.Context, s store, mayLose bool) error {
+	if err := s.Verify(ctx, io.Discard, 0, time.Now()); err != nil {
+		return fmt.Errorf("holdfast backup verify fails: %w", err)
+	}
+	final, err := b.checkLatest(ctx, s)
+	if err != nil {
+		return fmt.Errorf("the latest state is not that of the group %s: %w", b.group.Spec.Name, err)
+	}
+	seconds, err := s.listedSeconds()
+	if err != nil || len(seconds) == 0 {
+		return cmp.Or(err, errors.New("no time is listed"))
+	}
+	for range earlierMoments {
+		at := pick(b.r, seconds...)
+		if err := b.checkMoment(ctx, s, at, final, mayLose); err != nil {
+			return fmt.Errorf("the state at %s: %w", at.Format(time.TimeOnly), err)
+		}
+	}
+	if mayLose || b.group.Spec.Settings["repl-backlog-max-size"] != "" { // the nodes need not have kept the stream
+		return nil
+	}
+	return checkCoverage(seconds, time.Now().Add(-min(time.Since(b.began), b.duration("backup-retention"))))
+}
+
+// checkLatest compares the latest state with all of the group's data, and returns its journal.
+func (b *Backup) checkLatest(ctx context.Context, s store) (journal, error) {
+	latest, err := s.snapshot(ctx, check.Target{})
+	if err != nil {
+		return nil, err
+	}
+	got, err := latest.restore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	want, err := dataset.OfGroup(b.group)
+	if err != nil {
+		return nil, err
+	}
+	if err := got.Compare(want, time.Now()); err != nil {
+		return nil, err
+	}
+	return latest.journal()
+}
+
+func (b *Backup) checkMoment(ctx context.Context, s store, at time.Time, final journal, mayLose bool) error {
+	state, err := s.snapshot(ctx, check.Target{Time: at})
+	if err != nil {
+		return err
+	}
+	restored, err := state.journal()
+	if err != nil {
+		return err
+	}
+	return b.history.check(restored, final, at, mayLose)
+}
+
+// checkCoverage returns the first gap in seconds after a time.
+func checkCoverage(seconds []time.Time, covered time.Time) error {
+	for _, at := range seconds {
+		if at.Sub(covered) > time.Second {
+			return fmt.Errorf("the backup has a gap between %s and %s", covered.UTC().Format(time.TimeOnly), at.Format(time.TimeOnly))
+		}
+		if at.After(covered) {
+			covered = at
+		}
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+// Package pair operates two simulated groups as a primary and its standby, and checks the promises of docs/standby.md:
+//
+//  1. At most one site takes writes, at any time.
+//  2. Once the faults have ended and an interrupted switch is repeated, exactly one does, and the other has its data.
+//  3. A standby needs a new copy only for a reason that the manual names.
+//
+// Like package deploy, it reads the nodes' memory without a lock, because only one goroutine runs at a time.
+package pair
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+// Pair is a primary and its standby.
+type Pair struct {
+	primary, standby site
+	turn             uint64 // in which primary was last seen to be that
+
+	switches  []Interval
+	promoting bool // `holdfast promote` is running
+	target    site // of the last switch
+	replaced  bool
+}
+
+// Interval is a period of time. To is zero while it lasts.
+type Interval struct{ From, To time.Time }
+
+// Settings returns the directives that two groups with the same password need to log in to each other.
+func Settings(password string) map[string]string {
+	if password == "" {
+		return nil
+	}
+	return map[string]string{"source-password-file": deploy.PasswordFile}
+}
+
+// Follow pairs two whole groups, and waits for the copy. report is told if both take writes afterwards.
+func Follow(primary, standby *deploy.Group, operator *kernel.Machine, report func(error)) (*Pair, error) {
+	p := &Pair{primary: site{primary}, standby: site{standby}}
+	if err := p.standby.follow(p.primary, false); err != nil {
+		return nil, fmt.Errorf("sites: holdfast follow fails: %w", err)
+	}
+	operator.Start("sites", func() { report(p.awaitTwoWriters()) })
+	return p, nil
+}
+
+// Primary returns the group to which clients should go. It never blocks.
+func (p *Pair) Primary() *deploy.Group {
+	primary, _ := p.roles()
+	return primary.Group
+}
+
+// roles returns the site that was last seen to be the primary, and the other one.
+func (p *Pair) roles() (primary, standby site) {
+	old, next := p.primary.master(), p.standby.master()
+	if next != nil && next.IsPrimary() && (next.Site.Turn > p.turn || old != nil && !old.IsPrimary()) {
+		p.primary, p.standby, p.turn = p.standby, p.primary, next.Site.Turn
+	}
+	return p.primary, p.standby
+}
+
+// Switch runs `holdfast promote` at the standby, or repeats one that has failed half way. An error is no violation.
+func (p *Pair) Switch() error {
+	if p.promoting {
+		return errors.New("another switch is running")
+	}
+	repeated := p.unfinished()
+	if !repeated {
+		_, p.target = p.roles()
+		p.switches = append(p.switches, Interval{From: time.Now()})
+	}
+	p.promoting = true
+	err := p.target.promote()
+	p.promoting = false
+	if err == nil || !repeated && strings.HasSuffix(err.Error(), "nothing was changed") {
+		p.finishSwitch()
+	}
+	return err
+}
+
+// Switches returns the times from the start of each switch until it was known to be finished.
+func (p *Pair) Switches() []Interval { return slices.Clone(p.switches) }
+
+func (p *Pair) unfinished() bool {
+	return len(p.switches) > 0 && p.switches[len(p.switches)-1].To.IsZero()
+}
+
+func (p *Pair) finishSwitch() { p.switches[len(p.switches)-1].To = time.Now() }
+
+// Replaced reports whether Settle has given a site a new copy.
+func (p *Pair) Replaced() bool { return p.replaced }
