@@ -1,26 +1,126 @@
 package main
 
-import "holdfast/cmd/internal/sim/deploy"
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+
+	"holdfast/cmd/internal/sim/backupcheck"
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/pair"
+)
 
 // sites is the deployment: a group, perhaps with a standby and a backup.
-type sites struct{ groups []*deploy.Group }
+type sites struct {
+	groups []*deploy.Group
+	pair   *pair.Pair          // nil without a standby
+	backup *backupcheck.Backup // nil without a backup
+}
 
-func siteEvents(features) []*kind { return nil }
+func (s *sites) start(d *day) (err error) {
+	specs := d.specs()
+	backedUp := d.r.IntN(len(specs))
+	if d.backup {
+		maps.Copy(specs[backedUp].Settings, backupcheck.Settings(d.r))
+	}
+	for _, spec := range specs {
+		s.groups = append(s.groups, deploy.Start(spec, d.operator, d.report))
+	}
+	for _, g := range s.groups {
+		if err := g.AwaitWhole(recoveryLimit); err != nil {
+			return err
+		}
+	}
+	if d.backup {
+		s.backup = backupcheck.Start(s.groups[backedUp], d.operator, fork(d.r))
+	}
+	if d.standby > 0 {
+		s.pair, err = pair.Follow(s.groups[0], s.groups[1], d.operator, d.report)
+	}
+	return err
+}
 
-func (s *sites) start(d *day) error {
-	s.groups = append(s.groups, deploy.Start(d.spec(), d.operator, d.report))
-	return s.groups[0].AwaitWhole(recoveryLimit)
+// specs describes the first primary, and then any standby.
+func (f features) specs() []deploy.Spec {
+	primary := f.spec()
+	if f.standby == 0 {
+		return []deploy.Spec{primary}
+	}
+	f.machines, f.witness = f.standby, false
+	if f.machines == 1 {
+		f.writeAcks, f.policy = min(f.writeAcks, 1), "degrade"
+	}
+	standby := f.spec()
+	standby.Name, standby.Net = "b", netip.MustParsePrefix("198.51.100.0/24")
+	maps.Copy(primary.Settings, pair.Settings(f.password))
+	maps.Copy(standby.Settings, pair.Settings(f.password))
+	return []deploy.Spec{primary, standby}
 }
 
 // choose returns the group that has the writes, or the standby if there is one.
-func (s *sites) choose(standby bool) *deploy.Group { return s.groups[0] }
+func (s *sites) choose(standby bool) *deploy.Group {
+	switch {
+	case s.pair == nil:
+		return s.groups[0]
+	case standby:
+		return s.pair.Standby()
+	}
+	return s.pair.Primary()
+}
 
-func (s *sites) settle() error { return nil }
+// switches returns the times in which the writes may have been at either site, or at none.
+func (s *sites) switches() []pair.Interval {
+	if s.pair == nil {
+		return nil
+	}
+	return s.pair.Switches()
+}
+
+func (s *sites) settle() error {
+	if s.pair == nil {
+		return nil
+	}
+	return s.pair.Settle()
+}
 
 // finish checks the state of the deployment at rest.
 func (s *sites) finish(d *day) error {
-	if err := s.groups[0].CheckReplicas(); err != nil {
+	if s.backup != nil {
+		s.backup.Stop()
+	}
+	for _, g := range s.groups {
+		if err := cmp.Or(g.CheckReplicas(), g.CheckSetup()); err != nil {
+			return err
+		}
+	}
+	if s.pair != nil {
+		if err := s.checkPair(d); err != nil {
+			return err
+		}
+	}
+	if s.backup == nil {
+		return nil
+	}
+	return s.backup.Check(s.mayHaveLostWrites())
+}
+
+// checkPair also asks for one more switch. Unlike those beside faults, it must succeed.
+func (s *sites) checkPair(d *day) error {
+	if err := s.pair.Check(); err != nil || (&strike{day: d}).postpones(fullCacheSwitch) {
 		return err
 	}
-	return s.groups[0].CheckSetup()
+	if err := s.pair.Switch(); err != nil {
+		return fmt.Errorf("sites: holdfast promote fails although both sites are whole: %w", err)
+	}
+	return s.pair.Check()
+}
+
+func (s *sites) mayHaveLostWrites() bool {
+	for _, g := range s.groups {
+		if len(g.AnnouncedLosses()) > 0 {
+			return true
+		}
+	}
+	return s.pair != nil && s.pair.Replaced()
 }

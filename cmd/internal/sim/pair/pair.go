@@ -56,6 +56,12 @@ func (p *Pair) Primary() *deploy.Group {
 	return primary.Group
 }
 
+// Standby returns the other group.
+func (p *Pair) Standby() *deploy.Group {
+	_, standby := p.roles()
+	return standby.Group
+}
+
 // roles returns the site that was last seen to be the primary, and the other one.
 func (p *Pair) roles() (primary, standby site) {
 	old, next := p.primary.master(), p.standby.master()
@@ -82,6 +88,15 @@ func (p *Pair) Switch() error {
 		p.finishSwitch()
 	}
 	return err
+}
+
+// AwaitAsked returns when the standby has taken the first step of a switch, or after limit.
+func (p *Pair) AwaitAsked(limit time.Duration) {
+	for began := time.Now(); time.Since(began) < limit; time.Sleep(time.Millisecond) {
+		if n := p.standby.master(); n != nil && n.Site.Pending != 0 {
+			return
+		}
+	}
 }
 
 // Switches returns the times from the start of each switch until it was known to be finished.

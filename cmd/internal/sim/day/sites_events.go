@@ -1,0 +1,77 @@
+package main
+
+import (
+	"sync"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+var (
+	// A site's role is stored with its data, so a standby whose only node has lost its files returns as a primary.
+	standbyLosesFiles = postpone("standby-loses-files", func(*strike) bool { return true })
+	// The standby of a full cache may exceed the same maxmemory, and then refuses to take over.
+	fullCacheSwitch = postpone("full-cache-switch", func(s *strike) bool { return s.day.clients.Settings()["maxmemory"] != "" })
+)
+
+var siteCut = &kind{name: "cut between the sites", weight: 5, scope: manyMachines, begin: cutSites}
+
+// siteEvents returns the kinds of events that need a standby.
+func siteEvents(f features) []*kind {
+	if f.standby == 0 {
+		return nil
+	}
+	return []*kind{
+		siteCut,
+		{name: "site switch", weight: 10, scope: action, begin: switchSites},
+		{name: "disturbed site switch", weight: 15, scope: action, begin: disturbSwitch},
+		{name: lostDirectory, weight: 2, scope: manyMachines, begin: loseStandbyFiles},
+	}
+}
+
+func cutSites(s *strike) (end func()) {
+	d := s.chooseDirection(inward, outward, bothWays)
+	var others []*kernel.Machine
+	for _, m := range s.day.sites.choose(!s.atStandby).Machines() {
+		others = append(others, m.Machine)
+	}
+	return each(s.group.Machines(), func(m *deploy.Machine) func() {
+		return (&strike{machine: m}).impair(others, d, kernel.Impairment{})
+	})
+}
+
+func switchSites(s *strike) func() {
+	return perform(func(s *strike) error { return s.day.sites.pair.Switch() })(s)
+}
+
+// disturbSwitch aims a fault at a master during a switch, which is too short for other events to hit it often.
+func disturbSwitch(s *strike) func() {
+	promote := switchSites(s)
+	if promote == nil {
+		return nil
+	}
+	fault := s.event
+	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, faults[0], oneOf(s.r, faults...)), master, oneIn(s.r, 2)
+	return func() {
+		var promoting sync.WaitGroup
+		defer promoting.Wait()
+		promoting.Go(promote)
+		s.day.sites.pair.AwaitAsked(200 * time.Millisecond)
+		time.Sleep(between(s.r, 100*time.Microsecond, 20*time.Millisecond))
+		if disturbance := s.day.begin(fault, storm); disturbance != nil {
+			disturbance.last(nil)
+		}
+	}
+}
+
+func loseStandbyFiles(s *strike) (end func()) {
+	s.group = s.day.sites.choose(true)
+	if len(s.group.Machines()) > 1 || s.postpones(standbyLosesFiles) {
+		return nil
+	}
+	s.machine = s.group.Machines()[0]
+	s.component = s.machine.Node
+	s.component.Wipe()
+	return s.component.Start
+}
