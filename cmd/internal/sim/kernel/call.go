@@ -83,7 +83,8 @@ var handlers = map[uintptr]handler{
 	unix.SYS_KILL:          findProcess,
 	unix.SYS_UNAME:         uname,
 	unix.SYS_CLOCK_GETTIME: uptime,
-	unix.SYS_PRLIMIT64:     resourceLimit,
+	unix.SYS_GETRLIMIT:     func(c call) int { return resourceLimit(c.int(0), argument[unix.Rlimit](c, 1)) },
+	unix.SYS_PRLIMIT64:     func(c call) int { return resourceLimit(c.int(1), argument[unix.Rlimit](c, 3)) },
 
 	// The callers' zero values say that a process uses no CPU time, and has no filter of system calls.
 	unix.SYS_GETRUSAGE: succeed,

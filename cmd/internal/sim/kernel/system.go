@@ -33,12 +33,12 @@ func uptime(c call) int {
 	return 0
 }
 
-func resourceLimit(c call) int {
+func resourceLimit(resource int, current *unix.Rlimit) int {
 	limit := uint64(unix.RLIM_INFINITY)
-	if c.int(1) == unix.RLIMIT_NOFILE {
+	if resource == unix.RLIMIT_NOFILE {
 		limit = 1 << 16
 	}
-	if current := argument[unix.Rlimit](c, 3); current != nil {
+	if current != nil {
 		*current = unix.Rlimit{Cur: limit, Max: limit}
 	}
 	return 0
