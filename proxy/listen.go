@@ -62,7 +62,7 @@ func (p *Proxy) UseAddressAgent(agent floating.Agent) {
 
 // canListen reports whether this machine has the address.
 func canListen(addr string) bool {
-	ln, err := net.Listen("tcp", addr)
+	ln, err := netio.ListenTCP(addr, 0) // on a kernel without IPv6, net.Listen would take :: for 0.0.0.0
 	if err != nil {
 		return false
 	}
