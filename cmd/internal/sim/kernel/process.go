@@ -33,8 +33,8 @@ func (m *Machine) Start(name string, main func()) *Process {
 	if p.reschedule(); !m.On() {
 		p.Kill()
 	}
+	defer scheduler.Enter(scheduler.Enter(p.group))
 	go func() {
-		scheduler.Enter(p.group)
 		scheduler.Checkpoint()
 		main()
 		p.Kill()
