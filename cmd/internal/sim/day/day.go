@@ -25,6 +25,7 @@ type day struct {
 	application, operator *kernel.Machine
 	sites                 sites
 	workload              *workload.Workload
+	chronicles            []*chronicle
 	strikes               []*strike
 	wholeAt               time.Time // when all groups were last seen whole
 }
@@ -41,6 +42,7 @@ func newDay(p plan) *day {
 func (d *day) run() {
 	d.report(d.sites.start(d))
 	d.wholeAt = time.Now()
+	d.startChronicles()
 	d.workload = workload.Start(d.clients, d.target())
 	for _, r := range d.rounds {
 		time.Sleep(r.pause)

@@ -9,8 +9,9 @@ import (
 
 // The kinds that other code refers to.
 const (
-	machineCrash  = "machine crash"
-	lostDirectory = "lost directory"
+	machineCrash     = "machine crash"
+	allMachinesCrash = "crash of all machines"
+	lostDirectory    = "lost directory"
 )
 
 var faults = []*kind{
@@ -23,7 +24,7 @@ var faults = []*kind{
 	{"slow disk", 1, oneMachine, slowDisk},
 	{lostDirectory, 2, oneMachine, loseDirectory},
 	{"crash of several", 3, manyMachines, crashSeveral},
-	{"crash of all machines", 1, manyMachines, crashAllMachines},
+	{allMachinesCrash, 1, manyMachines, crashAllMachines},
 
 	{"isolation", 2, oneMachine, isolate},
 	{"partition", 4, oneMachine, partition},

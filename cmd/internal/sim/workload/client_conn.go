@@ -45,7 +45,7 @@ func (c *client) hangUp(failure error) {
 	}
 	c.socket.Close()
 	c.socket, c.conn.closed, c.conn.failure = nil, c.ledger.now(), failure
-	c.w.target.Log.Debug("closed", "connection", c.conn, "failure", failure)
+	c.w.target.Log.Info("closed", "connection", c.conn, "failure", failure)
 }
 
 // require is like do, for requests without which the connection is of no use.
@@ -80,7 +80,7 @@ func (c *client) flush() {
 	c.send(out)
 	for _, o := range c.queued {
 		c.ledger.end(o, c.receiveReply(o))
-		c.w.target.Log.Debug("request", "operation", o)
+		c.w.target.Log.Info("request", "operation", o)
 		if o.inDoubt() && !o.isRead() && o.key != (key{}) && o.key.use != subscriptions {
 			c.doubts = append(c.doubts, o.key)
 		}

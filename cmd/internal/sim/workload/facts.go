@@ -68,7 +68,11 @@ func (spans Spans) touch(endpoint string, from, to instant) bool {
 
 func (spans Spans) during(o *operation) bool { return spans.touch(o.conn.endpoint, o.sent, o.ended) }
 
-// reachBack returns the start of the unbroken series of spans that includes t, or t if there is none.
+// Onset returns the start of the unbroken series of spans that includes t, or t if there is none.
+func (spans Spans) Onset(endpoint string, t time.Time) time.Time {
+	return time.Unix(0, int64(spans.reachBack(endpoint, instantOf(t))))
+}
+
 func (spans Spans) reachBack(endpoint string, t instant) instant {
 	for _, s := range spans {
 		if s.start() < t && s.touches(endpoint, t, t) {

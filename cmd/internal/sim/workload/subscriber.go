@@ -60,7 +60,7 @@ func (c *client) note(frame string) {
 	switch n := len(words); {
 	case n == 3 && words[0] == "message", n == 4 && words[0] == "pmessage":
 		c.conn.messages = append(c.conn.messages, message{words[n-2], words[n-1], c.ledger.now()})
-		c.w.target.Log.Debug("message", "connection", c.conn, "text", words[n-1])
+		c.w.target.Log.Info("message", "connection", c.conn, "text", words[n-1])
 	case !isPong(frame):
 		c.hangUp(unexpectedReply(frame))
 	}

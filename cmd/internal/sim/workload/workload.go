@@ -18,7 +18,7 @@ type Target struct {
 	Consistency string        // of the proxies; empty means fresh
 	Unconfirmed bool          // write-acks is 0
 	HoldTimeout time.Duration // of the proxies; 0 means their default
-	Log         *slog.Logger  // gets every request at the level Debug; may be nil
+	Log         *slog.Logger  // gets every request; may be nil
 }
 
 func (t Target) holdTimeout() time.Duration { return cmp.Or(t.HoldTimeout, 15*time.Second) }

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/workload"
+)
+
+const glanceEvery = 20 * time.Millisecond
+
+// chronicle records the changes of a group that follow from the events, at times that the plan does not know.
+type chronicle struct {
+	group     *deploy.Group
+	endpoints []string // all that the group has had
+	holder    *deploy.Machine
+
+	failovers workload.Spans // there was no master
+	moves     workload.Spans // the floating address got another holder
+	unheld    workload.Spans // its holder did not have it
+	standby   workload.Spans
+}
+
+// startChronicles observes each group for the rest of the day.
+func (d *day) startChronicles() {
+	for _, g := range d.sites.groups {
+		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder()})
+	}
+	go func() {
+		for ; ; time.Sleep(glanceEvery) {
+			for _, c := range d.chronicles {
+				c.glance(d.sites.choose(false))
+			}
+		}
+	}()
+}
+
+func (c *chronicle) glance(primary *deploy.Group) {
+	g, holder := c.group, c.group.Holder()
+	for _, e := range endpoints(g) {
+		if !slices.Contains(c.endpoints, e) {
+			c.endpoints = append(c.endpoints, e)
+		}
+	}
+	extendIf(g.Master() == nil, &c.failovers)
+	extendIf(holder != c.holder, &c.moves)
+	extendIf(g.Spec.Floating && (holder == nil || !holder.HasAddress(netip.MustParseAddrPort(g.Address()).Addr())), &c.unheld)
+	extendIf(g != primary, &c.standby)
+	c.holder = holder
+}
+
+// extendIf makes the spans cover the time from the previous glance to the next.
+func extendIf(condition bool, spans *workload.Spans) {
+	if !condition {
+		return
+	}
+	now := time.Now()
+	if n := len(*spans); n == 0 || (*spans)[n-1].To.Before(now.Add(-glanceEvery)) {
+		*spans = append(*spans, workload.Span{From: now.Add(-glanceEvery)})
+	}
+	(*spans)[len(*spans)-1].To = now.Add(glanceEvery)
+}
+
+// everywhere returns the spans for each of the group's endpoints, prolonged by an aftermath.
+func (c *chronicle) everywhere(aftermath time.Duration, spans ...workload.Span) (all workload.Spans) {
+	for _, s := range spans {
+		for _, e := range c.endpoints {
+			all = append(all, workload.Span{From: s.From, To: s.To.Add(aftermath), Endpoint: e})
+		}
+	}
+	return all
+}
