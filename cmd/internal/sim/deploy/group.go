@@ -113,5 +113,9 @@ func (g *Group) find(is func(*Machine) bool) *Machine {
 
 func (g *Group) forget(m *Machine) {
 	m.removed, g.resized = true, true
-	g.machines = slices.DeleteFunc(g.Machines(), func(other *Machine) bool { return other == m })
+	g.machines = without(g.machines, m)
+}
+
+func without(machines []*Machine, m *Machine) []*Machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(other *Machine) bool { return other == m })
 }

@@ -57,7 +57,9 @@ func (g *Group) finishRemoval() error {
 	case err == nil || strings.Contains(err.Error(), "is not in the group"):
 		g.forget(m)
 		return nil
-	case strings.Contains(err.Error(), "strict"): // the refusal would last
+	case strings.Contains(err.Error(), "the sentinel of "):
+		m.halfRemoved = true
+	case strings.Contains(err.Error(), "policy strict: add a machine") && !m.halfRemoved: // the refusal may last
 		m.leaving = false
 	}
 	return err

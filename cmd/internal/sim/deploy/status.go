@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,14 +43,14 @@ func (g *Group) Status() (Verdicts, error) {
 }
 
 // AwaitWhole waits until all machines are members, and `holdfast status` calls the group whole. It first repeats any
-// removal that has failed, as the manual says.
+// removal that has failed, as the manual says. A group that its policy keeps from being whole must lack nothing else.
 func (g *Group) AwaitWhole(limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	for {
 		pause, missing := pollEvery, errors.Join(g.finishRemoval(), g.checkMembers())
 		if late := time.Now().After(deadline); missing == nil || late {
 			v, err := g.Status()
-			if missing == nil && v.Whole {
+			if missing == nil && (v.Whole || g.hasIndispensableMachine() && notWholeForStrict.MatchString(v.Text)) {
 				return nil
 			}
 			if late {
@@ -57,6 +60,18 @@ func (g *Group) AwaitWhole(limit time.Duration) error {
 		}
 		time.Sleep(pause)
 	}
+}
+
+// notWholeForStrict matches the last of the reasons that `holdfast status` looks for.
+var notWholeForStrict = regexp.MustCompile(`(?m)^  whole: no \(.* would .*write-acks-policy strict( needs( \d+)?)?\)$`)
+
+// hasIndispensableMachine reports whether write-acks-policy strict makes some machine indispensable.
+func (g *Group) hasIndispensableMachine() bool {
+	acks, _ := strconv.Atoi(g.Spec.Settings["sentinel.write-acks"])
+	return g.Spec.Settings["write-acks-policy"] == "strict" && slices.ContainsFunc(g.servers(), func(lost *Machine) bool {
+		rest := without(g.servers(), lost)
+		return len(rest) <= max(acks, 1) || lost.Zone != "" && !slices.ContainsFunc(rest, func(m *Machine) bool { return m.Zone != rest[0].Zone })
+	})
 }
 
 // checkMembers finds what is missing without a request. The sentinels cannot miss a node that has never reached them.

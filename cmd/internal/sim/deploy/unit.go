@@ -78,7 +78,7 @@ func (m *Machine) serveArgs() (args []string) {
 		"enable-debug-command": "yes",
 	}
 	if m.group.resized {
-		flags["join"] = hosts(slices.DeleteFunc(m.group.servers(), func(other *Machine) bool { return other == m }))
+		flags["join"] = hosts(without(m.group.servers(), m))
 	}
 	if flags["join"] == "" {
 		flags["peers"] = hosts(m.group.servers())
