@@ -15,7 +15,7 @@ const (
 )
 
 var faults = []*kind{
-	{"crash", 8, oneMachine, crash},
+	{processCrash, 8, oneMachine, crash},
 	{"stop", 2, oneMachine, stop},
 	{"freeze", 4, oneMachine, freeze},
 	{machineCrash, 4, oneMachine, crashMachine},
@@ -23,7 +23,7 @@ var faults = []*kind{
 	{"starvation", 2, oneMachine, starve},
 	{"slow disk", 1, oneMachine, slowDisk},
 	{lostDirectory, 2, oneMachine, loseDirectory},
-	{"crash of several", 3, manyMachines, crashSeveral},
+	{severalCrash, 3, manyMachines, crashSeveral},
 	{allMachinesCrash, 1, manyMachines, crashAllMachines},
 
 	{"isolation", 2, oneMachine, isolate},
