@@ -32,11 +32,11 @@ func (s *sites) start(d *day) (err error) {
 			return err
 		}
 	}
-	if d.backup {
-		s.backup = backupcheck.Start(s.groups[backedUp], d.operator, fork(d.r))
-	}
 	if d.standby > 0 {
 		s.pair, err = pair.Follow(s.groups[0], s.groups[1], d.operator, d.report)
+	}
+	if d.backup {
+		s.backup = backupcheck.Start(s.groups[backedUp], d.operator, fork(d.r))
 	}
 	return err
 }
