@@ -57,12 +57,25 @@ func (g *Group) finishRemoval() error {
 	case err == nil || strings.Contains(err.Error(), "is not in the group"):
 		g.forget(m)
 		return nil
+	case strings.Contains(err.Error(), m.NodeAddr()+" (nothing listens there)") && m.halfRemoved && !m.Node.Running():
+		return errors.Join(err, g.lendNode(m))
 	case strings.Contains(err.Error(), "the sentinel of "):
 		m.halfRemoved = true
 	case strings.Contains(err.Error(), "policy strict: add a machine") && !m.halfRemoved: // the refusal may last
 		m.leaving = false
 	}
 	return err
+}
+
+// lendNode runs the node of a removed machine by hand, until the group has a master. Such a machine stops while its
+// node may still hold the only other copy of a write. If the master fails just then, the group asks for that node,
+// which serve refuses to start.
+func (g *Group) lendNode(m *Machine) error {
+	m.Node.launch()
+	defer m.Node.Stop()
+	return g.Operate(actionLimit, func(ctx context.Context) error {
+		return await(ctx, "the removed node has not helped", func() bool { return g.Master() != nil })
+	})
 }
 
 // unsettled returns a machine that is joining or leaving, or nil. The manual changes one at a time.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"holdfast/backend/client"
@@ -113,10 +112,8 @@ func (g *Group) ForceResync(m *Machine) error {
 		if err != nil || !view.AskNode(ctx, m.NodeAddr()).LinkUp {
 			return cmp.Or(err, errNoNode)
 		}
-		for _, request := range []string{"DEBUG CHANGE-REPL-ID", "CLIENT KILL TYPE master"} {
-			if _, err := view.Do(ctx, conf.Node, m.NodeAddr(), strings.Fields(request)...); err != nil {
-				return err
-			}
+		if err := forgetHistory(ctx, m); err != nil {
+			return err
 		}
 		return poll.Until(ctx, time.Second, func() error {
 			if now, err := fullResyncs(ctx, master); err != nil || now != before {
@@ -125,6 +122,21 @@ func (g *Group) ForceResync(m *Machine) error {
 			return errors.New("the master counts no full resync")
 		})
 	})
+}
+
+// forgetHistory sends its two requests in one packet, so that no fault comes between them.
+func forgetHistory(ctx context.Context, replica *Machine) error {
+	conn, err := view.Dial(ctx, replica.NodeAddr())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.Send("DEBUG", "CHANGE-REPL-ID")
+	conn.Send("CLIENT", "KILL", "TYPE", "master")
+	for err == nil && conn.Pending() > 0 {
+		_, err = conn.Receive(ctx)
+	}
+	return err
 }
 
 func fullResyncs(ctx context.Context, m *Machine) (string, error) {

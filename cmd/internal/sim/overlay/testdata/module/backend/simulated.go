@@ -27,6 +27,9 @@ func (n *Node) Compare(master *Node) (compared bool, difference error) {
 	if !master.Role.Serving || !n.upstream.Connected() || n.Stream.Position() != master.Stream.Position() {
 		return false, nil
 	}
+	if n.Stream.History().ID != master.Stream.History().ID { // a forced resync has yet to close the link
+		return false, nil
+	}
 	return true, errors.Join(
 		compareLines(n.Store.Describe(), master.Store.Describe()),
 		compareLines(n.describeSetup(), master.describeSetup()),
