@@ -4,6 +4,7 @@ package overlay
 var moduleEdits = []Edit{
 	{File: "cmd/internal/child/child.go", Old: "Spawner) start(", New: "Spawner) _("},
 	{File: "cmd/internal/child/child.go", Old: "Process) Signal(", New: "Process) _("},
+	{File: "cmd/internal/restore/restore.go", Old: "signal.Notify(j.brokenPipe, syscall.SIGPIPE)", New: "_ = syscall.SIGPIPE"},
 	{File: "cmd/internal/reload/listen.go", Old: "func Listen(", New: "func _("},
 	{File: "cmd/internal/addressagent/socket.go", Old: "func Listen(", New: "func _("},
 }
