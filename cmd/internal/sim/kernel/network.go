@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -116,7 +117,13 @@ var trace uint64
 // Trace returns a hash of the time, ports and content of every packet that has arrived.
 func Trace() uint64 { return trace }
 
+// LogPackets adds the packets that carry data or end a connection to the log.
+var LogPackets bool
+
 func record(p *packet) {
+	if LogPackets && (p.kind == data || p.kind == fin || p.kind == reset) {
+		fmt.Fprintf(logWriter("packet"), "%v > %v %s%q\n", p.from, p.to, map[packetKind]string{fin: "FIN ", reset: "RST "}[p.kind], p.data)
+	}
 	header := uint64(p.kind)<<32 | uint64(p.from.Port())<<16 | uint64(p.to.Port())
 	trace = xxh3.Hash(p.data) + xxh3.HashSeed(nil, trace+header+uint64(time.Now().UnixNano()))
 }
