@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/workload"
 )
@@ -30,7 +31,7 @@ const (
 
 // harms has the kinds of events by name. One that is missing excuses only delays.
 var harms = map[string]harm{
-	"crash": ends, "stop": ends, "restart": ends, leave: ends, lostDirectory: ends, "crash of several": ends,
+	processCrash: ends, "stop": ends, "restart": ends, leave: ends, lostDirectory: ends, severalCrash: ends,
 	machineCrash: ends | silences, allMachinesCrash: ends | silences,
 	"freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
 	"isolation": silences, "partition": silences, "one-way cut": silences, "cut link": silences,
@@ -63,8 +64,9 @@ func (d *day) facts() (f workload.Facts) {
 			}
 		}
 		for _, announced := range c.group.AnnouncedLosses() {
-			d.report(d.checkLoss(c, announced))
-			c.addLoss(&f, announced)
+			since := f.Delays.Onset(c.endpoints[0], announced) // until then, the replicas kept up
+			d.report(d.checkLoss(c.group, since, announced))
+			c.addLoss(&f, since, announced)
 		}
 	}
 	return f
@@ -112,9 +114,9 @@ func (s *strike) spares(span workload.Span) bool {
 	return s.kind.scope != manyMachines && !s.group.Spec.Floating && span.Endpoint != s.machine.Endpoint()
 }
 
-// addLoss lets a failover undo the writes since the group was last undisturbed. Until then, the replicas kept up.
-func (c *chronicle) addLoss(f *workload.Facts, announced time.Time) {
-	loss := workload.Loss{Span: workload.Span{From: announced}, Since: f.Delays.Onset(c.endpoints[0], announced).Add(-unsyncedTail)}
+// addLoss lets a failover undo the writes since the group was last undisturbed.
+func (c *chronicle) addLoss(f *workload.Facts, since, announced time.Time) {
+	loss := workload.Loss{Span: workload.Span{From: announced}, Since: since.Add(-unsyncedTail)}
 	changes := c.group.MasterChanges()
 	if i, _ := slices.BinarySearchFunc(changes, announced, time.Time.Compare); i < len(changes) {
 		loss.To = changes[i]
@@ -125,11 +127,17 @@ func (c *chronicle) addLoss(f *workload.Facts, announced time.Time) {
 }
 
 // checkLoss checks that the settings or the faults allow a loss that the sentinels have announced.
-func (d *day) checkLoss(c *chronicle, announced time.Time) error {
-	if d.writeAcks == 0 || d.promotion == "available" || slices.ContainsFunc(d.strikes, func(s *strike) bool {
-		return s.group == c.group && s.from.Before(announced) && slices.Contains([]string{lostDirectory, machineCrash, allMachinesCrash}, s.kind.name)
-	}) {
+// The crash of one process loses nothing, not even that of a master without replicas.
+func (d *day) checkLoss(g *deploy.Group, since, announced time.Time) error {
+	count := map[string]int{}
+	for _, s := range d.strikes {
+		if s.group == g && s.ends("node") && !s.from.Before(since) && s.from.Before(announced) {
+			count[s.kind.name]++
+		}
+	}
+	if d.writeAcks == 0 || d.promotion == "available" || count[processCrash] > 1 ||
+		count[severalCrash]+count[machineCrash]+count[allMachinesCrash]+count[lostDirectory] > 0 {
 		return nil
 	}
-	return fmt.Errorf("losses: group %s announced +possible-loss at %s, although no copy of a write was lost", c.group.Spec.Name, announced.Format("04:05.000"))
+	return fmt.Errorf("losses: group %s announced +possible-loss at %s, although no copy of a write was lost", g.Spec.Name, announced.Format("04:05.000"))
 }

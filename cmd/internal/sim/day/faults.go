@@ -11,6 +11,8 @@ import (
 const (
 	machineCrash     = "machine crash"
 	allMachinesCrash = "crash of all machines"
+	processCrash     = "crash"
+	severalCrash     = "crash of several"
 	lostDirectory    = "lost directory"
 )
 

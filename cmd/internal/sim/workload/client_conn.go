@@ -1,9 +1,11 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/sessions"
@@ -97,15 +99,29 @@ func (c *client) send(out []byte) {
 
 func (c *client) receiveReply(o *operation) string {
 	if o.isTransaction() {
-		want := "+OK"
-		for range 1 + len(o.commands) {
-			if got := c.receive(c.timeout); got != want {
-				c.hangUp(unexpectedReply(got + " instead of " + want))
-			}
-			want = "+QUEUED"
-		}
+		return c.receiveTransaction(len(o.commands))
 	}
 	return c.receive(c.timeout + o.blocksFor())
+}
+
+// receiveTransaction returns the reply to EXEC or, if a refused command has discarded the transaction, that refusal.
+func (c *client) receiveTransaction(commands int) string {
+	if got := c.receive(c.timeout); got != "+OK" {
+		c.hangUp(unexpectedReply(got + " for MULTI"))
+	}
+	refusal := ""
+	for range commands {
+		if got := c.receive(c.timeout); strings.HasPrefix(got, "-") {
+			refusal = got
+		} else if got != "+QUEUED" {
+			c.hangUp(unexpectedReply(got + " instead of +QUEUED"))
+		}
+	}
+	reply := c.receive(c.timeout)
+	if refusal != "" && !strings.HasPrefix(reply, "-EXECABORT ") {
+		c.hangUp(unexpectedReply(reply + " for EXEC after " + refusal))
+	}
+	return cmp.Or(refusal, reply)
 }
 
 // receive returns the next reply, or nothing if the connection has ended.
