@@ -1,6 +1,6 @@
 # Shortcuts for common tasks. See docs/internals/development.md.
 
-.PHONY: build test-short test test-long lint drills chart ci clean
+.PHONY: build test-short test test-long lint drills chart releases ci clean
 
 build:
 	go build -o holdfast ./cmd/holdfast
@@ -26,6 +26,10 @@ drills:
 # Checks the Helm chart. As root with Docker, this also runs its pods.
 chart:
 	.ci/run chart
+
+# Runs the tests with releases before 0.3.0. It needs root.
+releases:
+	.ci/run releases
 
 # As root on Debian, this also installs the programs that the tests need.
 ci:

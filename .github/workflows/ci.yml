@@ -38,6 +38,20 @@ jobs:
           cache: false
       - run: sudo env "PATH=$PATH" .ci/run drills
 
+  releases:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: sudo env "PATH=$PATH" .ci/run releases
+
   chart:
     runs-on: ubuntu-latest
     timeout-minutes: 40

@@ -15,7 +15,7 @@ import (
 
 // Each build of 0.1.0 ignores the record hf:backup, in the stream and in its append-only file. While it is the master,
 // nothing is backed up: `status` says so, and that time is a gap.
-func TestReleasesInAGroupThatBacksUp(t *testing.T) {
+func TestOldReleasesInAGroupThatBacksUp(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	for _, released := range harness.ReleasesWithout(t, harness.Backup) {
@@ -33,23 +33,28 @@ func TestReleasesInAGroupThatBacksUp(t *testing.T) {
 func TestUpgradedGroupContinuesItsBackup(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	for _, released := range harness.OldestAndNewest(harness.ReleasesWith(t, harness.Backup)) {
-		t.Run(filepath.Base(released), func(t *testing.T) {
-			t.Parallel()
-			g := startGroup(t, groupOptions{program: released})
-			g.clients.start()
-			g.clients.flush()
-			time.Sleep(time.Second)
-			g.switchOver(g.others(g.master())...)
-			upgraded := time.Now()
-			g.upgradeNodes()
-			time.Sleep(time.Second)
-			g.clients.awaitWrites()
-			g.clients.stop()
-			g.awaitStored()
-			g.checkContinued(upgraded)
-		})
-	}
+	continueBackupOf(t, harness.NewestRelease(t))
+}
+
+func TestUpgradedGroupContinuesTheBackupOfAnOldRelease(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	continueBackupOf(t, harness.ReleasesWith(t, harness.Backup)[0])
+}
+
+func continueBackupOf(t *testing.T, released string) {
+	g := startGroup(t, groupOptions{program: released})
+	g.clients.start()
+	g.clients.flush()
+	time.Sleep(time.Second)
+	g.switchOver(g.others(g.master())...)
+	upgraded := time.Now()
+	g.upgradeNodes()
+	time.Sleep(time.Second)
+	g.clients.awaitWrites()
+	g.clients.stop()
+	g.awaitStored()
+	g.checkContinued(upgraded)
 }
 
 // upgradeNodes restarts each node with the program under test, the master last.

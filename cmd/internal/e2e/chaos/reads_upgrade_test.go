@@ -46,7 +46,7 @@ const freshReads = "consistency=fresh read-policy=prefer-replica"
 
 // A machine's reads are fresh with this build, and go to the master with a release that refuses that value, whichever
 // of the two runs the supervisor.
-func TestServeReloadsAReleaseWithoutFresh(t *testing.T) {
+func TestServeReloadsAnOldReleaseWithoutFresh(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	released := withoutFresh(t)
@@ -119,7 +119,7 @@ func (all servers) awaitFreshReads(s *server) {
 }
 
 // Several proxies of `holdfast up` have fresh reads, and can be reloaded as a release that refuses that value.
-func TestUpReloadsAReleaseWithoutFresh(t *testing.T) {
+func TestUpReloadsAnOldReleaseWithoutFresh(t *testing.T) {
 	t.Parallel()
 	released, link := withoutFresh(t), filepath.Join(t.TempDir(), "holdfast")
 	install(t, link, harness.Program())

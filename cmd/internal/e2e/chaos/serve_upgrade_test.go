@@ -19,8 +19,7 @@ import (
 func TestServeUpgradeAndDowngrade(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	releases := harness.ReleasesWith(t, harness.Serve)
-	released := releases[len(releases)-1]
+	released := harness.NewestRelease(t)
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)
 		for _, s := range all {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"holdfast/backend/netio/testkit"
@@ -17,7 +18,6 @@ type Feature int
 const (
 	Reload        Feature = 1 // a proxy hands its clients over to a new process
 	FeatureLevels Feature = 2
-	Serve         Feature = 2
 	Backup        Feature = 3
 	CertLogin     Feature = 3 // a proxy logs a client in by its certificate
 	FreshReads    Feature = 3
@@ -28,45 +28,75 @@ const (
 	AddressFence  Feature = 5 // a master refuses a former holder of the floating address
 )
 
-// ReleasedPrograms returns the paths of the holdfast executables of all earlier releases, oldest
-// first. .ci/run builds them.
-func ReleasedPrograms(t *testing.T) []string {
-	t.Helper()
-	return ReleasesWith(t, 0)
+// versions are those of the releases that .ci/run lists, oldest first.
+var versions = []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0"}
+
+// oldReleases is the number of releases before 0.3.0. Only `.ci/run releases` builds them, and it runs the tests
+// that have oldReleaseMark in their names.
+const (
+	oldReleases    = 4
+	oldReleaseMark = "OldRelease"
+)
+
+// releasedPrograms returns the executable of each of the versions, or "". HOLDFAST_RELEASED may omit the oldest.
+func releasedPrograms() []string {
+	listed := filepath.SplitList(os.Getenv("HOLDFAST_RELEASED"))
+	return append(make([]string, max(0, len(versions)-len(listed))), listed...)
 }
 
-// ReleasesWith returns the ReleasedPrograms that have a feature. There is at least one.
+// releases returns the executables of versions[from:to].
+func releases(t *testing.T, from, to int) []string {
+	t.Helper()
+	feature := "released"
+	if from < oldReleases {
+		feature = "old-releases"
+		if test, _, _ := strings.Cut(t.Name(), "/"); !strings.Contains(test, oldReleaseMark) {
+			t.Fatalf("%s needs a release before 0.3.0: put %s in its name, or CI never runs it", test, oldReleaseMark)
+		}
+	}
+	programs := releasedPrograms()[from:to]
+	if slices.Contains(programs, "") {
+		testkit.Require(t, feature, errors.New("HOLDFAST_RELEASED does not reach back to "+versions[from]))
+	}
+	return programs
+}
+
+// NewestRelease returns the path of the holdfast executable of the last release.
+func NewestRelease(t *testing.T) string {
+	t.Helper()
+	return releases(t, len(versions)-1, len(versions))[0]
+}
+
+// OldReleases returns the executables of the releases before 0.3.0, oldest first.
+func OldReleases(t *testing.T) []string {
+	t.Helper()
+	return releases(t, 0, oldReleases)
+}
+
+// ReleasesWith returns the executables of the releases that have a feature, oldest first.
 func ReleasesWith(t *testing.T, f Feature) []string {
 	t.Helper()
-	all := filepath.SplitList(os.Getenv("HOLDFAST_RELEASED"))
-	if len(all) <= int(f) {
-		testkit.Require(t, "released", errors.New("HOLDFAST_RELEASED does not list all released programs"))
-	}
-	return all[f:]
+	return releases(t, int(f), len(versions))
 }
 
-// ReleasesWithout returns the ReleasedPrograms that lack a feature.
+// ReleasesWithout returns the executables of the releases that lack a feature, oldest first.
 func ReleasesWithout(t *testing.T, f Feature) []string {
 	t.Helper()
-	all := ReleasedPrograms(t)
-	return all[:min(int(f), len(all))]
+	return releases(t, 0, int(f))
 }
 
-// NewestWithout returns the last of the ReleasedPrograms that lack a feature.
+// NewestWithout returns the executable of the last release that lacks a feature.
 func NewestWithout(t *testing.T, f Feature) string {
 	t.Helper()
-	ReleasesWith(t, f-1) // requires that the list reaches that release
-	return ReleasedPrograms(t)[f-1]
+	return releases(t, int(f)-1, int(f))[0]
 }
 
-// VersionOf returns the version of one of the ReleasedPrograms.
-func VersionOf(t *testing.T, released string) string {
-	t.Helper()
-	return []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0"}[slices.Index(ReleasedPrograms(t), released)]
+// Lacks reports whether the program is a release without the feature.
+func Lacks(program string, f Feature) bool {
+	return program != "" && slices.Contains(releasedPrograms()[:f], program)
 }
 
-// OldestAndNewest returns the first and the last of the programs, so that a test does not take longer with
-// each release.
-func OldestAndNewest(programs []string) []string {
-	return slices.Compact([]string{programs[0], programs[len(programs)-1]})
+// VersionOf returns the version of a release's executable.
+func VersionOf(released string) string {
+	return versions[slices.Index(releasedPrograms(), released)]
 }

@@ -82,9 +82,7 @@ func certifiedClient(t *testing.T, port int, cert *tls.Certificate) func(want st
 func TestCertificateNamesTheUser(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	dir, ca := t.TempDir(), certify(t, nil, time.Hour, "ca")
-	own := savePEM(t, filepath.Join(dir, "own.pem"), certify(t, ca, time.Hour, "admin"))
-	files := []string{"tls-cert-file " + own, "tls-key-file " + own, "tls-ca-cert-file " + savePEM(t, filepath.Join(dir, "ca.pem"), ca), "tls-auth-clients-user CN"}
+	ca, files := certLoginDirectives(t)
 	proxy, node := freeport.Port(t), freeport.Port(t)
 	c := harness.StartCluster(t, fmt.Sprint(harness.Fast, "--", strings.Join(files, " --"), " --proxy.tls-port ", proxy))
 	as := func(port int, names ...string) func(string, ...string) {
@@ -138,37 +136,49 @@ func TestCertificateNamesTheUser(t *testing.T) {
 	do("", "GET", "app:k") // like a client with a password, it may get WRONGPASS before it is closed
 	do("closed=true", "GET", "app:k")
 
-	// behind starts a node that needs a password, and a proxy with the given directives.
-	behind := func(t *testing.T, program string, more ...string) (proxy *harness.Service, tlsPort int) {
-		nodePort, tlsPort := freeport.Port(t), freeport.Port(t)
-		n := harness.NewService(t, "node", dir, freeport.Port(t), append(files, fmt.Sprint("tls-port ", nodePort), "requirepass secret", "user admin on ~* &* +@all")...)
-		n.Program = program
-		n.Start(t)
-		certifiedClient(t, nodePort, certify(t, ca, time.Hour))("NOAUTH", "PING")
-		proxy = harness.NewService(t, "proxy", dir, freeport.Port(t), append(append(more, files...), "tls-replication yes", "master "+harness.Local(nodePort), fmt.Sprint("tls-port ", tlsPort))...)
-		proxy.Start(t)
-		return proxy, tlsPort
-	}
 	t.Run("clients do not get the user of the proxy's certificate", func(t *testing.T) {
 		for _, login := range []string{"", "auth-pass wrong"} {
-			p, _ := behind(t, "", login)
+			p, _ := startCertifiedPair(t, ca, files, "", login)
 			do := certifiedClient(t, p.Port, nil)
 			do("NOAUTH", "SCRIPT", "KILL") // which gets a connection of its own
 			do("NOAUTH", "GET", "k")
 		}
 	})
 	t.Run("HOLDFAST LOGIN does not replace a disabled ACL command", func(t *testing.T) {
-		n := harness.NewService(t, "node", dir, freeport.Port(t), `rename-command ACL ""`, "user app on >secret ~app:* +@all")
+		n := harness.NewService(t, "node", t.TempDir(), freeport.Port(t), `rename-command ACL ""`, "user app on >secret ~app:* +@all")
 		n.Start(t)
 		do := certifiedClient(t, n.Port, nil)
 		do("OK", "AUTH", "app", "secret")
 		do("NOPERM", "HOLDFAST", "LOGIN", "default")
 	})
-	t.Run("an earlier release", func(t *testing.T) {
-		p, port := behind(t, harness.NewestWithout(t, harness.CertLogin), "auth-pass secret")
-		do := certifiedClient(t, port, certify(t, ca, time.Hour, "admin"))
-		do("NOAUTH", "PING") // which the proxy answers itself
-		do("OK", "AUTH", "secret")
-		p.AwaitLog(t, "tls-auth-clients-user has no effect", "earlier release")
-	})
+}
+
+func TestCertificateNamesNoUserAtAnOldRelease(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	ca, files := certLoginDirectives(t)
+	p, port := startCertifiedPair(t, ca, files, harness.NewestWithout(t, harness.CertLogin), "auth-pass secret")
+	do := certifiedClient(t, port, certify(t, ca, time.Hour, "admin"))
+	do("NOAUTH", "PING") // which the proxy answers itself
+	do("OK", "AUTH", "secret")
+	p.AwaitLog(t, "tls-auth-clients-user has no effect", "earlier release")
+}
+
+// certLoginDirectives returns a new CA, and the directives of a component that logs clients in by its certificates.
+func certLoginDirectives(t *testing.T) (*tls.Certificate, []string) {
+	dir, ca := t.TempDir(), certify(t, nil, time.Hour, "ca")
+	own := savePEM(t, filepath.Join(dir, "own.pem"), certify(t, ca, time.Hour, "admin"))
+	return ca, []string{"tls-cert-file " + own, "tls-key-file " + own, "tls-ca-cert-file " + savePEM(t, filepath.Join(dir, "ca.pem"), ca), "tls-auth-clients-user CN"}
+}
+
+// startCertifiedPair starts a node that needs a password, and a proxy with the given directives.
+func startCertifiedPair(t *testing.T, ca *tls.Certificate, files []string, program string, more ...string) (proxy *harness.Service, tlsPort int) {
+	dir, nodePort, tlsPort := t.TempDir(), freeport.Port(t), freeport.Port(t)
+	n := harness.NewService(t, "node", dir, freeport.Port(t), append(files, fmt.Sprint("tls-port ", nodePort), "requirepass secret", "user admin on ~* &* +@all")...)
+	n.Program = program
+	n.Start(t)
+	certifiedClient(t, nodePort, certify(t, ca, time.Hour))("NOAUTH", "PING")
+	proxy = harness.NewService(t, "proxy", dir, freeport.Port(t), append(append(more, files...), "tls-replication yes", "master "+harness.Local(nodePort), fmt.Sprint("tls-port ", tlsPort))...)
+	proxy.Start(t)
+	return proxy, tlsPort
 }

@@ -21,11 +21,22 @@ import (
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
+	followManualForChanges(t, harness.NewestRelease(t))
+}
+
+func TestManualForChangesFromAnOldRelease(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	followManualForChanges(t, harness.OldReleases(t)[0])
+}
+
+func followManualForChanges(t *testing.T, released string) {
 	s := newSite(t)
 	s.files = withRequirepass
-	released := releasedProgram(t)
 	s.launch(released)
-	s.mendReleased()
+	if isFirstRelease(released) {
+		s.mendReleased()
+	}
 	s.whole()
 	s.set(1, "abc", "hahahahah")
 

@@ -72,7 +72,7 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 
 // A group of a release without feature levels refuses expiring fields until it is upgraded, then refuses an
 // older node, and can go back once the level is lowered.
-func TestFeatureLevelWithReleases(t *testing.T) {
+func TestFeatureLevelWithOldReleases(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	if !*upgradeAll {
@@ -120,7 +120,7 @@ func TestFeatureLevelWithReleases(t *testing.T) {
 
 // The level of 0.3.0 is refused while a sentinel, a node or a proxy of 0.2.0 remains, and the upgrade alone does
 // not raise it. Those that return after the raise are named.
-func TestReleaseGate(t *testing.T) {
+func TestGateNamesOldReleases(t *testing.T) {
 	t.Parallel()
 	const raise = "SENTINEL SET mymaster feature-level 2"
 	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
@@ -178,7 +178,7 @@ func TestReleaseGate(t *testing.T) {
 }
 
 // While a sentinel of 0.2.0 leads, an upgraded one names it and the release that it needs.
-func TestReleaseGateWithOldLeader(t *testing.T) {
+func TestGateNamesALeaderOfAnOldRelease(t *testing.T) {
 	t.Parallel()
 	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
 	copyProgram(t, u.released, u.installed)

@@ -301,15 +301,10 @@ func TestSettingsFollowTheRule(t *testing.T) {
 }
 
 // In 0.2.0 a reload of the master acted as CONFIG SET. Its value stays in force, like all others, until a reset.
-func TestUpgradeKeepsTheSettingsInForce(t *testing.T) {
+func TestUpgradeKeepsTheSettingsOfAnOldRelease(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	released := harness.ReleasedPrograms(t)
-	i := slices.IndexFunc(released, func(program string) bool { return harness.VersionOf(t, program) == "0.2.0" })
-	if i < 0 {
-		t.Skip("HOLDFAST_RELEASED has no 0.2.0")
-	}
-	g, memory := startRuledGroup(t, released[i]), knobs[0]
+	g, memory := startRuledGroup(t, harness.NewestWithout(t, harness.ReleaseGate)), knobs[0]
 	first := g.leader()
 	first.edit(memory, memory.values[0])
 	first.reload()

@@ -29,8 +29,7 @@ var clientStates = []struct{ name, setup, trigger, request, want string }{
 // Clients in every state move from the newest release to this build, and back, twice.
 func TestClientsKeepTheirStateBetweenReleases(t *testing.T) {
 	t.Parallel()
-	releases := harness.ReleasesWith(t, harness.Reload)
-	released := releases[len(releases)-1]
+	released := harness.NewestRelease(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	p := startLinkedProxy(t, released, "DIR/holdfast", master)
 	connect := func(name, setup string) *testkit.Raw {

@@ -166,30 +166,34 @@ func TestStopDuringAReload(t *testing.T) {
 // same, and the release can take over again.
 func TestReloadUnderAReleasedParent(t *testing.T) {
 	t.Parallel()
-	for _, released := range harness.OldestAndNewest(harness.ReleasesWith(t, harness.Reload)) {
-		t.Run(filepath.Base(released), func(t *testing.T) {
-			t.Parallel()
-			master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
-			installed := filepath.Join(t.TempDir(), "holdfast")
-			copyProgram(t, released, installed)
-			p := startLinkedProxy(t, installed, "DIR/holdfast", master)
-			p.link = installed // the release has resolved the link
-			p.pointAt(harness.Program())
-			if _, stderr, status := harness.Execute(t, time.Minute, "reload", strconv.Itoa(p.PID)); status != 0 {
-				t.Fatal(stderr)
-			}
-			harness.AwaitLogged(t, p.log, "took over the clients", 1)
-			p.pointAtScript("exit 3")
-			wantReload(t, p.PID, "exit status 3")
-			for _, next := range []string{harness.Program(), released, harness.Program()} {
-				p.pointAt(next)
-				wantReload(t, p.PID, "")
-			}
-			harness.AwaitLogged(t, p.log, "took over the clients", 4)
-			harness.ReplaceProxy(t, p.PID, p.log)
-			p.client("MULTI", "OK")
-			p.client("SET k v", "QUEUED")
-			p.client("EXEC", "OK")
-		})
+	reloadUnder(t, harness.NewestRelease(t))
+}
+
+func TestReloadUnderAnOldRelease(t *testing.T) {
+	t.Parallel()
+	reloadUnder(t, harness.ReleasesWith(t, harness.Reload)[0])
+}
+
+func reloadUnder(t *testing.T, released string) {
+	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
+	installed := filepath.Join(t.TempDir(), "holdfast")
+	copyProgram(t, released, installed)
+	p := startLinkedProxy(t, installed, "DIR/holdfast", master)
+	p.link = installed // the release has resolved the link
+	p.pointAt(harness.Program())
+	if _, stderr, status := harness.Execute(t, time.Minute, "reload", strconv.Itoa(p.PID)); status != 0 {
+		t.Fatal(stderr)
 	}
+	harness.AwaitLogged(t, p.log, "took over the clients", 1)
+	p.pointAtScript("exit 3")
+	wantReload(t, p.PID, "exit status 3")
+	for _, next := range []string{harness.Program(), released, harness.Program()} {
+		p.pointAt(next)
+		wantReload(t, p.PID, "")
+	}
+	harness.AwaitLogged(t, p.log, "took over the clients", 4)
+	harness.ReplaceProxy(t, p.PID, p.log)
+	p.client("MULTI", "OK")
+	p.client("SET k v", "QUEUED")
+	p.client("EXEC", "OK")
 }

@@ -24,15 +24,7 @@ import (
 
 var upgradeAll = flag.Bool("upgrade.all", false, "upgrade from every release in every order, and kill the master after every step")
 
-// releasedProgram returns the program of the first release.
-func releasedProgram(t *testing.T) string {
-	t.Helper()
-	return harness.ReleasedPrograms(t)[0]
-}
-
-func isFirstRelease(program string) bool {
-	return slices.Index(filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")), program) == 0
-}
+func isFirstRelease(program string) bool { return harness.Lacks(program, harness.Reload) }
 
 // upgradeOrders are the orders in which the components are upgraded. They are downgraded in the same
 // order, so the way back has the opposite mixtures. At "kill" the master is killed.
@@ -44,21 +36,28 @@ var upgradeOrders = []struct{ name, steps, args string }{
 }
 
 // A released group is upgraded under load, one component after the other, and downgraded again. The master
-// changes after each step. No write is lost, and no client sees an error. By default only the oldest and the
-// newest release take part, in one order each.
+// changes after each step. No write is lost, and no client sees an error.
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	releases := harness.ReleasedPrograms(t)
-	usual := map[string]int{releases[0]: 0, releases[len(releases)-1]: len(upgradeOrders) - 1}
-	for _, released := range releases {
+	upgradeAndDowngrade(t, len(upgradeOrders)-1, harness.NewestRelease(t))
+}
+
+func TestUpgradeAndDowngradeWithOldReleases(t *testing.T) {
+	t.Parallel()
+	upgradeAndDowngrade(t, 0, harness.OldReleases(t)...)
+}
+
+// upgradeAndDowngrade tries only the first of the releases, in one of the upgradeOrders, unless -upgrade.all is given.
+func upgradeAndDowngrade(t *testing.T, usualOrder int, releases ...string) {
+	for i, released := range releases {
 		for j, order := range upgradeOrders {
-			if only, ok := usual[released]; !*upgradeAll && (!ok || j != only) {
+			if !*upgradeAll && (i > 0 || j != usualOrder) {
 				continue
 			}
 			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
 				t.Parallel()
 				u := newUpgrade(t, released, order.args)
-				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.VersionOf(t, released) + ": nodes ")
+				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.VersionOf(released) + ": nodes ")
 				u.moveTo(harness.Program(), order.steps)
 				u.checkLeftOverProxy()
 				u.moveTo(released, order.steps)
@@ -149,12 +148,12 @@ func (u *upgrade) checkLeftOverProxy() {
 	stop := func() { proxy.Stop(context.Background(), time.Minute) }
 	defer stop()
 	name := harness.Local(port)
-	if slices.Contains(harness.ReleasesWithout(u.T, harness.Versions), u.released) {
+	if harness.Lacks(u.released, harness.Versions) {
 		name = "on 127.0.0.1"
 	}
-	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.VersionOf(u.T, u.released), name, conf.Version))
+	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.VersionOf(u.released), name, conf.Version))
 	stop()
-	if !slices.Contains(harness.ReleasesWithout(u.T, harness.ReleaseGate), u.released) { // the sentinels remember such a proxy
+	if !harness.Lacks(u.released, harness.ReleaseGate) { // the sentinels remember such a proxy
 		harness.Await(u.T, 40*time.Second, "SENTINEL RESET forgets the stopped proxy", func() error {
 			leader := u.Leader().Addr
 			_, err := harness.Do(u.T, 5*time.Second, leader, "SENTINEL", "RESET", "*")

@@ -231,7 +231,7 @@ func TestZonesInStatus(t *testing.T) {
 }
 
 // The machines can go back to an earlier release after zones were stored. The group then counts only copies.
-func TestZonesWithAnEarlierRelease(t *testing.T) {
+func TestZonesWithAnOldRelease(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	released := harness.NewestWithout(t, harness.Zones)

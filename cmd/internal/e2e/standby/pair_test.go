@@ -254,7 +254,7 @@ func TestPairRefusesBadRequests(t *testing.T) {
 	g.awaitReply("immutable", "CONFIG", "SET", "source-password-file", "other")
 }
 
-func TestPairNeedsTheReleaseOnEveryComponent(t *testing.T) {
+func TestPairRefusesComponentsOfAnOldRelease(t *testing.T) {
 	t.Parallel()
 	released := harness.NewestWithout(t, harness.ReleaseGate)
 	oldMaster, oldReplica, oldSentinel := newBareGroup(t, 1), newBareGroup(t, 2), newBareGroup(t, 1)

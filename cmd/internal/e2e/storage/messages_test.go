@@ -8,13 +8,22 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Messages reach no append-only file. The group still restarts without a full resync, and 0.1.0
+// Messages reach no append-only file. The group still restarts without a full resync, and a release
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
 	t.Parallel()
+	restartAfterMessages(t, harness.NewestRelease(t))
+}
+
+func TestOldReleaseLoadsFilesWithoutMessages(t *testing.T) {
+	t.Parallel()
+	restartAfterMessages(t, harness.NewestWithout(t, harness.NoMessageLog))
+}
+
+func restartAfterMessages(t *testing.T, released string) {
 	const args, message = "--nodes 2 --sentinels 1", "a-message-that-no-file-has"
 	c := harness.StartCluster(t, args)
-	for i, next := range []string{harness.Program(), harness.NewestWithout(t, harness.NoMessageLog), harness.Program()} {
+	for i, next := range []string{harness.Program(), released, harness.Program()} {
 		c.AwaitHealthy()
 		harness.MustDo(t, c.Proxy(), "PUBLISH", "channel", message)
 		wantIncrement(c, 2*i+1)

@@ -71,24 +71,28 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 	}
 }
 
-// The up of the oldest release writes only snapshots, so it leaves the append-only files of the current one
-// stale. That of the newest continues them.
+// The up of the newest release continues the append-only files of the current one.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, released := range harness.OldestAndNewest(harness.ReleasedPrograms(t)) {
-		t.Run(filepath.Base(released), func(t *testing.T) {
-			t.Parallel()
-			const args = "--nodes 2 --sentinels 1"
-			c := harness.StartReleased(t, released, args)
-			wantIncrement(c, 1)
-			for i, next := range []string{harness.Program(), released, harness.Program()} {
-				c.Stop()
-				c = harness.LaunchCluster(t, next, c.Opts.Dir, c.Ports(), args)
-				if err := c.AwaitReady(); err != nil {
-					t.Fatal(err)
-				}
-				wantIncrement(c, 2+i)
-			}
-		})
+	writeDuringDowngrade(t, harness.NewestRelease(t))
+}
+
+// The up of the first release writes only snapshots, so it leaves the append-only files stale.
+func TestWritesOfAnOldReleaseSurviveTheNextUpgrade(t *testing.T) {
+	t.Parallel()
+	writeDuringDowngrade(t, harness.OldReleases(t)[0])
+}
+
+func writeDuringDowngrade(t *testing.T, released string) {
+	const args = "--nodes 2 --sentinels 1"
+	c := harness.StartReleased(t, released, args)
+	wantIncrement(c, 1)
+	for i, next := range []string{harness.Program(), released, harness.Program()} {
+		c.Stop()
+		c = harness.LaunchCluster(t, next, c.Opts.Dir, c.Ports(), args)
+		if err := c.AwaitReady(); err != nil {
+			t.Fatal(err)
+		}
+		wantIncrement(c, 2+i)
 	}
 }
