@@ -1,6 +1,6 @@
 # Shortcuts for common tasks. See docs/internals/development.md.
 
-.PHONY: build test-short test test-long lint drills chart releases ci clean
+.PHONY: build test-short test test-long lint drills chart releases simulation ci clean
 
 build:
 	go build -o holdfast ./cmd/holdfast
@@ -30,6 +30,10 @@ chart:
 # Runs the tests with releases before 0.3.0. It needs root.
 releases:
 	.ci/run releases
+
+# Runs today's 2,000 seeds, or SEEDS=FIRST-LAST, and the planted faults.
+simulation:
+	.ci/run simulation $(SEEDS)
 
 # As root on Debian, this also installs the programs that the tests need.
 ci:
