@@ -19,6 +19,13 @@ import (
 	"holdfast/cmd/internal/up"
 )
 
+// story injects a fault into a group under load, and repairs what does not recover automatically.
+type story struct {
+	name string
+	load load.VerifiedOptions
+	play func(s *harness.Scenario, run int)
+}
+
 // episode is an operator action or a machine event, with the errors that clients may see because
 // of it.
 type episode struct {

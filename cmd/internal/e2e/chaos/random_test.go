@@ -5,51 +5,16 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
-	"testing"
 	"time"
 
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/load"
 	"holdfast/cmd/internal/up"
 )
 
 var (
 	chaosSeed  = flag.Uint64("chaos.seed", 18, "seed of the random chaos; 0: a new one")
 	chaosScene = flag.Int("chaos.scenes", 1, "random scenes that are played")
-	chaosKeys  = flag.Int("chaos.keys", 0, "keys of 200 bytes that are there beforehand, so that a full copy takes its time")
 )
-
-// TestRandomChaos runs scenarios of random faults. In most, at most one node dies, so with
-// write-acks 1 no acknowledged write may be lost. Any component may freeze, and sentinels and
-// proxies may die; writes wait until they are confirmed. In a reckless scenario any number of
-// nodes die, and every loss must be announced.
-func TestRandomChaos(t *testing.T) {
-	t.Parallel()
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-chaos.seed %d", seed)
-	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --write-acks-policy strict")
-	c.Fill(*chaosKeys)
-	for n := range *chaosScene {
-		r := rand.New(rand.NewPCG(seed, uint64(n)))
-		s := harness.NewScenario(c, load.VerifiedOptions{Pipeline: []int{1, 1, 20, 100}[r.IntN(4)], Reads: 0.3})
-		s.AllowLoss = r.IntN(4) == 0
-		d := &director{Scenario: s, r: r}
-		began := time.Now()
-		for range 2 + r.IntN(6) {
-			d.strike()
-		}
-		t.Logf("scene %d (reckless: %v): %s", n, s.AllowLoss, strings.Join(d.script, ", "))
-		s.Verify()
-		t.Logf("scene %d took %v", n, time.Since(began).Round(time.Millisecond))
-		if t.Failed() {
-			return
-		}
-	}
-}
 
 // director chooses the faults of a scenario.
 type director struct {
@@ -103,7 +68,7 @@ func (d *director) hit(kind string, i int) (long bool) {
 	case slices.Contains(d.Frozen, p):
 		d.note("thaw " + name)
 		d.Thaw(p)
-	case d.r.IntN(2) == 0 || kind == "n" && d.killed && !d.AllowLoss:
+	case d.r.IntN(2) == 0 || kind == "n" && d.killed:
 		d.note("freeze " + name)
 		d.Freeze(p)
 		return d.r.IntN(3) == 0

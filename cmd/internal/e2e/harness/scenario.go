@@ -26,9 +26,6 @@ type Scenario struct {
 	admins   []string
 	baseline map[string]float64 // metrics of the proxies before the load
 	Frozen   []up.Process
-
-	AllowLoss bool // tolerate data loss that a sentinel announces; for tests that may kill every node that has a write
-	losses    int  // number of +possible-loss lines in the sentinels' logs before this scenario
 }
 
 // LoadInterval returns the pause between the requests of a background client, which leaves CPU time
@@ -67,7 +64,6 @@ func NewScenario(c *Cluster, o load.VerifiedOptions, admins ...string) *Scenario
 		baselines.Store(c.Opts.Dir, before)
 	}
 	s.baseline = before.(map[string]float64)
-	s.losses = len(s.announced())
 	o.Addrs, o.Prefix = AddressesOf(c.State().Proxies), fmt.Sprintf("chaos:%d", LoadID.Add(1))
 	if o.Clients == 0 {
 		o.Clients = 8
@@ -144,10 +140,6 @@ func (s *Scenario) Verify() *load.VerifiedResult {
 		s.T.Fatalf("reading everything back: %v", err)
 	}
 	s.T.Logf("%d writes, %d reads, pause %v, errors %v; %v", res.Writes, res.Reads, res.WritePause.Round(time.Millisecond), res.Errors, audit)
-	if said := len(s.announced()) - s.losses; s.AllowLoss && said > 0 {
-		s.T.Logf("%d lines announced a possible loss", said)
-		audit.Lost, audit.Doubled, audit.Stale = 0, 0, 0 // after a loss, INCR repeats earlier values, which the audit counts as duplicates
-	}
 	if !audit.Clean() {
 		s.T.Errorf("a promise was broken: %v\nlosses announced: %v", audit, s.announced())
 	}

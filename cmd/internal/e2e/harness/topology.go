@@ -265,22 +265,3 @@ func (c *Cluster) Events(sentinel string) <-chan Event {
 	c.T.Cleanup(func() { conn.Close() })
 	return heard
 }
-
-// AwaitEvent reads events until one has that name.
-func (c *Cluster) AwaitEvent(heard <-chan Event, name string) Event {
-	c.T.Helper()
-	timeout := time.After(30 * time.Second)
-	for {
-		select {
-		case e, ok := <-heard:
-			if !ok {
-				c.T.Fatalf("the sentinel went away before it said %s", name)
-			}
-			if e.Name == name {
-				return e
-			}
-		case <-timeout:
-			c.T.Fatalf("no sentinel said %s", name)
-		}
-	}
-}
