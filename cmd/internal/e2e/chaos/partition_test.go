@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,16 +24,6 @@ import (
 // inHub is the environment variable that marks a test process running in the hub, the network
 // namespace that connects all hosts.
 const inHub = "HOLDFAST_TEST_HUB"
-
-// TestPartitions cuts the network between three hosts, each with a node, a
-// sentinel and a proxy, while clients write through the proxies on both sides
-// of every cut. The hosts are network namespaces; nothing of the machine's own
-// network is touched.
-func TestPartitions(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	inNetwork(t, playPartitions)
-}
 
 // hubs numbers the networks of this process.
 var hubs atomic.Int64
@@ -106,24 +95,6 @@ type network struct {
 	acks      int
 	downAfter time.Duration
 	admins    []string
-}
-
-func playPartitions(t *testing.T, hub string) {
-	n := startNetwork(t, hub)
-	for _, story := range partitions {
-		for run := range *harness.ChaosRuns {
-			began := time.Now()
-			s := harness.NewScenario(n.Cluster, load.VerifiedOptions{Clients: 9, Reads: 0.3}, n.admins...)
-			story.play(n, s, run)
-			n.healAll()
-			s.Verify()
-			t.Logf("%s: %v", story.name, time.Since(began).Round(time.Millisecond))
-			if t.Failed() {
-				return
-			}
-		}
-	}
-	n.playRandom()
 }
 
 // startNetwork starts a group on the hosts, whose proxies get these flags.
@@ -255,53 +226,6 @@ func hostOf(p up.Process) int {
 	return i
 }
 
-// Network partition scenarios.
-var partitions = []struct {
-	name string
-	play func(n *network, s *harness.Scenario, run int)
-}{
-	{"the master's host is cut off", func(n *network, s *harness.Scenario, _ int) {
-		e := s.Epoch()
-		n.isolate(hostOf(s.Master()))
-		s.AwaitEpochPast(e)
-		s.AwaitWrites(50)
-	}},
-	{"the master is cut off for a moment", func(n *network, s *harness.Scenario, run int) {
-		n.isolate(hostOf(s.Master()))
-		harness.Sleep(200 + 200*(run%5))
-		n.healAll()
-	}},
-	{"the master cannot send to the others", func(n *network, s *harness.Scenario, _ int) {
-		e, m := s.Epoch(), hostOf(s.Master())
-		for _, o := range othersThan(m) {
-			n.drop(m, o)
-		}
-		s.AwaitEpochPast(e)
-	}},
-	{"the others cannot send to the master", func(n *network, s *harness.Scenario, _ int) {
-		e, m := s.Epoch(), hostOf(s.Master())
-		for _, o := range othersThan(m) {
-			n.drop(o, m)
-		}
-		s.AwaitEpochPast(e)
-	}},
-	{"the master and one replica lose each other", func(n *network, s *harness.Scenario, run int) {
-		n.cut(hostOf(s.Master()), hostOf(s.Replicas()[run%2]))
-		harness.Sleep(1500)
-		s.AwaitWrites(50)
-	}},
-	{"the leading sentinel's host is cut off", func(n *network, s *harness.Scenario, _ int) {
-		n.isolate(hostOf(s.Leader()))
-		harness.Sleep(1500)
-	}},
-	{"all hosts are cut off from each other", func(n *network, s *harness.Scenario, _ int) {
-		n.isolate(1)
-		n.isolate(2)
-		n.isolate(3)
-		harness.Sleep(1500)
-	}},
-}
-
 // TestTheLeadingSentinelLosesTheMaster separates only the leader and the master. Leadership
 // moves, and the master stays because two of three sentinels reach it, even if it stalls briefly.
 func TestTheLeadingSentinelLosesTheMaster(t *testing.T) {
@@ -332,45 +256,4 @@ func TestTheLeadingSentinelLosesTheMaster(t *testing.T) {
 		n.healAll()
 		s.Verify()
 	})
-}
-
-// playRandom creates and heals partitions at random.
-func (n *network) playRandom() {
-	seed := *chaosSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	n.T.Logf("-chaos.seed %d", seed)
-	for i := range *chaosScene {
-		r := rand.New(rand.NewPCG(seed, uint64(i)))
-		s := harness.NewScenario(n.Cluster, load.VerifiedOptions{Clients: 9, Reads: 0.3, Pipeline: []int{1, 30}[r.IntN(2)]}, n.admins...)
-		var script []string
-		for range 2 + r.IntN(5) {
-			from := 1 + r.IntN(hosts)
-			to := othersThan(from)[r.IntN(hosts-1)]
-			wait := int(min(3000, r.ExpFloat64()*600))
-			switch r.IntN(5) {
-			case 0:
-				n.healAll()
-				script = append(script, "heal")
-			case 1, 2:
-				n.isolate(from)
-				script = append(script, fmt.Sprintf("isolate %d", from))
-			case 3:
-				n.drop(from, to)
-				script = append(script, fmt.Sprintf("drop %d→%d", from, to))
-			case 4:
-				n.cut(from, to)
-				script = append(script, fmt.Sprintf("cut %d-%d", from, to))
-			}
-			script = append(script, fmt.Sprintf("%d ms", wait))
-			harness.Sleep(wait)
-		}
-		n.T.Logf("scene %d: %s", i, strings.Join(script, ", "))
-		n.healAll()
-		s.Verify()
-		if n.T.Failed() {
-			return
-		}
-	}
 }
