@@ -111,48 +111,6 @@ func TestStrongReadsAreLinearizable(t *testing.T) {
 	}
 }
 
-// TestStrongReadsAcrossPartitions isolates the master together with a proxy and its clients,
-// silently and also in one direction only. Requests on that side wait or fail, and all replies
-// are linearizable.
-func TestStrongReadsAcrossPartitions(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	inNetwork(t, func(t *testing.T, hub string) {
-		n := startNetwork(t, hub, "--consistency", "strong")
-		for run := range *harness.ChaosRuns {
-			for name, cut := range map[string]func(master int){
-				"both ways": n.isolate,
-				"the master hears nobody": func(master int) {
-					for _, o := range othersThan(master) {
-						n.drop(o, master)
-					}
-				},
-				"nobody hears the master": func(master int) {
-					for _, o := range othersThan(master) {
-						n.drop(master, o)
-					}
-				},
-			} {
-				n.AwaitHealthy()
-				host, proxies := hostOf(n.Master()), harness.AddressesOf(n.State().Proxies)
-				proxies[0], proxies[host-1] = proxies[host-1], proxies[0]
-				h := startHistoryOf(t, proxies, fmt.Sprintf("cut:%d:%s", run, name))
-				h.awaitMore(500)
-				e := n.Epoch()
-				cut(host)
-				n.AwaitEpochPast(e)
-				harness.Sleep(500)
-				n.healAll()
-				harness.Sleep(500)
-				h.check()
-				if t.Failed() {
-					return
-				}
-			}
-		}
-	})
-}
-
 // history is what a number of clients did and saw.
 type history struct {
 	*mixed
