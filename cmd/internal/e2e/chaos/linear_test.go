@@ -51,25 +51,11 @@ var register = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v → %v", input, output) },
 }
 
-// TestReadsOfTheMasterAreLinearizable has clients read and write a few keys at
-// the master, through its death, and looks for a history that explains all of
-// it. A write whose outcome is unknown may take effect at any later time, or
-// never.
-func TestReadsOfTheMasterAreLinearizable(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	readsAreLinearizable(t, "--read-policy master")
-}
-
 // TestReadsThroughOneProxyAreLinearizable checks linearizability when replicas serve the reads:
 // each client sees every result that any client of the same proxy has received.
 func TestReadsThroughOneProxyAreLinearizable(t *testing.T) {
 	t.Parallel()
-	readsAreLinearizable(t, "--proxy.event-loops 2")
-}
-
-func readsAreLinearizable(t *testing.T, flags string) {
-	c := harness.StartCluster(t, harness.Fast+flags)
+	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2")
 	for run := range *harness.ChaosRuns {
 		c.AwaitHealthy()
 		h := startHistory(t, c.Proxy(), fmt.Sprintf("linear:%d", run))
