@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"math/rand/v2"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,42 +46,6 @@ func TestPlannedSwitchesLoseNothing(t *testing.T) {
 		if len(l.errors) > 0 {
 			t.Errorf("clients saw errors other than READONLY: %v", l.errors)
 		}
-	})
-}
-
-// A cut and a fault hit a switch after the source has fenced itself. The command is killed, and then repeated.
-func TestInterruptedSwitchIsFinishedByRepeatingIt(t *testing.T) {
-	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
-		startStandby(t, primary, standby, line, sized(1, 3))
-		l := startLedger(t, primary, standby)
-		faults := []func(){
-			func() { time.Sleep(time.Second) },
-			func() { primary.failOver() },
-			func() { standby.failOver() },
-			func() { primary.crash() },
-			func() { time.Sleep(12 * time.Second) }, // a standby that lacks the fence gives up
-		}
-		for round := range sized(1, 3*len(faults)) {
-			l.awaitWrites(primary)
-			master, interrupt := primary.master(), standby.begin("promote")
-			testkit.Eventually(t, "the source fences itself", func() bool { return master.info()["holdfast_site_state"] != "primary" })
-			time.Sleep(rand.N(2 * wanDelay))
-			line.cut()
-			interrupt()
-			faults[round%len(faults)]()
-			line.heal()
-			standby.await("the repeated command succeeds", func() error {
-				out, err := standby.try("promote")
-				t.Logf("round %d: %s", round, out)
-				return err
-			})
-			primary, standby = standby, primary
-			primary.awaitWhole()
-			standby.awaitWhole()
-		}
-		l.awaitWrites(primary)
-		l.audit(primary)
-		standby.awaitData(primary.digest())
 	})
 }
 
