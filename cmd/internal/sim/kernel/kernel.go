@@ -8,8 +8,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"time"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // scheduler controls groups of goroutines, one for each process. The overlay sets it.
@@ -36,6 +39,7 @@ func Run(seed uint64, main func() (status int)) {
 	binary.LittleEndian.PutUint64(key[:], seed)
 	cryptorand.Reader, time.Local = rand.NewChaCha8(key), time.UTC
 	check(os.Mkdir(sharedDir, 0o700))
+	useHugePages()
 	scheduler.Run(seed, func() {
 		status := 1
 		NewMachine("console", netip.MustParseAddr("203.0.113.254")).Run("main", func() {
@@ -44,6 +48,12 @@ func Run(seed uint64, main func() (status int)) {
 		})
 		os.Exit(status)
 	})
+}
+
+// useHugePages prepares the heap that a day needs. Page faults would otherwise take a fifth of its CPU time.
+func useHugePages() {
+	_ = unix.Madvise(make([]byte, 256<<20), unix.MADV_HUGEPAGE) // the host may lack them
+	runtime.GC()
 }
 
 // initializeNet makes package net examine the system now. It does so once and under a global lock, which a process
