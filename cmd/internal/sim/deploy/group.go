@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/supervise"
@@ -34,6 +35,13 @@ func (s Spec) host(n int) netip.Addr {
 		addr = addr.Next()
 	}
 	return addr
+}
+
+func (s Spec) writeAcks() int {
+	if acks, err := strconv.Atoi(s.Settings["sentinel.write-acks"]); err == nil {
+		return acks
+	}
+	return supervise.WriteAcks(s.Machines)
 }
 
 // Group is a running group.

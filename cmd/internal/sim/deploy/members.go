@@ -78,6 +78,14 @@ func (g *Group) lendNode(m *Machine) error {
 	})
 }
 
+// replenish adds a machine if a removal has left too few replicas for write-acks, as `holdfast status` advises.
+func (g *Group) replenish() error {
+	if g.built == len(g.machines) || len(g.servers()) > g.Spec.writeAcks() {
+		return nil
+	}
+	return g.Join()
+}
+
 // unsettled returns a machine that is joining or leaving, or nil. The manual changes one at a time.
 func (g *Group) unsettled() *Machine {
 	return g.find(func(m *Machine) bool { return m.leaving || m.Node != nil && !g.lists(m) })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -42,12 +41,12 @@ func (g *Group) Status() (Verdicts, error) {
 	return Verdicts{yes("serving"), yes("quorum"), yes("failover possible"), yes("whole"), err == nil, out.String()}, nil
 }
 
-// AwaitWhole waits until all machines are members, and `holdfast status` calls the group whole. It first repeats any
-// removal that has failed, as the manual says. A group that its policy keeps from being whole must lack nothing else.
+// AwaitWhole waits until all machines are members, and `holdfast status` calls the group whole. It first does what a
+// removal has left to the operator. A group that its policy keeps from being whole must lack nothing else.
 func (g *Group) AwaitWhole(limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	for {
-		pause, missing := pollEvery, errors.Join(g.finishRemoval(), g.checkMembers())
+		pause, missing := pollEvery, errors.Join(g.finishRemoval(), g.replenish(), g.checkMembers())
 		if late := time.Now().After(deadline); missing == nil || late {
 			v, err := g.Status()
 			if missing == nil && (v.Whole || g.hasIndispensableMachine() && notWholeForStrict.MatchString(v.Text)) {
@@ -67,10 +66,9 @@ var notWholeForStrict = regexp.MustCompile(`(?m)^  whole: no \(.* would .*write-
 
 // hasIndispensableMachine reports whether write-acks-policy strict makes some machine indispensable.
 func (g *Group) hasIndispensableMachine() bool {
-	acks, _ := strconv.Atoi(g.Spec.Settings["sentinel.write-acks"])
 	return g.Spec.Settings["write-acks-policy"] == "strict" && slices.ContainsFunc(g.servers(), func(lost *Machine) bool {
 		rest := without(g.servers(), lost)
-		return len(rest) <= max(acks, 1) || lost.Zone != "" && !slices.ContainsFunc(rest, func(m *Machine) bool { return m.Zone != rest[0].Zone })
+		return len(rest) <= g.Spec.writeAcks() || lost.Zone != "" && !slices.ContainsFunc(rest, func(m *Machine) bool { return m.Zone != rest[0].Zone })
 	})
 }
 
