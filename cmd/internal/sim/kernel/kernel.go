@@ -1,10 +1,7 @@
 package kernel
 
 import (
-	cryptorand "crypto/rand"
-	"encoding/binary"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -35,9 +32,7 @@ func Run(seed uint64, main func() (status int)) {
 	if scheduler == nil {
 		panic("this program needs an overlay: run it with go test ./cmd/internal/sim")
 	}
-	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], seed)
-	cryptorand.Reader, time.Local = rand.NewChaCha8(key), time.UTC
+	time.Local = time.UTC
 	check(os.Mkdir(sharedDir, 0o700))
 	useHugePages()
 	scheduler.Run(seed, func() {

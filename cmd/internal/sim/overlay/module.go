@@ -7,4 +7,6 @@ var moduleEdits = []Edit{
 	{File: "cmd/internal/restore/restore.go", Old: "signal.Notify(j.brokenPipe, syscall.SIGPIPE)", New: "_ = syscall.SIGPIPE"},
 	{File: "cmd/internal/reload/listen.go", Old: "func Listen(", New: "func _("},
 	{File: "cmd/internal/addressagent/socket.go", Old: "func Listen(", New: "func _("},
+
+	{File: "proxy/internal/link/link.go", Old: "(processID,", New: "(simulatedProcessID(),"},
 }
