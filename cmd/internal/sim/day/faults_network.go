@@ -61,9 +61,9 @@ func cutLink(s *strike) (end func()) {
 	if len(s.peers()) == 0 {
 		return nil
 	}
-	peer := oneOf(s.r, s.peers()...)
-	s.describe("to %s", peer.Name)
-	return s.impair([]*kernel.Machine{peer}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{})
+	s.farEnd = oneOf(s.r, except(s.group.Machines(), s.machine)...)
+	s.describe("to %s", s.farEnd.Name)
+	return s.impair([]*kernel.Machine{s.farEnd.Machine}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{})
 }
 
 func cutClients(s *strike) (end func()) {

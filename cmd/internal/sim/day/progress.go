@@ -23,11 +23,17 @@ const (
 
 // checkProgress checks that clients are served while one machine ails: at the floating address, or else at each other
 // machine. Service may break some seconds after the fault, so it must also hold for clients that arrive later.
-func checkProgress(g *deploy.Group, ailing *deploy.Machine) error {
-	began := time.Now()
+func checkProgress(strikes []*strike) error {
+	g, ailing, began := strikes[0].group, strikes[0].machine, time.Now()
+	addrs := except(endpoints(g), ailing.Endpoint())
+	for _, s := range strikes {
+		if s.farEnd != nil { // nobody can tell which end of a link ails
+			addrs = except(addrs, s.farEnd.Endpoint())
+		}
+	}
 	for _, arrival := range []time.Duration{visitEvery, progressLimit / 2, progressLimit} {
 		time.Sleep(time.Until(began.Add(arrival)))
-		if err := awaitService(g, except(endpoints(g), ailing.Endpoint()), largeValue, progressLimit-visitEvery); err != nil {
+		if err := awaitService(g, addrs, largeValue, progressLimit-visitEvery); err != nil {
 			return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
 		}
 	}

@@ -24,17 +24,17 @@ func (d *day) play(r round) {
 		}
 	}
 	if r.style != storm && len(strikes) > 0 {
-		d.checkDuring(r, strikes[0])
+		d.checkDuring(r, strikes)
 	}
 	close(checked)
 	running.Wait()
 }
 
-// checkDuring makes the checks that need lasting faults. first is the earliest of them.
-func (d *day) checkDuring(r round, first *strike) {
-	settled := time.After(progressLimit)
+// checkDuring makes the checks that need lasting faults.
+func (d *day) checkDuring(r round, strikes []*strike) {
+	first, settled := strikes[0], time.After(progressLimit)
 	if r.style == ailment && survivesLossOf(first.group, first.machine) {
-		d.report(checkProgress(first.group, first.machine))
+		d.report(checkProgress(strikes))
 	}
 	<-settled
 	d.report(checkCopies(first.group))

@@ -47,6 +47,7 @@ type strike struct {
 	group     *deploy.Group
 	machine   *deploy.Machine
 	component *deploy.Component // nil if the fault concerns the whole machine
+	farEnd    *deploy.Machine   // of a cut link
 	detail    string
 	from, to  time.Time // to is zero while it lasts
 	end       func()

@@ -33,6 +33,7 @@ func Run(seed uint64, main func() (status int)) {
 		panic("this program needs an overlay: run it with go test ./cmd/internal/sim")
 	}
 	time.Local = time.UTC
+	os.Clearenv()
 	check(os.Mkdir(sharedDir, 0o700))
 	useHugePages()
 	scheduler.Run(seed, func() {
