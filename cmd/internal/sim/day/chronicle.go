@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/workload"
 )
 
@@ -13,20 +14,23 @@ const glanceEvery = 20 * time.Millisecond
 
 // chronicle records the changes of a group that follow from the events, at times that the plan does not know.
 type chronicle struct {
-	group     *deploy.Group
-	endpoints []string // all that the group has had
-	holder    *deploy.Machine
+	group      *deploy.Group
+	endpoints  []string // all that the group has had
+	holder     *deploy.Machine
+	firstNodes map[*deploy.Machine]*kernel.Process // of the machines that have begun to serve
 
 	failovers workload.Spans // there was no master
 	moves     workload.Spans // the floating address got another holder
 	unheld    workload.Spans // its holder did not have it
+	restarted workload.Spans // the master was not its machine's first node
+	joins     workload.Spans // a new machine had yet to listen
 	standby   workload.Spans
 }
 
 // startChronicles observes each group for the rest of the day.
 func (d *day) startChronicles() {
 	for _, g := range d.sites.groups {
-		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder()})
+		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder(), firstNodes: map[*deploy.Machine]*kernel.Process{}})
 	}
 	go func() {
 		for ; ; time.Sleep(glanceEvery) {
@@ -38,17 +42,30 @@ func (d *day) startChronicles() {
 }
 
 func (c *chronicle) glance(primary *deploy.Group) {
-	g, holder := c.group, c.group.Holder()
-	for _, e := range endpoints(g) {
-		if !slices.Contains(c.endpoints, e) {
-			c.endpoints = append(c.endpoints, e)
-		}
-	}
-	extendIf(g.Master() == nil, &c.failovers)
+	g, master, holder := c.group, c.group.Master(), c.group.Holder()
+	c.meetMachines()
+	extendIf(master == nil, &c.failovers)
+	extendIf(master != nil && master.Node.Process() != c.firstNodes[master], &c.restarted)
 	extendIf(holder != c.holder, &c.moves)
 	extendIf(g.Spec.Floating && (holder == nil || !holder.HasAddress(netip.MustParseAddrPort(g.Address()).Addr())), &c.unheld)
 	extendIf(g != primary, &c.standby)
 	c.holder = holder
+}
+
+func (c *chronicle) meetMachines() {
+	for _, m := range servers(c.group) {
+		if c.firstNodes[m] == nil && m.Node.Running() && m.Proxy.Running() {
+			c.firstNodes[m] = m.Node.Process()
+			if c.endpoints != nil {
+				c.joins = append(c.joins, workload.Span{From: time.Unix(0, 0), To: time.Now().Add(aftermath), Endpoint: m.Endpoint()})
+			}
+		}
+	}
+	for _, e := range endpoints(c.group) {
+		if !slices.Contains(c.endpoints, e) {
+			c.endpoints = append(c.endpoints, e)
+		}
+	}
 }
 
 // extendIf makes the spans cover the time from the previous glance to the next.

@@ -43,6 +43,7 @@ func (d *day) target() workload.Target {
 	t := workload.Target{
 		Endpoints: func() []string { return endpoints(d.sites.choose(false)) },
 		Password:  d.password, Consistency: d.consistency, Unconfirmed: d.writeAcks == 0, HoldTimeout: d.holdTimeout,
+		NoPreamble: d.tuning["aof-use-rdb-preamble"] == "no",
 	}
 	if *logRequests {
 		t.Log = kernel.Log("clients")
@@ -80,6 +81,8 @@ func (c *chronicle) addChanges(f *workload.Facts) {
 	f.MasterChanges = append(f.MasterChanges, c.group.MasterChanges()...)
 	f.Delays = append(f.Delays, changes...)
 	f.LostLinks = append(f.LostLinks, changes...)
+	f.RestartedMaster = append(f.RestartedMaster, c.everywhere(0, c.restarted...)...)
+	f.Disconnections = append(f.Disconnections, c.joins...)
 	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)
 	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.unheld)...)...)
 	f.Standby = append(f.Standby, c.everywhere(0, c.standby...)...)

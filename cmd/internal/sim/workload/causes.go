@@ -36,8 +36,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "UNAVAILABLE":
 		return heldTooLong
 	case "UNKNOWN":
-		return heldTooLong || c.LostLinks.during(o) && c.overtaken(o) &&
-			(largestReply(o, sameKey) > keptOvertakenReply || c.NodeRestarts.during(o))
+		return heldTooLong || c.LostLinks.during(o) && (c.fileLacksReplies(o) ||
+			c.overtaken(o) && (largestReply(o, sameKey) > keptOvertakenReply || c.NodeRestarts.during(o)))
 	case "NOACKS":
 		return c.Delays.during(o) && !c.target.Unconfirmed
 	case "APPLIED":
@@ -54,6 +54,12 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 		return o.name() == "EVALSHA" && (c.mayHaveLost(o.basis) || c.Standby.during(o) || c.Standby.during(o.basis))
 	}
 	return false
+}
+
+// fileLacksReplies reports whether o's master has loaded a file that omits messages, or whose base has no replies.
+func (c checker) fileLacksReplies(o *operation) bool {
+	published := func(p *operation) bool { return p.key.use == subscriptions && p.sent < o.ended }
+	return c.RestartedMaster.during(o) && (c.target.NoPreamble || slices.ContainsFunc(c.operations, published))
 }
 
 // overtaken reports whether a write that was pipelined behind o may have touched its key. For a transaction, and a

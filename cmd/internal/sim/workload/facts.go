@@ -17,6 +17,9 @@ type Facts struct {
 	// NodeRestarts are the times in which a node died, restarted or took a new copy. They excuse NOTAPPLIED and, together
 	// with a lost link, a disconnected subscriber.
 	NodeRestarts Spans
+	// RestartedMaster are the times in which the master was a node that had loaded its append-only file. They excuse
+	// UNKNOWN after a lost link, if that file lacks replies.
+	RestartedMaster Spans
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
 	// were broken. They excuse the end of a connection that existed then.
 	Disconnections Spans

@@ -17,6 +17,7 @@ type Target struct {
 	Password    string
 	Consistency string        // of the proxies; empty means fresh
 	Unconfirmed bool          // write-acks is 0
+	NoPreamble  bool          // aof-use-rdb-preamble is off
 	HoldTimeout time.Duration // of the proxies; 0 means their default
 	Log         *slog.Logger  // gets every request; may be nil
 }
