@@ -60,10 +60,10 @@ func await(ctx context.Context, failure string, holds func() bool) error {
 	return nil
 }
 
-// Switchover sends SENTINEL FAILOVER to the first sentinel that answers, and waits for another master.
+// Switchover sends SENTINEL FAILOVER to the first sentinel that answers, and waits for the next master.
 func (g *Group) Switchover() error {
 	return g.Operate(actionLimit, func(ctx context.Context) (err error) {
-		before := g.Master()
+		before := g.seen.opened
 		for _, addr := range g.Sentinels() {
 			if _, err = view.Do(ctx, conf.Sentinel, addr, "SENTINEL", "FAILOVER", GroupName); err == nil || isReply(err) {
 				break
@@ -72,7 +72,7 @@ func (g *Group) Switchover() error {
 		if err != nil {
 			return err
 		}
-		return await(ctx, "the master has not changed", func() bool { return g.Master() != nil && g.Master() != before })
+		return await(ctx, "no new master serves", func() bool { return g.seen.opened != before })
 	})
 }
 
