@@ -54,11 +54,11 @@ func TestPlanted(t *testing.T) {
 	if *planted == "" {
 		t.Skip("each fault needs a build: run it with -planted all")
 	}
-	sound := build(t, "./day")
+	sound := build(t, "day")
 	forEachPlanted(t, *planted, func(t *testing.T, f plantedFault) {
 		faulty := sound
 		if len(f.Edit) > 0 {
-			faulty = build(t, "./day", f.Edit...)
+			faulty = build(t, "day", f.Edit...)
 		}
 		all := trials(t, "1-1000", f.With)
 		for o := range faulty.tryAll(all) {

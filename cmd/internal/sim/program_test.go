@@ -28,7 +28,7 @@ type program struct {
 	replayable bool
 }
 
-// build compiles a main package, with edits to this module.
+// build compiles a main package below this one, with edits to this module.
 func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 	t.Helper()
 	dir, goroot := t.TempDir(), goCommand(t, "env", "GOROOT")
@@ -47,7 +47,12 @@ func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 	must(t, o.Apply(moduleRoot(t), edits))
 	file, err := o.Write(dir)
 	must(t, err)
-	goCommand(t, "build", "-overlay", file, "-buildvcs=false", "-o", p.path, pkg)
+	args := []string{"build", "-C", moduleRoot(t)}
+	if *coverage != "" {
+		must(t, os.MkdirAll(*coverage, 0o700))
+		args = []string{"build", "-C", copyModule(t, o), "-coverpkg", strings.Join(coveredPackages, ",")}
+	}
+	goCommand(t, append(args, "-overlay", file, "-buildvcs=false", "-o", p.path, "./cmd/internal/sim/"+pkg)...)
 	return p
 }
 
@@ -78,7 +83,7 @@ func (p program) execute(args ...string) (output string, cpu time.Duration, err 
 	ctx, cancel := context.WithTimeout(context.Background(), runLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.path, args...)
-	cmd.Args[0], cmd.Dir, cmd.Env = "holdfast", dir, []string{"GOMAXPROCS=1"}
+	cmd.Args[0], cmd.Dir, cmd.Env = "holdfast", dir, []string{"GOMAXPROCS=1", "GOCOVERDIR=" + *coverage}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }, 10*time.Second // it prints the stacks
 	out, err := cmd.CombinedOutput()

@@ -26,7 +26,7 @@ var (
 
 func TestSeeds(t *testing.T) {
 	testkit.Slow(t)
-	p := build(t, "./day", readPlanted(t, *planted).Edit...)
+	p := build(t, "day", readPlanted(t, *planted).Edit...)
 	var total cost
 	days := 0
 	for o := range p.tryAll(trials(t, "1-4", *with)) {
@@ -50,7 +50,7 @@ func TestSeeds(t *testing.T) {
 // TestReplay runs each seed three times, and compares the logs, which end with a hash of all packets.
 func TestReplay(t *testing.T) {
 	testkit.Slow(t)
-	p := build(t, "./day")
+	p := build(t, "day")
 	if !p.replayable {
 		testkit.Require(t, "replay", errors.New("the overlay was written for another version of Go"))
 	}
