@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"holdfast/cmd/internal/sim/deploy"
@@ -84,7 +83,7 @@ func (p *Pair) Switch() error {
 	p.promoting = true
 	err := p.target.promote()
 	p.promoting = false
-	if err == nil || !repeated && strings.HasSuffix(err.Error(), "nothing was changed") {
+	if err == nil || !repeated && isRefusal(err) {
 		p.finishSwitch()
 	}
 	return err

@@ -40,11 +40,15 @@ func (p *Pair) repair() error {
 		}
 	}
 	if p.unfinished() {
-		if err := p.Switch(); err != nil {
+		if err := p.Switch(); err != nil && !isRefusal(err) {
 			return fmt.Errorf("the repeated holdfast promote fails: %w", err)
 		}
 	}
-	return p.checkFollowing()
+	err := p.checkFollowing()
+	if err == nil && p.unfinished() { // the groups have canceled it
+		p.finishSwitch()
+	}
+	return err
 }
 
 // mayLackStream reports whether the manual allows that a source cannot continue its standby's copy.

@@ -100,3 +100,6 @@ func (s site) write(addr string) error {
 }
 
 func isReadOnly(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "READONLY") }
+
+// isRefusal reports whether a command has failed before its first change.
+func isRefusal(err error) bool { return strings.HasSuffix(err.Error(), "nothing was changed") }
