@@ -33,7 +33,7 @@ const (
 var harms = map[string]harm{
 	processCrash: ends, "stop": ends, "restart": ends, leave: ends, lostDirectory: ends, severalCrash: ends,
 	machineCrash: ends | silences, allMachinesCrash: ends | silences,
-	"freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
+	"freeze": silences, "container freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
 	"isolation": silences, "partition": silences, "one-way cut": silences, "cut link": silences,
 	"cut from the clients": silences, "closed port": silences, "size limit": silences, "slow link": silences,
 	"packet loss": silences, "resets": resets, "full resync": recopies,

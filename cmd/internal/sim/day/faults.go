@@ -19,8 +19,9 @@ const (
 var faults = []*kind{
 	{processCrash, 8, oneMachine, crash},
 	{"stop", 2, oneMachine, stop},
-	{"freeze", 4, oneMachine, freeze},
+	{"freeze", 6, oneMachine, freeze},
 	{machineCrash, 4, oneMachine, crashMachine},
+	{"container freeze", 3, oneMachine, freezeContainer},
 	{"machine freeze", 3, oneMachine, func(s *strike) func() { return s.machine.Freeze() }},
 	{"starvation", 2, oneMachine, starve},
 	{"slow disk", 1, oneMachine, slowDisk},
@@ -56,6 +57,11 @@ func stop(s *strike) (end func()) {
 }
 
 func freeze(s *strike) (end func()) { return s.chooseComponent().Process().Freeze() }
+
+// freezeContainer stops all components, while their kernel still accepts what is sent to them.
+func freezeContainer(s *strike) (end func()) {
+	return each(components(s.machine), func(c *deploy.Component) func() { return c.Process().Freeze() })
+}
 
 func crashMachine(s *strike) (end func()) {
 	s.machine.PowerOff()

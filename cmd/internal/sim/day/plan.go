@@ -48,7 +48,7 @@ func drawPlan(seed uint64) plan {
 	styles[r.IntN(len(styles))] = oneOf(r, storm, outage, ailment)
 	today, number := drawKinds(r, p.features), 0
 	for _, s := range styles {
-		next := drawRound(fork(r), s, today)
+		next := drawRound(fork(r), s, today, p.roles())
 		for i := range next.events {
 			number++
 			next.events[i].number = number
@@ -71,12 +71,22 @@ func drawKinds(r *rand.Rand, f features) (today []*kind) {
 	return today
 }
 
-func drawRound(r *rand.Rand, s style, today []*kind) round {
+// roles returns the victims of events, each repeated by its weight. With a floating address, all requests pass its
+// holder, just as they pass the master.
+func (f features) roles() []role {
+	roles := []role{master, master, master, replica, replica, leader, holder, previous}
+	if f.floating {
+		roles = append(roles, holder, holder)
+	}
+	return roles
+}
+
+func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 	next := round{style: s, pause: between(r, 300*time.Millisecond, 4*time.Second), r: fork(r)}
 	count := map[style]int{storm: 1 + r.IntN(5), outage: 1 + r.IntN(3), ailment: oneOf(r, 1, 1, 2)}[s]
 	for len(next.events) < count {
 		e := event{
-			kind: oneOf(r, today...), role: oneOf(r, master, master, master, replica, replica, leader, holder, previous),
+			kind: oneOf(r, today...), role: oneOf(r, roles...),
 			atStandby: s == storm && oneIn(r, 4), r: fork(r),
 			gap:    oneOf(r, between(r, time.Millisecond, 300*time.Millisecond), between(r, 300*time.Millisecond, 3*time.Second)),
 			length: oneOf(r, between(r, 20*time.Millisecond, 2*time.Second), between(r, time.Second, 8*time.Second)),

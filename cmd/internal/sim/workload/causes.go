@@ -137,6 +137,8 @@ func fitsKeyless(c command, reply string) bool {
 		return strings.Contains(reply, " proto :3 ")
 	case "CLIENT":
 		return reply[0] == ':'
+	case "SETRANGE":
+		return reply == array(integer(ballastSize), integer(1))
 	case "SCRIPT":
 		return reply == scriptDigest(c[2])
 	case "SUBSCRIBE", "PSUBSCRIBE":

@@ -15,6 +15,7 @@ type client struct {
 	name    string
 	timeout time.Duration
 	resp3   bool
+	lingers bool // it keeps a connection to a former endpoint, as a pool does after a change in the DNS
 
 	socket *sessions.Conn // nil while it is not connected
 	conn   *connection
@@ -39,7 +40,7 @@ func (c *client) work() {
 
 func (c *client) act() {
 	switch {
-	case c.misplaced() && c.r.IntN(2) == 0, c.r.IntN(100) == 0:
+	case c.misplaced() && !c.lingers && c.r.IntN(2) == 0, c.r.IntN(100) == 0:
 		c.hangUp(nil)
 	case c.sometimes(databases, 20):
 		c.selectDB(otherDB - c.db)

@@ -6,7 +6,11 @@ import (
 	"strconv"
 )
 
-const otherDB = 3
+const (
+	otherDB     = 3
+	longTTL     = "3600000" // milliseconds
+	ballastSize = 400_000
+)
 
 // generator draws the requests of one client.
 type generator struct {
@@ -42,6 +46,8 @@ func (g *generator) uncrowded(k key) key {
 
 func (g *generator) operation(k key) *operation {
 	switch {
+	case k.use == eviction && g.r.IntN(4) == 0:
+		return g.ballast()
 	case g.sometimes(transactions, 5):
 		return &operation{key: k, commands: []command{g.write(k), g.command(k)}}
 	case (k.use == overwrites || k.use == expiry) && g.sometimes(scripts, 3):
@@ -50,6 +56,12 @@ func (g *generator) operation(k key) *operation {
 		return request(k, "BLPOP", k.name, oneOf(g.r, "0.05", "0.5", "2", "5"))
 	}
 	return request(k, g.command(k)...)
+}
+
+// ballast fills memory with little traffic. Nobody reads its key.
+func (g *generator) ballast() *operation {
+	name := fmt.Sprint("ballast:", g.ledger.unique())
+	return &operation{commands: []command{{"SETRANGE", name, strconv.Itoa(ballastSize - 1), "x"}, {"PEXPIRE", name, longTTL}}}
 }
 
 func (g *generator) command(k key) command {
@@ -75,7 +87,7 @@ func (g *generator) write(k key) command {
 	case subscriptions:
 		return command{"PUBLISH", k.name, g.value()}
 	case eviction:
-		return command{"SET", k.name, g.valueOfSize(10<<10 + g.r.IntN(40<<10)), "PX", "3600000"}
+		return command{"SET", k.name, g.value(), "PX", longTTL}
 	case expiry:
 		return append(g.set(k), "PX", strconv.Itoa(1+g.r.IntN(oneOf(g.r, 100, 2000, 8000))))
 	}
@@ -106,11 +118,8 @@ func (g *generator) script(k key) *operation {
 // value returns a new value. Large ones lie on both sides of each limit on the replies that a master keeps.
 func (g *generator) value() string {
 	if g.sometimes(largeValues, 8) {
-		return g.valueOfSize(300 + g.r.IntN(oneOf(g.r, 1<<10, 8<<10, 120<<10)))
+		size := 300 + g.r.IntN(oneOf(g.r, 1<<10, 8<<10, 120<<10))
+		return fmt.Sprintf("v%d*%d", g.ledger.unique(), size/10)
 	}
 	return fmt.Sprint("v", g.ledger.unique())
-}
-
-func (g *generator) valueOfSize(roughly int) string {
-	return fmt.Sprintf("v%d*%d", g.ledger.unique(), roughly/10)
 }

@@ -9,8 +9,9 @@ import (
 // publication is one PUBLISH, which may be part of a transaction.
 type publication struct {
 	*operation
-	text string
-	rank int // in the order of sending
+	text   string
+	latest instant // at which it can take effect
+	rank   int     // in the order of sending
 }
 
 func (c checker) checkMessages() (found []error) {
@@ -19,7 +20,7 @@ func (c checker) checkMessages() (found []error) {
 	for _, o := range c.operations {
 		if o.key.use == subscriptions && o.mayHaveWritten() {
 			for _, cmd := range o.commands {
-				published = append(published, publication{o, cmd[2], len(published)})
+				published = append(published, publication{o, cmd[2], c.latestEffect(o), len(published)})
 			}
 			found = append(found, c.checkCount(o, subscribers))
 		}
@@ -59,7 +60,7 @@ func (c checker) checkSubscriber(conn *connection, published []publication) erro
 }
 
 func (p publication) precedes(q publication) bool {
-	return p.rank < q.rank && (p.ended < q.sent || p.conn == q.conn) && p.applied()
+	return p.rank < q.rank && (p.latest < q.sent || p.conn == q.conn && p.applied())
 }
 
 func (c *connection) hears(channel string) bool {

@@ -67,8 +67,8 @@ func (m Mix) Settings() map[string]string {
 	if !m.has(eviction) {
 		return map[string]string{}
 	}
-	// The backlog counts toward maxmemory.
-	return map[string]string{"maxmemory": "512kb", "repl-backlog-size": "64kb", "maxmemory-policy": m.policy}
+	// The backlog counts toward maxmemory, and so do the connections' buffers, which can exceed a megabyte.
+	return map[string]string{"maxmemory": "3mb", "repl-backlog-size": "64kb", "maxmemory-policy": m.policy}
 }
 
 func (m Mix) has(f feature) bool { return slices.Contains(m.uses, f) || slices.Contains(m.habits, f) }

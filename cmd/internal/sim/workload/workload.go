@@ -11,8 +11,8 @@ import (
 
 // Target is what the clients connect to, and what it promises.
 type Target struct {
-	// Endpoints returns the addresses that clients should use now. It must not block. A client whose address is no longer
-	// among them soon moves.
+	// Endpoints returns the addresses that clients should use now. It must not block. Most clients leave an address
+	// soon when it is no longer among them.
 	Endpoints   func() []string
 	Password    string
 	Consistency string        // of the proxies; empty means fresh
@@ -59,7 +59,7 @@ func Start(mix Mix, t Target) *Workload {
 func (w *Workload) newClient(role string, number int) *client {
 	r := rand.New(rand.NewPCG(w.mix.seed, uint64(number)))
 	c := &client{w: w, name: fmt.Sprint(role, number), timeout: w.target.patience(), generator: generator{r: r, mix: w.mix, ledger: w.ledger}}
-	c.resp3 = c.sometimes(resp3, 2)
+	c.resp3, c.lingers = c.sometimes(resp3, 2), r.IntN(3) == 0
 	if c.sometimes(databases, 2) {
 		c.db = otherDB
 	}
