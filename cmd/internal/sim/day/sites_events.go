@@ -53,6 +53,9 @@ func disturbSwitch(s *strike) func() {
 	}
 	fault := s.event
 	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, faults[0], oneOf(s.r, faults...)), master, oneIn(s.r, 2)
+	if oneIn(s.r, 5) {
+		fault.length = 12 * time.Second // a standby cancels a switch after 10
+	}
 	return func() {
 		var promoting sync.WaitGroup
 		defer promoting.Wait()
