@@ -131,7 +131,7 @@ func TestOnlyMembersCountThemselves(t *testing.T) {
 // reports them as confirmed.
 func TestRestartedReplicaHidesWhatItLoads(t *testing.T) {
 	t.Parallel()
-	for _, aof := range []string{"yes", "no"} {
+	for save, aof := range map[string]string{"PING": "yes", "BGREWRITEAOF": "yes", "SAVE": "no"} {
 		m := begin(t, t.TempDir(), "--write-acks", "2", "--repl-ping-replica-period", "3600")
 		dir := t.TempDir()
 		r := begin(t, dir, "--appendonly", aof, "--appendfsync", "always")
@@ -140,9 +140,9 @@ func TestRestartedReplicaHidesWhatItLoads(t *testing.T) {
 		r.follows(m)
 		mute := newMute(t, m)
 		unconfirmed(t, m, r, "SET a 1")
-		if aof == "no" {
-			r.must("SAVE")
-		}
+		r.rewritten()
+		r.mustAll("CONFIG SET aof-use-rdb-preamble no", save)
+		r.rewritten()
 		r.stop()
 		testkit.Eventually(t, "the master counts only the other one", func() bool {
 			return strings.Contains(m.must("INFO replication").Text, "connected_slaves:1\r\n")

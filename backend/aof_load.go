@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -102,6 +103,7 @@ type logSink struct {
 	counted uint64 // the offset as earlier releases count it, which ignore omitted messages
 
 	header repl.Cut // the stream at the last Place, while only SELECT has followed it
+	told   string   // the repl.CommitInfo of a base without a preamble, until the Place at its end
 }
 
 // drift returns by how many bytes earlier releases fall short of the offset that has been replayed.
@@ -186,6 +188,9 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			if content, ok := repl.SetupContent(payload); ok {
 				n.setup.ApplyRecord(content, n.Stream.Offset()+u.Size())
 			}
+			if told, ok := bytes.CutPrefix(payload, []byte(repl.CommitInfoPrefix)); ok {
+				s.told = string(told)
+			}
 		case "replconf":
 		default:
 			if err := s.replay(c.DB, c.Args); err != nil {
@@ -265,10 +270,11 @@ func (s *logSink) Place(p aof.Place) error {
 			n.Stream.RestoreCommitInfo(s.header.CommitInfo, false)
 			n.Stream.Stamps().Restore(s.header.Backup)
 		} else {
+			n.Stream.RestoreCommitInfo(s.told, false)
 			n.links.replies.Forget()
 		}
 	}
-	s.placed, s.header = true, n.Stream.Here()
+	s.placed, s.header, s.told = true, n.Stream.Here(), ""
 	return nil
 }
 

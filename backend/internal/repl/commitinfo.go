@@ -142,6 +142,9 @@ func (t *CommitInfo) String() string {
 	return string(appendPairs(b, t.pairs))
 }
 
+// CommitInfoPrefix begins the record that has the result of String in a base file without a preamble.
+const CommitInfoPrefix = "hf:told:"
+
 // MasterDisk is an extra write quorum that contains only the master. A master announces it if a failover may rely on
 // the master's disk, instead of a replica, to recover acknowledged writes. Replicas must then hide a write from clients
 // until the master has synced it to disk. MasterDisk has this effect because no replica belongs to it, so every replica

@@ -24,8 +24,8 @@ func NewCommandWriter(timestamp bool) *CommandWriter {
 	return &CommandWriter{Writer: aof.NewWriter(), timestamp: timestamp}
 }
 
-// Header writes the timestamp, if enabled, the function libraries, and the replicated scripts, users
-// and settings.
+// Header writes the timestamp, if enabled, the function libraries, the replicated scripts, users and
+// settings, and the holders.
 func (w *CommandWriter) Header(info rdb.Info) {
 	w.place = aof.Place{ID: info.StreamID, Offset: info.StreamOffset, Epoch: info.DataEpoch}
 	var head []byte
@@ -37,6 +37,9 @@ func (w *CommandWriter) Header(info rdb.Info) {
 	}
 	if info.Setup != "" {
 		head = resp.AppendCommand(head, "PING", string(repl.AppendSetupPayload(nil, info.Setup)))
+	}
+	if info.CommitInfo != "" && info.CommitInfo != new(repl.CommitInfo).String() {
+		head = resp.AppendCommand(head, "PING", repl.CommitInfoPrefix+info.CommitInfo)
 	}
 	w.Prepend(head)
 }
