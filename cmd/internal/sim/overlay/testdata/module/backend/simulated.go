@@ -61,7 +61,7 @@ func (n *Node) describeSetup() []string {
 func (n *Node) describeStream() []string {
 	_, holders, _ := strings.Cut(n.Stream.Here().CommitInfo, ":")
 	lines := []string{"holders " + holders}
-	if stamps := n.Stream.Stamps(); n.Config().BackupURL != "" {
+	if stamps := n.Stream.Stamps(); n.Config().BackupURL != "" && n.Config().AOFUseRDBPreamble { // only a preamble keeps them
 		lines = append(lines, fmt.Sprint("last write ", stamps.WriteEnd(), stamps.TimeAt(repl.Everything)))
 	}
 	return lines
