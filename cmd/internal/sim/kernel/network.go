@@ -122,7 +122,7 @@ var LogPackets bool
 
 func record(p *packet) {
 	if LogPackets && (p.kind == data || p.kind == fin || p.kind == reset) {
-		fmt.Fprintf(logWriter("packet"), "%v > %v %s%q\n", p.from, p.to, map[packetKind]string{fin: "FIN ", reset: "RST "}[p.kind], p.data)
+		fmt.Fprintf(logWriter("packet"), "%v > %v %s%q\n", p.from, p.to, []string{fin: "FIN ", reset: "RST "}[p.kind], p.data)
 	}
 	header := uint64(p.kind)<<32 | uint64(p.from.Port())<<16 | uint64(p.to.Port())
 	trace = xxh3.Hash(p.data) + xxh3.HashSeed(nil, trace+header+uint64(time.Now().UnixNano()))
