@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -262,7 +263,9 @@ func (ld leader) ReportOutage(name string, o protocol.Outage, sentinel string, p
 		case m == nil:
 			err = api.ErrNoSuchMaster
 		case m.answers != nil:
-			m.answers.OutageReported(o, sentinel, max(proxies, m.proxies.Votes()), time.Now())
+			if id := o.Witness[strings.LastIndexByte(o.Witness, ' ')+1:]; !m.proxies.Misses(id) {
+				m.answers.OutageReported(o, sentinel, max(proxies, m.proxies.Votes()), time.Now())
+			}
 			err = nil
 		}
 	})

@@ -111,6 +111,10 @@ func (r *Roster) Reset() { r.held = r.live }
 // Votes returns the number of votes among which the leader needs a majority for an outage.
 func (r *Roster) Votes() int { return r.live.Votes() }
 
+// Misses reports whether the leader lists the proxy with this ID, but no sentinel hears it. Votes leaves it out, so its
+// report of an outage must not count: after a partition, that may arrive first, and would depose a healthy master.
+func (r *Roster) Misses(id string) bool { return !r.missing[id].IsZero() }
+
 // Change returns the command that makes g's records match the leader's list, or nil if they do.
 func (r *Roster) Change(g *group.Group) *group.Enroll {
 	c, stale := new(group.Enroll), maps.Clone(g.Proxies)

@@ -144,3 +144,13 @@ func TestLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyWithoutAVoteIsMissed(t *testing.T) {
+	var r Roster
+	for i, heard := range []string{"a b c", "a b", "a b", "a b c"} {
+		r.Lead(new(group.State), new(group.Group), 1, []List{proxies(heard)}, start.Add(time.Duration(i)*goneAfter))
+		if r.Misses("a") || r.Misses("c") != (r.Votes() == 2) {
+			t.Errorf("step %d: %d votes, a missed: %t, c missed: %t", i, r.Votes(), r.Misses("a"), r.Misses("c"))
+		}
+	}
+}
