@@ -65,7 +65,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 		Members: l.memberStatus(now), Peers: map[string]api.Peer{}, Groups: map[string]api.Group{},
 	}
 	for id, p := range l.peers {
-		snap.Peers[id] = api.Peer{Down: p.down, Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now)}
+		snap.Peers[id] = api.Peer{Down: p.down, Slow: p.late >= slowAfter, Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now)}
 	}
 	l.s.raft.ReportStrangers(&snap.Conditions)
 	reportDisk(&snap.Conditions, l.s.raft.Disk())

@@ -46,6 +46,7 @@ type peer struct {
 	reported report    // the last status report that this sentinel delivered to the peer while the peer was the raft leader
 	down     bool
 	refuses  bool // the peer rejected this sentinel's login at the last request
+	late     int  // consecutive replies that took too long for raft; see ask
 }
 
 type peerCall struct {
@@ -59,6 +60,7 @@ const (
 	reportPace  = tick / 2              // report interval; it is checked once per tick, so in effect one tick
 	reportPause = 10 * time.Millisecond // minimum time between two reports
 	peerQueue   = 16
+	slowAfter   = 3                      // late replies; fewer may be a pause
 	peerRestart = 100 * time.Millisecond // minimum time between a failed dial and the next attempt
 )
 
@@ -221,12 +223,16 @@ func (l *loop) pingPeers(leader string, now time.Time) {
 	}
 }
 
-// ask sends a request that also serves as a liveness check.
+// ask sends a request that also serves as a liveness check. A leader steps down unless a majority answers within
+// raft.timeout, of which the pause between heartbeats takes up to a fifth. A slower peer is no help in a failover.
 func (l *loop) ask(p *peer, args []string, now time.Time, done func(resp.Value, error)) {
 	p.pingAt, p.waiting = now, true
 	p.health.Asked(now)
 	p.call(args, func(v resp.Value, err error) {
 		p.waiting = false
+		if p.late++; time.Since(now) < l.s.cfg.Raft.Timeout*3/4 {
+			p.late = 0
+		}
 		l.due = l.due || p.down
 		done(v, err)
 	})

@@ -41,6 +41,7 @@ type Member struct {
 // Peer is the status of the connection to another sentinel's client port.
 type Peer struct {
 	Down    bool
+	Slow    bool          // its replies take too long for raft.timeout
 	Refuses bool          // the peer rejects this sentinel's login
 	Pending bool          // a PING or a report is awaiting its reply
 	Silence time.Duration // time since the last reply
