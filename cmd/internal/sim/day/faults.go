@@ -74,6 +74,7 @@ func starve(s *strike) (end func()) {
 		victims = []*deploy.Component{s.chooseComponent()}
 	}
 	s.describe("by up to %v", delay)
+	s.erratic = true
 	return each(victims, func(c *deploy.Component) func() { return c.Process().Starve(delay) })
 }
 

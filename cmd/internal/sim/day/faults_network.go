@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 )
 
@@ -67,7 +68,7 @@ func cutLink(s *strike) (end func()) {
 }
 
 func cutClients(s *strike) (end func()) {
-	if s.postpones(ailingHolder) {
+	if s.postpones(holderWithoutClients) {
 		return nil
 	}
 	return s.impair([]*kernel.Machine{s.day.application, s.day.operator}, bothWays, kernel.Impairment{})
@@ -80,7 +81,8 @@ func closePorts(s *strike) (end func()) {
 		all = append(all, c.Ports...)
 	}
 	ports := oneOf(s.r, all, oneOf(s.r, components(s.machine)...).Ports, []uint16{oneOf(s.r, all...)})
-	if slices.Contains(ports, s.machine.Sentinel.Ports[1]) && s.postpones(unreachableLeader) {
+	closes := func(c *deploy.Component) bool { return c != nil && slices.Contains(ports, c.Ports[0]) }
+	if closes(s.machine.Sentinel) && s.postpones(unreachableLeader) || closes(s.machine.Proxy) && s.postpones(holderWithoutClients) {
 		return nil
 	}
 	s.describe("%v", ports)
@@ -106,5 +108,6 @@ func slowLink(s *strike) (end func()) {
 func losePackets(s *strike) (end func()) {
 	percent := oneOf(s.r, 2, 10, 30)
 	s.describe("%d %%", percent)
+	s.erratic = true
 	return s.impair(s.chooseNetwork(), bothWays, kernel.Impairment{Percent: percent})
 }

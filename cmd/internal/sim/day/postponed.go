@@ -18,7 +18,7 @@ type postponedDraw struct {
 var (
 	unreachableLeader       = postpone("unreachable-leader", func(s *strike) bool { return s.style != storm })
 	holderDropsLargePackets = postpone("holder-drops-large-packets", lastsAtHolder)
-	ailingHolder            = postpone("ailing-holder", lastsAtHolder)
+	holderWithoutClients    = postpone("holder-without-clients", lastsAtHolder)
 )
 
 func lastsAtHolder(s *strike) bool { return s.style != storm && s.machine == s.group.Holder() }
@@ -30,7 +30,13 @@ func postpone(name string, applies func(*strike) bool) *postponedDraw {
 	return postponed[len(postponed)-1]
 }
 
-func (s *strike) postpones(d *postponedDraw) bool { return !d.on && d.applies(s) }
+func (s *strike) postpones(d *postponedDraw) bool {
+	if d.on || !d.applies(s) {
+		return false
+	}
+	say("event %d is left out, because it needs -with %s", s.number, d.name)
+	return true
+}
 
 // turnOn takes the value of -with.
 func turnOn(names string) error {

@@ -38,5 +38,5 @@ func (d *day) checkDuring(r round, strikes []*strike) {
 	}
 	<-settled
 	d.report(checkCopies(first.group))
-	d.report(d.checkStatus(first.group, r))
+	d.report(d.checkStatus(r, strikes))
 }

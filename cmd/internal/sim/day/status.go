@@ -10,7 +10,10 @@ import (
 )
 
 // checkStatus puts each verdict that says yes to the test, while faults last. awaitWhole covers a wrong no.
-func (d *day) checkStatus(g *deploy.Group, r round) error {
+// A verdict describes a moment. So it is taken as a forecast only if no fault is erratic, and for the master of that moment.
+func (d *day) checkStatus(r round, strikes []*strike) error {
+	g, steady := strikes[0].group, !slices.ContainsFunc(strikes, func(s *strike) bool { return s.erratic })
+	judged := g.Master()
 	v, err := g.Status()
 	if err != nil {
 		return nil // it has reached no sentinel, and gives no verdict
@@ -23,8 +26,8 @@ func (d *day) checkStatus(g *deploy.Group, r round) error {
 	}{
 		{"whole", v.Whole, func() error { return findMissing(g) }},
 		{"quorum", v.Quorum, func() error { return countSentinels(g) }},
-		{"serving", v.Serving, func() error { return awaitService(g, endpoints(g), 1, progressLimit) }},
-		{"failover possible", v.Failover, func() error { return d.loseMaster(g, r) }},
+		{"serving", v.Serving && steady, func() error { return awaitService(g, endpoints(g), 1, progressLimit) }},
+		{"failover possible", v.Failover && steady, func() error { return d.loseMaster(g, judged, r) }},
 	} {
 		if verdict.claimed {
 			if err := verdict.refute(); err != nil {
@@ -55,7 +58,10 @@ func countSentinels(g *deploy.Group) error {
 }
 
 // loseMaster crashes the master's machine, and waits for another master.
-func (d *day) loseMaster(g *deploy.Group, r round) error {
+func (d *day) loseMaster(g *deploy.Group, judged *deploy.Machine, r round) error {
+	if judged == nil || g.Master() != judged {
+		return nil
+	}
 	before := len(g.MasterChanges())
 	s := d.begin(event{kind: &kind{name: machineCrash, begin: crashMachine}, role: master, r: r.r}, r.style)
 	defer s.finish()
