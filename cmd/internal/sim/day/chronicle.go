@@ -18,6 +18,7 @@ type chronicle struct {
 	endpoints  []string // all that the group has had
 	holder     *deploy.Machine
 	firstNodes map[*deploy.Machine]*kernel.Process // of the machines that have begun to serve
+	lastSeen   map[*deploy.Machine]time.Time       // as a member
 
 	failovers workload.Spans // there was no master
 	moves     workload.Spans // the floating address got another holder
@@ -30,7 +31,10 @@ type chronicle struct {
 // startChronicles observes each group for the rest of the day.
 func (d *day) startChronicles() {
 	for _, g := range d.sites.groups {
-		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder(), firstNodes: map[*deploy.Machine]*kernel.Process{}})
+		d.chronicles = append(d.chronicles, &chronicle{
+			group: g, holder: g.Holder(),
+			firstNodes: map[*deploy.Machine]*kernel.Process{}, lastSeen: map[*deploy.Machine]time.Time{},
+		})
 	}
 	go func() {
 		for ; ; time.Sleep(glanceEvery) {
@@ -54,6 +58,7 @@ func (c *chronicle) glance(primary *deploy.Group) {
 
 func (c *chronicle) meetMachines() {
 	for _, m := range servers(c.group) {
+		c.lastSeen[m] = time.Now()
 		if c.firstNodes[m] == nil && m.Node.Running() && m.Proxy.Running() {
 			c.firstNodes[m] = m.Node.Process()
 			if c.endpoints != nil {

@@ -90,6 +90,9 @@ func (c *chronicle) addChanges(f *workload.Facts) {
 
 func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	h, to := harms[s.kind.name], cmp.Or(s.to, time.Now())
+	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // the operator repeats a removal that has failed
+		to = cmp.Or(c.lastSeen[s.machine], to)
+	}
 	if h&silences != 0 { // TCP doubles its pauses, so it may be silent for as long again
 		to = to.Add(to.Sub(s.from))
 	}

@@ -89,7 +89,7 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 			kind: oneOf(r, today...), role: oneOf(r, roles...),
 			atStandby: s == storm && oneIn(r, 4), r: fork(r),
 			gap:    oneOf(r, between(r, time.Millisecond, 300*time.Millisecond), between(r, 300*time.Millisecond, 3*time.Second)),
-			length: oneOf(r, between(r, 20*time.Millisecond, 2*time.Second), between(r, time.Second, 8*time.Second)),
+			length: drawLength(r),
 		}
 		if s == ailment {
 			e.role = oneOf(r, master, leader, holder, replica)
@@ -99,6 +99,12 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 		}
 	}
 	return next
+}
+
+// drawLength returns the length of a fault. A third end when the others have replaced the victim, but its own timeouts
+// have not yet told it so.
+func drawLength(r *rand.Rand) time.Duration {
+	return oneOf(r, between(r, 20*time.Millisecond, 2*time.Second), between(r, time.Second, 3*time.Second), between(r, time.Second, 8*time.Second))
 }
 
 // keepOnly removes the other events, and the rounds that become empty.
