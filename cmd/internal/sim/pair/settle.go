@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sites"
 )
 
 const (
 	settleLimit = time.Minute
 	settleEvery = 500 * time.Millisecond
+	maxDelay    = 5 * time.Second // by which a connected standby may be behind
 )
 
 // Settle does what the manual asks of an operator after the faults have ended, until the standby follows: it repeats an
@@ -31,7 +34,7 @@ func (p *Pair) Settle() error {
 func (p *Pair) repair() error {
 	primary, standby := p.roles()
 	if n := standby.master(); n != nil && n.Site.State == protocol.SiteStuck {
-		if !primary.mayLackStream() {
+		if !primary.mayLackStream(n.FollowedAt.Add(-maxDelay)) {
 			return fmt.Errorf("the standby is stuck for none of the manual's reasons: %s", n.Site.Reason)
 		}
 		p.replaced = true
@@ -51,9 +54,14 @@ func (p *Pair) repair() error {
 	return err
 }
 
-// mayLackStream reports whether the manual allows that a source cannot continue its standby's copy.
-func (s site) mayLackStream() bool {
-	return len(s.AnnouncedLosses()) > 0 || s.Spec.Settings["repl-backlog-max-size"] != ""
+// mayLackStream reports whether the manual allows that a source cannot continue a copy that was current at a time: it has
+// lost writes, its backlog is small, or a master since then may be a node that has restarted.
+func (s site) mayLackStream(since time.Time) bool {
+	restarted := slices.ContainsFunc(s.Machines(), func(m *deploy.Machine) bool {
+		return m.Backend() != nil && m.Backend().Started.After(since)
+	})
+	return len(s.AnnouncedLosses()) > 0 || s.Spec.Settings["repl-backlog-max-size"] != "" ||
+		restarted && slices.ContainsFunc(s.MasterChanges(), since.Before)
 }
 
 // checkFollowing returns nil if the standby receives the stream of the primary's current master.
