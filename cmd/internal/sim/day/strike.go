@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -57,8 +58,7 @@ type strike struct {
 // begin starts an event. It returns nil if that cannot happen now.
 func (d *day) begin(e event, st style) *strike {
 	if !oneIn(e.r, 3) {
-		d.workload.Burst()
-		time.Sleep(between(e.r, 200*time.Microsecond, 8*time.Millisecond))
+		d.stirClients(e.r)
 	}
 	s := &strike{event: e, day: d, style: st, group: d.sites.choose(e.atStandby), from: time.Now()}
 	s.machine = s.victim()
@@ -71,12 +71,21 @@ func (d *day) begin(e event, st style) *strike {
 	return s
 }
 
+// stirClients returns when requests are likely to be in flight.
+func (d *day) stirClients(r *rand.Rand) {
+	d.workload.Burst()
+	time.Sleep(between(r, 200*time.Microsecond, 8*time.Millisecond))
+}
+
 // last ends a fault after its length or the round's checks, or performs an action.
 func (s *strike) last(checked <-chan struct{}) {
 	if s.style != storm {
 		<-checked
 	} else if s.kind.scope != action {
 		time.Sleep(s.length)
+	}
+	if s.kind.scope != action && oneIn(s.r, 2) { // the victim returns to requests in flight
+		s.day.stirClients(s.r)
 	}
 	s.finish()
 }

@@ -38,6 +38,22 @@ func (c *client) work() {
 	}
 }
 
+// consume is the life of a worker of a job queue.
+func (c *client) consume() {
+	defer c.hangUp(nil)
+	for !isClosed(c.w.pace.stopped) {
+		if c.socket == nil && !c.connect() {
+			continue
+		}
+		if k := c.key(queues); !c.do(request(k, "BLPOP", k.name, "4")) {
+			time.Sleep(upTo(c.r, time.Second))
+		}
+		if c.misplaced() {
+			c.hangUp(nil)
+		}
+	}
+}
+
 func (c *client) act() {
 	switch {
 	case c.misplaced() && !c.lingers && c.r.IntN(2) == 0, c.r.IntN(100) == 0:

@@ -30,13 +30,14 @@ const (
 
 // Mix describes the clients of one day.
 type Mix struct {
-	seed    uint64
-	clients int
-	keys    int           // of each use
-	think   time.Duration // a client's mean pause between two actions
-	uses    []feature     // what keys are used for; never empty
-	habits  []feature     // how they are used
-	policy  string        // of eviction
+	seed      uint64
+	clients   int
+	consumers int           // further clients, which always wait for a job
+	keys      int           // of each use
+	think     time.Duration // a client's mean pause between two actions
+	uses      []feature     // what keys are used for; never empty
+	habits    []feature     // how they are used
+	policy    string        // of eviction
 }
 
 // Draw chooses the clients. It leaves out about half of the features, because a day with all of them never reaches a
@@ -54,12 +55,15 @@ func Draw(r *rand.Rand) Mix {
 	if r.IntN(6) == 0 {
 		m.uses = append(m.uses, eviction)
 	}
+	if m.has(queues) {
+		m.consumers = r.IntN(4)
+	}
 	return m
 }
 
 // String describes the mix in one line.
 func (m Mix) String() string {
-	return fmt.Sprintf("%d clients that act every %v: %v", m.clients, m.think, slices.Concat(m.uses, m.habits))
+	return fmt.Sprintf("%d clients that act every %v, %d consumers: %v", m.clients, m.think, m.consumers, slices.Concat(m.uses, m.habits))
 }
 
 // Settings returns the directives that the nodes need.

@@ -48,9 +48,12 @@ func Start(mix Mix, t Target) *Workload {
 	for i := range mix.clients {
 		w.clients.Go(w.newClient("client", i).work)
 	}
+	for i := range mix.consumers {
+		w.clients.Go(w.newClient("consumer", mix.clients+i).consume)
+	}
 	if mix.has(subscriptions) {
 		for i := range 3 {
-			w.subscribers.Go(w.newClient("subscriber", mix.clients+i).listen)
+			w.subscribers.Go(w.newClient("subscriber", mix.clients+mix.consumers+i).listen)
 		}
 	}
 	return w
