@@ -14,27 +14,31 @@ const glanceEvery = 20 * time.Millisecond
 
 // chronicle records the changes of a group that follow from the events, at times that the plan does not know.
 type chronicle struct {
-	group      *deploy.Group
-	endpoints  []string // all that the group has had
-	holder     *deploy.Machine
-	firstNodes map[*deploy.Machine]*kernel.Process // of the machines that have begun to serve
-	lastSeen   map[*deploy.Machine]time.Time       // as a member
+	group     *deploy.Group
+	endpoints []string // all that the group has had
+	holder    *deploy.Machine
+	members   map[*deploy.Machine]*member
 
 	failovers workload.Spans // there was no master
 	moves     workload.Spans // the floating address got another holder
 	unheld    workload.Spans // its holder did not have it
 	restarted workload.Spans // the master was not its machine's first node
+	resyncs   workload.Spans // a node began its log of messages again
 	joins     workload.Spans // a new machine had yet to listen
 	standby   workload.Spans
+}
+
+// member is what a chronicle knows of a machine with a node.
+type member struct {
+	firstNode  *kernel.Process // nil until the machine serves
+	messageLog uint64
+	lastSeen   time.Time
 }
 
 // startChronicles observes each group for the rest of the day.
 func (d *day) startChronicles() {
 	for _, g := range d.sites.groups {
-		d.chronicles = append(d.chronicles, &chronicle{
-			group: g, holder: g.Holder(),
-			firstNodes: map[*deploy.Machine]*kernel.Process{}, lastSeen: map[*deploy.Machine]time.Time{},
-		})
+		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder(), members: map[*deploy.Machine]*member{}})
 	}
 	go func() {
 		for ; ; time.Sleep(glanceEvery) {
@@ -49,7 +53,7 @@ func (c *chronicle) glance(primary *deploy.Group) {
 	g, master, holder := c.group, c.group.Master(), c.group.Holder()
 	c.meetMachines()
 	extendIf(master == nil, &c.failovers)
-	extendIf(master != nil && master.Node.Process() != c.firstNodes[master], &c.restarted)
+	extendIf(master != nil && master.Node.Process() != c.members[master].firstNode, &c.restarted)
 	extendIf(holder != c.holder, &c.moves)
 	extendIf(g.Spec.Floating && (holder == nil || !holder.HasAddress(netip.MustParseAddrPort(g.Address()).Addr())), &c.unheld)
 	extendIf(g != primary, &c.standby)
@@ -58,18 +62,30 @@ func (c *chronicle) glance(primary *deploy.Group) {
 
 func (c *chronicle) meetMachines() {
 	for _, m := range servers(c.group) {
-		c.lastSeen[m] = time.Now()
-		if c.firstNodes[m] == nil && m.Node.Running() && m.Proxy.Running() {
-			c.firstNodes[m] = m.Node.Process()
-			if c.endpoints != nil {
-				c.joins = append(c.joins, workload.Span{From: time.Unix(0, 0), To: time.Now().Add(aftermath), Endpoint: m.Endpoint()})
-			}
+		if c.members[m] == nil {
+			c.members[m] = new(member)
 		}
+		c.glanceAt(m, c.members[m])
 	}
 	for _, e := range endpoints(c.group) {
 		if !slices.Contains(c.endpoints, e) {
 			c.endpoints = append(c.endpoints, e)
 		}
+	}
+}
+
+func (c *chronicle) glanceAt(m *deploy.Machine, known *member) {
+	known.lastSeen = time.Now()
+	if known.firstNode == nil && m.Node.Running() && m.Proxy.Running() {
+		known.firstNode = m.Node.Process()
+		if c.endpoints != nil { // not at the first glance
+			c.joins = append(c.joins, workload.Span{From: time.Unix(0, 0), To: time.Now().Add(aftermath), Endpoint: m.Endpoint()})
+		}
+	}
+	if node := m.Backend(); node != nil {
+		id := any(node).(interface{ MessageLogID() uint64 }).MessageLogID() // the overlay adds it
+		extendIf(id != known.messageLog && c.endpoints != nil, &c.resyncs)
+		known.messageLog = id
 	}
 }
 

@@ -26,7 +26,6 @@ const (
 	ends     harm = 1 << iota // its victim's processes
 	silences                  // its victim, for some or all others
 	resets                    // its victim's connections
-	recopies                  // the data of its victim's node
 )
 
 // harms has the kinds of events by name. One that is missing excuses only delays.
@@ -36,7 +35,7 @@ var harms = map[string]harm{
 	"freeze": silences, "container freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
 	"isolation": silences, "partition": silences, "one-way cut": silences, "cut link": silences,
 	"cut from the clients": silences, "closed port": silences, "size limit": silences, "slow link": silences,
-	"packet loss": silences, "resets": resets, "full resync": recopies,
+	"packet loss": silences, "resets": resets,
 }
 
 func (d *day) target() workload.Target {
@@ -83,6 +82,7 @@ func (c *chronicle) addChanges(f *workload.Facts) {
 	f.LostLinks = append(f.LostLinks, changes...)
 	f.RestartedMaster = append(f.RestartedMaster, c.everywhere(0, c.restarted...)...)
 	f.Disconnections = append(f.Disconnections, c.joins...)
+	f.NodeRestarts = append(f.NodeRestarts, c.everywhere(aftermath, c.resyncs...)...)
 	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)
 	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.unheld)...)...)
 	f.Standby = append(f.Standby, c.everywhere(0, c.standby...)...)
@@ -90,8 +90,8 @@ func (c *chronicle) addChanges(f *workload.Facts) {
 
 func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	h, to := harms[s.kind.name], cmp.Or(s.to, time.Now())
-	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // the operator repeats a removal that has failed
-		to = cmp.Or(c.lastSeen[s.machine], to)
+	if m := c.members[s.machine]; s.kind.name == leave && m != nil && !slices.Contains(c.group.Machines(), s.machine) {
+		to = m.lastSeen // the operator repeats a removal that has failed
 	}
 	if h&silences != 0 { // TCP doubles its pauses, so it may be silent for as long again
 		to = to.Add(to.Sub(s.from))
@@ -102,7 +102,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		f.LostLinks = append(f.LostLinks, spans...)
 		f.CutOffs = append(f.CutOffs, spans...)
 	}
-	if h&recopies != 0 || s.ends("node") {
+	if s.ends("node") {
 		f.NodeRestarts = append(f.NodeRestarts, spans...)
 	}
 	if h&resets != 0 || s.ends("proxy") {

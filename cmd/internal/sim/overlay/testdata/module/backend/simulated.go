@@ -39,6 +39,10 @@ func (n *Node) Compare(master *Node) (compared bool, difference error) {
 	)
 }
 
+// MessageLogID changes when the node has restarted, taken a new copy, discarded the end of its stream or caught up with
+// a restarted node. It is 0 until the log begins.
+func (n *Node) MessageLogID() uint64 { return uint64(n.hub.cursors.log.ID()) }
+
 // describeSetup lists the setup both as the node has recorded it and as it is in force.
 func (n *Node) describeSetup() []string {
 	lines := slices.Clone(n.scripts.Codes())
