@@ -21,7 +21,7 @@ type chronicle struct {
 
 	failovers workload.Spans // there was no master
 	moves     workload.Spans // the floating address got another holder
-	unheld    workload.Spans // its holder did not have it
+	astray    workload.Spans // its holder lacked it, or a former one still had it
 	restarted workload.Spans // the master was not its machine's first node
 	resyncs   workload.Spans // a node began its log of messages again
 	joins     workload.Spans // a new machine had yet to listen
@@ -55,9 +55,14 @@ func (c *chronicle) glance(primary *deploy.Group) {
 	extendIf(master == nil, &c.failovers)
 	extendIf(master != nil && master.Node.Process() != c.members[master].firstNode, &c.restarted)
 	extendIf(holder != c.holder, &c.moves)
-	extendIf(g.Spec.Floating && (holder == nil || !holder.HasAddress(netip.MustParseAddrPort(g.Address()).Addr())), &c.unheld)
+	extendIf(g.Spec.Floating && addressIsAstray(g), &c.astray)
 	extendIf(g != primary, &c.standby)
 	c.holder = holder
+}
+
+func addressIsAstray(g *deploy.Group) bool {
+	addr, holder := netip.MustParseAddrPort(g.Address()).Addr(), g.Holder()
+	return holder == nil || slices.ContainsFunc(g.Machines(), func(m *deploy.Machine) bool { return m.HasAddress(addr) != (m == holder) })
 }
 
 func (c *chronicle) meetMachines() {

@@ -84,7 +84,7 @@ func (c *chronicle) addChanges(f *workload.Facts) {
 	f.Disconnections = append(f.Disconnections, c.joins...)
 	f.NodeRestarts = append(f.NodeRestarts, c.everywhere(aftermath, c.resyncs...)...)
 	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)
-	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.unheld)...)...)
+	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.astray)...)...)
 	f.Standby = append(f.Standby, c.everywhere(0, c.standby...)...)
 }
 

@@ -148,6 +148,7 @@ func TestCheck(t *testing.T) {
 		{"reordered messages", failover, published + "b1 6 6 MESSAGE v u", "after v"},
 		{"gap", failover, published + "b1 6 6 MESSAGE v", "missed u"},
 		{"missing end", failover, published + "b1 6 6 MESSAGE u | b1 7 7 DRAINED", "missed v"},
+		{"late message of a former holder", moved, "b1 0 0 SUBSCRIBE k | x1 0 1 PUBLISH k u | y1 2 3 GET k = nil | y1 4 5 PUBLISH k v = :1 | b1 6 6 MESSAGE v u", "after v"},
 		{"uncounted subscriber", calm, "b1 0 1 SUBSCRIBE k | a1 2 3 PUBLISH k u = :0 | b1 4 4 MESSAGE u", "did not count"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
