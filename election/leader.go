@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -263,7 +262,7 @@ func (ld leader) ReportOutage(name string, o protocol.Outage, sentinel string, p
 		case m == nil:
 			err = api.ErrNoSuchMaster
 		case m.answers != nil:
-			if id := o.Witness[strings.LastIndexByte(o.Witness, ' ')+1:]; !m.proxies.Misses(id) {
+			if m.proxies.HasVote(o.Witness) {
 				m.answers.OutageReported(o, sentinel, max(proxies, m.proxies.Votes()), time.Now())
 			}
 			err = nil

@@ -27,7 +27,7 @@ func (g *group) hasConnectedLeader(voters []voter, wanted func(*node) bool) bool
 // brokenLink describes one of the voters that does not reach another, or a node for which wanted returns true.
 // It returns "" if there is none.
 func (g *group) brokenLink(voters []voter, wanted func(*node) bool) string {
-	const advice = ": if this lasts, check the network between the two, and the passwords"
+	const advice = ": if this lasts, check the network between the two for losses and delays, and the passwords"
 	for _, v := range voters {
 		for _, other := range voters {
 			if slices.Contains(v.unreachedVoters, other.id) {

@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/election/internal/group"
@@ -111,9 +112,12 @@ func (r *Roster) Reset() { r.held = r.live }
 // Votes returns the number of votes among which the leader needs a majority for an outage.
 func (r *Roster) Votes() int { return r.live.Votes() }
 
-// Misses reports whether the leader lists the proxy with this ID, but no sentinel hears it. Votes leaves it out, so its
-// report of an outage must not count: after a partition, that may arrive first, and would depose a healthy master.
-func (r *Roster) Misses(id string) bool { return !r.missing[id].IsZero() }
+// HasVote reports whether Votes includes the witness of an outage, whose last word is its ID or its token. Any witness
+// may be a proxy without an ID. Other reports must not count: after a partition, that of the proxy that was cut off may
+// arrive before a sentinel hears it again, and as one of two would depose a healthy master.
+func (r *Roster) HasVote(witness string) bool {
+	return slices.ContainsFunc(r.live, func(p group.Proxy) bool { return p.Unnamed || strings.HasSuffix(witness, " "+cmp.Or(p.Token, p.ID)) })
+}
 
 // Change returns the command that makes g's records match the leader's list, or nil if they do.
 func (r *Roster) Change(g *group.Group) *group.Enroll {

@@ -145,12 +145,24 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func TestProxyWithoutAVoteIsMissed(t *testing.T) {
-	var r Roster
-	for i, heard := range []string{"a b c", "a b", "a b", "a b c"} {
-		r.Lead(new(group.State), new(group.Group), 1, []List{proxies(heard)}, start.Add(time.Duration(i)*goneAfter))
-		if r.Misses("a") || r.Misses("c") != (r.Votes() == 2) {
-			t.Errorf("step %d: %d votes, a missed: %t, c missed: %t", i, r.Votes(), r.Misses("a"), r.Misses("c"))
+func TestOnlyLiveProxiesHaveAVote(t *testing.T) {
+	for _, c := range []struct {
+		before, now, witness string
+		want                 bool
+	}{
+		{"a b c", "a b c", "host:6380 id c", true},
+		{"a b c", "a b", "host:6380 id c", false},
+		{"a b", "a b", "host:6380 id c", false},
+		{"a b,t.1", "a b,t.1", "token t.1", true},
+		{"a b,t.1", "a", "token t.1", false},
+		{"a", "a b,unnamed", "host:6380 pid 7", true},
+	} {
+		var r Roster
+		for _, heard := range []string{c.before, c.now} {
+			r.Lead(new(group.State), new(group.Group), 1, []List{proxies(heard)}, start)
+		}
+		if r.HasVote(c.witness) != c.want {
+			t.Errorf("%+v: got %t", c, !c.want)
 		}
 	}
 }
