@@ -16,7 +16,7 @@ type postponedDraw struct {
 
 // These concern only progress and status. Storms draw the same faults, so the data is checked under them.
 var (
-	unreachableLeader       = postpone("unreachable-leader", func(s *strike) bool { return s.style != storm })
+	unreachableLeader       = postpone("unreachable-leader", func(s *strike) bool { return s.style != storm && s.machine == s.group.Leader() })
 	holderDropsLargePackets = postpone("holder-drops-large-packets", lastsAtHolder)
 	holderWithoutClients    = postpone("holder-without-clients", lastsAtHolder)
 )

@@ -18,11 +18,19 @@ import (
 const (
 	progressLimit = 10 * time.Second
 	visitEvery    = 500 * time.Millisecond
-	largeValue    = 3000 // bytes; it needs packets of full size
+)
+
+// echoScript is a write that returns its value, leaves no key behind, and runs in a full cache too.
+const echoScript = "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], ARGV[1]) return redis.call('GETDEL', KEYS[1])"
+
+var (
+	smallWrite = []string{"EVAL", echoScript, "1", "visit", "v"}
+	largeWrite = []string{"EVAL", echoScript, "1", "visit", strings.Repeat("v", 3000)} // it needs packets of full size
+	plainRead  = []string{"GET", "unchanged"}                                          // a replica may answer it
 )
 
 // checkProgress checks that clients are served while one machine ails: at the floating address, or else at each other
-// machine. Service may break some seconds after the fault, so it must also hold for clients that arrive later.
+// machine. Service may break some seconds after the fault, so the limit applies to every gap in it.
 func checkProgress(strikes []*strike) error {
 	g, ailing, began := strikes[0].group, strikes[0].machine, time.Now()
 	addrs := except(endpoints(g), ailing.Endpoint())
@@ -31,13 +39,15 @@ func checkProgress(strikes []*strike) error {
 			addrs = except(addrs, s.farEnd.Endpoint())
 		}
 	}
-	for _, arrival := range []time.Duration{visitEvery, progressLimit / 2, progressLimit} {
-		time.Sleep(time.Until(began.Add(arrival)))
-		if err := awaitService(g, addrs, largeValue, progressLimit-visitEvery); err != nil {
-			return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
+	return atEach(addrs, func(addr string) error {
+		for time.Since(began) < progressLimit {
+			time.Sleep(visitEvery)
+			if err := awaitService(g, addr, progressLimit-visitEvery, largeWrite, plainRead); err != nil {
+				return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // survivesLossOf reports whether a whole group promises to take writes without a machine.
@@ -51,7 +61,7 @@ func checkCopies(g *deploy.Group) error {
 	if len(running) == 0 || len(running) > strictAcks(g) {
 		return nil
 	}
-	if awaitService(g, []string{running[0].Endpoint()}, 1, time.Second) == nil {
+	if awaitService(g, running[0].Endpoint(), time.Second, smallWrite) == nil {
 		return fmt.Errorf("copies: a write was acknowledged while %d nodes ran, with a strict write-acks of %d", len(running), strictAcks(g))
 	}
 	return nil
@@ -71,26 +81,26 @@ func policyAllowsWrites(g *deploy.Group, nodes []*deploy.Machine) bool {
 	return strictAcks(g) == 0 || len(nodes) > strictAcks(g) && (g.Spec.Zones == 0 || spansZones)
 }
 
-// awaitService returns an error unless a client is served at each address within the limit.
-func awaitService(g *deploy.Group, addrs []string, size int, limit time.Duration) error {
+// atEach runs a check for all addresses at once.
+func atEach(addrs []string, check func(addr string) error) error {
 	failures := make([]error, len(addrs))
 	var waiting sync.WaitGroup
 	for i, addr := range addrs {
-		waiting.Go(func() { failures[i] = awaitServiceAt(g, addr, size, limit) })
+		waiting.Go(func() { failures[i] = check(addr) })
 	}
 	waiting.Wait()
 	return errors.Join(failures...)
 }
 
-// awaitServiceAt sends new clients until one is served. Each waits for as long as the limit allows.
-func awaitServiceAt(g *deploy.Group, addr string, size int, limit time.Duration) error {
+// awaitService sends new clients until one is served. Each waits for as long as the limit allows.
+func awaitService(g *deploy.Group, addr string, limit time.Duration, requests ...[]string) error {
 	var visitors sync.WaitGroup
 	ctx, stop := context.WithTimeout(context.Background(), limit)
 	defer stop()
 	served, problem := false, error(nil)
 	for ctx.Err() == nil {
 		visitors.Go(func() {
-			if err := visit(ctx, g, addr, size); err == nil {
+			if err := visit(ctx, g, addr, requests); err == nil {
 				served = true
 				stop()
 			} else if ctx.Err() == nil || problem == nil {
@@ -105,14 +115,16 @@ func awaitServiceAt(g *deploy.Group, addr string, size int, limit time.Duration)
 	return nil
 }
 
-// visit writes a value and reads it, in one request that leaves no key behind.
-func visit(ctx context.Context, g *deploy.Group, addr string, size int) error {
+func visit(ctx context.Context, g *deploy.Group, addr string, requests [][]string) error {
 	conn, err := client.Dial(ctx, addr, client.Options{Password: g.Spec.Password})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	const script = "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], ARGV[1]) return redis.call('GETDEL', KEYS[1])"
-	_, err = conn.Do(ctx, "EVAL", script, "1", "visit", strings.Repeat("v", size))
-	return err
+	for _, request := range requests {
+		if _, err := conn.Do(ctx, request...); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -16,7 +16,7 @@ func (d *day) checkStatus(r round, strikes []*strike) error {
 	judged := g.Master()
 	v, err := g.Status()
 	if err != nil {
-		return nil // it has reached no sentinel, and gives no verdict
+		return fmt.Errorf("status: it gives no verdict: %w", err)
 	}
 	say("status: serving=%t quorum=%t failover=%t whole=%t", v.Serving, v.Quorum, v.Failover, v.Whole)
 	for _, verdict := range []struct {
@@ -26,7 +26,7 @@ func (d *day) checkStatus(r round, strikes []*strike) error {
 	}{
 		{"whole", v.Whole, func() error { return findMissing(g) }},
 		{"quorum", v.Quorum, func() error { return countSentinels(g) }},
-		{"serving", v.Serving && steady, func() error { return awaitService(g, endpoints(g), 1, progressLimit) }},
+		{"serving", v.Serving && steady, func() error { return tryWrites(g) }},
 		{"failover possible", v.Failover && steady, func() error { return d.loseMaster(g, judged, r) }},
 	} {
 		if verdict.claimed {
@@ -36,6 +36,10 @@ func (d *day) checkStatus(r round, strikes []*strike) error {
 		}
 	}
 	return nil
+}
+
+func tryWrites(g *deploy.Group) error {
+	return atEach(endpoints(g), func(addr string) error { return awaitService(g, addr, progressLimit, smallWrite) })
 }
 
 func findMissing(g *deploy.Group) error {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 	"unsafe"
@@ -61,7 +62,7 @@ func (m *Machine) SlowDisk(delay time.Duration) (end func()) {
 // resolve translates the directory and the path in the arguments i and i+1 into those of the host.
 func (c call) resolve(i int) call {
 	name := unix.BytePtrToString(argument[byte](c, i+1))
-	if dir, ok := c.object(c.int(i)).(*file); ok && !path.IsAbs(name) {
+	if dir, ok := c.object(c.int(i)).(*file); ok && filepath.IsLocal(name) {
 		return c.with(i, dir.fd)
 	}
 	c.pointers[i+1] = unsafe.Pointer(unsafe.StringData(c.machine.disk.hostPath(name) + "\x00"))

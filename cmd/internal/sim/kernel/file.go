@@ -31,6 +31,9 @@ func (f *file) forward(c call) int { return c.with(0, f.fd).host() }
 func (f *file) read(c call) int    { return f.forward(c) }
 
 func (f *file) write(c call) int {
+	if c.diskFaults > 0 && c.trap != unix.SYS_FTRUNCATE {
+		return fail(unix.ENOSPC)
+	}
 	f.inode.modified = time.Now()
 	return f.forward(c)
 }

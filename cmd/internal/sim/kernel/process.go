@@ -19,6 +19,7 @@ type Process struct {
 
 	dead                 bool
 	freezes, starvations int
+	diskFaults           int
 	callsLeft            int // until it is killed; 0 if there is no limit
 }
 
@@ -95,6 +96,12 @@ func (p *Process) Starve(longest time.Duration) (end func()) {
 		p.starvations--
 		ended = true
 	}
+}
+
+// FailWrites makes the process's writes to files fail as on a full disk.
+func (p *Process) FailWrites() (end func()) {
+	p.diskFaults++
+	return func() { p.diskFaults-- }
 }
 
 // reschedule tells the scheduler whether the goroutines may run.
