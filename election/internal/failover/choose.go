@@ -18,6 +18,7 @@ import (
 type sealedNode struct {
 	addr     string
 	priority int
+	down     bool // its promotion would be given up at once, and the next attempt would choose it again
 	rested   bool // the node's disk has not failed recently
 	skewed   bool // the node's clock differs from its last master's
 	protocol.SealReply
@@ -51,7 +52,7 @@ type sealedNode struct {
 // that has never had the data, while another may have it (firstcopy.go).
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
-// newest epoch, the highest replication offset, a disk that has not failed recently (disks.go), being
+// newest epoch, the highest replication offset, not being down, a disk that has not failed recently (disks.go), being
 // the preferred node of this failover (Attempt.Prefer), the lowest priority, a clock that agrees with the
 // last master's (otherwise keys expire early or late), and the smallest run ID. Under rule 4, if no node
 // is preferred, priority comes before the offset. A node that has never had data comes last. A new group has
@@ -166,7 +167,7 @@ func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
 		if a.knownLevel(g, addr) < g.FeatureLevel {
 			reply.Unfit, priority = olderRelease, 0
 		}
-		sealed = append(sealed, sealedNode{addr: addr, priority: priority, rested: n.rested(), skewed: skewed, SealReply: reply})
+		sealed = append(sealed, sealedNode{addr: addr, priority: priority, down: n.down, rested: n.rested(), skewed: skewed, SealReply: reply})
 	}
 	return sealed
 }
@@ -392,7 +393,7 @@ func better(g *group.Group, a, b sealedNode) int {
 	offset := cmp.Compare(a.Offset, b.Offset)
 	epoch := cmp.Compare(a.DataEpoch, b.DataEpoch)
 	runID := cmp.Compare(b.RunID, a.RunID)
-	rested := compareBool(a.rested, b.rested)
+	health := cmp.Or(compareBool(b.down, a.down), compareBool(a.rested, b.rested))
 	clock := compareBool(b.skewed, a.skewed)
 	switch x, y := a.foreign(g), b.foreign(g); {
 	case a.blank() != b.blank():
@@ -402,9 +403,9 @@ func better(g *group.Group, a, b sealedNode) int {
 	case y && !x:
 		return 1
 	case asynchronous(g) && g.Attempt.Prefer == "":
-		return cmp.Or(epoch, priority, offset, rested, clock, runID)
+		return cmp.Or(epoch, priority, offset, health, clock, runID)
 	}
-	return cmp.Or(epoch, offset, rested, prefer, priority, clock, runID)
+	return cmp.Or(epoch, offset, health, prefer, priority, clock, runID)
 }
 
 // foreign reports whether the node's data must have come from another group. Data is labeled with the epoch of the

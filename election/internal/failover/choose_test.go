@@ -66,6 +66,8 @@ func TestChoose(t *testing.T) {
 		loss    bool
 	}{
 		"both holders, the longer history":     {h: both, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}, {addr: "c", epoch: 4, offset: 11}}, want: "c"},
+		"among equals, one that is not down":   {h: both, down: "b", answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}, {addr: "c", epoch: 4, offset: 10}}, want: "c"},
+		"but the longer history even if down":  {h: both, down: "b", answers: []sealedAs{{addr: "b", epoch: 4, offset: 11}, {addr: "c", epoch: 4, offset: 10}}, want: "b"},
 		"a higher data epoch beats any offset": {h: both, answers: []sealedAs{{addr: "b", epoch: 4, offset: 1}, {addr: "c", epoch: 3, offset: 99}}, want: "b"},
 		"but not one that the group never had": {h: both, answers: []sealedAs{{addr: "a", epoch: 4, offset: 12}, {addr: "b", inc: "restored", epoch: 5, offset: 99}}, want: "a"},
 		"one of two holders is not enough":     {h: both, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}}, want: "1 of 2 have answered; missing a, c"},
