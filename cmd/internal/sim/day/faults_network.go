@@ -96,6 +96,7 @@ func limitSize(s *strike) (end func()) {
 	}
 	size := oneOf(s.r, 600, 1000, 1400)
 	s.describe("%d bytes", size)
+	s.erratic = true
 	return s.impair(s.chooseNetwork(), s.chooseDirection(inward, outward, bothWays), kernel.Impairment{LargerThan: size})
 }
 

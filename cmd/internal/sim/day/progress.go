@@ -35,18 +35,23 @@ func checkProgress(strikes []*strike) error {
 	g, ailing, began := strikes[0].group, strikes[0].machine, time.Now()
 	addrs := except(endpoints(g), ailing.Endpoint())
 	for _, s := range strikes {
-		if s.farEnd != nil { // nobody can tell which end of a link ails
+		if s.farEnd != nil { // either end of a link may be the one that ails
+			if len(strikes) > 1 {
+				return nil
+			}
 			addrs = except(addrs, s.farEnd.Endpoint())
 		}
 	}
-	return atEach(addrs, func(addr string) error {
-		for time.Since(began) < progressLimit {
-			time.Sleep(visitEvery)
-			if err := awaitService(g, addr, progressLimit-visitEvery, largeWrite, plainRead); err != nil {
-				return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
+	return forAll(addrs, func(addr string) error {
+		return forAll([][]string{largeWrite, plainRead}, func(request []string) error {
+			for time.Since(began) < progressLimit {
+				time.Sleep(visitEvery)
+				if err := awaitService(g, addr, progressLimit-visitEvery, request); err != nil {
+					return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
+				}
 			}
-		}
-		return nil
+			return nil
+		})
 	})
 }
 
@@ -81,26 +86,26 @@ func policyAllowsWrites(g *deploy.Group, nodes []*deploy.Machine) bool {
 	return strictAcks(g) == 0 || len(nodes) > strictAcks(g) && (g.Spec.Zones == 0 || spansZones)
 }
 
-// atEach runs a check for all addresses at once.
-func atEach(addrs []string, check func(addr string) error) error {
-	failures := make([]error, len(addrs))
+// forAll runs a check for all cases at once.
+func forAll[T any](cases []T, check func(T) error) error {
+	failures := make([]error, len(cases))
 	var waiting sync.WaitGroup
-	for i, addr := range addrs {
-		waiting.Go(func() { failures[i] = check(addr) })
+	for i, c := range cases {
+		waiting.Go(func() { failures[i] = check(c) })
 	}
 	waiting.Wait()
 	return errors.Join(failures...)
 }
 
 // awaitService sends new clients until one is served. Each waits for as long as the limit allows.
-func awaitService(g *deploy.Group, addr string, limit time.Duration, requests ...[]string) error {
+func awaitService(g *deploy.Group, addr string, limit time.Duration, request []string) error {
 	var visitors sync.WaitGroup
 	ctx, stop := context.WithTimeout(context.Background(), limit)
 	defer stop()
 	served, problem := false, error(nil)
 	for ctx.Err() == nil {
 		visitors.Go(func() {
-			if err := visit(ctx, g, addr, requests); err == nil {
+			if err := visit(ctx, g, addr, request); err == nil {
 				served = true
 				stop()
 			} else if ctx.Err() == nil || problem == nil {
@@ -110,21 +115,17 @@ func awaitService(g *deploy.Group, addr string, limit time.Duration, requests ..
 		poll.Sleep(ctx, visitEvery)
 	}
 	if visitors.Wait(); !served {
-		return fmt.Errorf("no client was served at %s for %v: %w", addr, limit, problem)
+		return fmt.Errorf("no %s was served at %s for %v: %w", request[0], addr, limit, problem)
 	}
 	return nil
 }
 
-func visit(ctx context.Context, g *deploy.Group, addr string, requests [][]string) error {
+func visit(ctx context.Context, g *deploy.Group, addr string, request []string) error {
 	conn, err := client.Dial(ctx, addr, client.Options{Password: g.Spec.Password})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	for _, request := range requests {
-		if _, err := conn.Do(ctx, request...); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = conn.Do(ctx, request...)
+	return err
 }

@@ -39,7 +39,7 @@ func (d *day) checkStatus(r round, strikes []*strike) error {
 }
 
 func tryWrites(g *deploy.Group) error {
-	return atEach(endpoints(g), func(addr string) error { return awaitService(g, addr, progressLimit, smallWrite) })
+	return forAll(endpoints(g), func(addr string) error { return awaitService(g, addr, progressLimit, smallWrite) })
 }
 
 func findMissing(g *deploy.Group) error {

@@ -49,7 +49,7 @@ type strike struct {
 	machine   *deploy.Machine
 	component *deploy.Component // nil if the fault concerns the whole machine
 	farEnd    *deploy.Machine   // of a cut link
-	erratic   bool              // the fault strikes by chance, so what works now may fail in a moment
+	erratic   bool              // its effect depends on chance or on the traffic, so what works now may fail in a moment
 	detail    string
 	from, to  time.Time // to is zero while it lasts
 	end       func()
