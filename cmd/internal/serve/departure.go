@@ -12,6 +12,7 @@ import (
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
+	"holdfast/election/topology"
 )
 
 // isolationEvery is how often a machine checks that its sentinel has a leader.
@@ -87,7 +88,7 @@ func (m *machine) depart(ctx context.Context) error {
 		m.log.Warn("The removal is not recorded: " + err.Error())
 	}
 	if m.services[conf.Node].Current() == nil {
-		return removedError(p.dir)
+		return m.refuseStart(ctx)
 	}
 	m.log.Warn("This machine was removed from its group, and stops. Its data remains in " + p.dir +
 		"; to add the machine again, move that directory aside and start it with --join")
@@ -100,18 +101,64 @@ func (m *machine) depart(ctx context.Context) error {
 // withdrawNode repeats the steps of Remove that concern the node, and stops the components. The removal may
 // have been interrupted, and a leader of an earlier release adds the node again.
 func (m *machine) withdrawNode(ctx context.Context) error {
-	p, known := m.plan, recall(m.plan.dir)
-	answers := p.survey(ctx, known, known.machines)
-	i := slices.IndexFunc(answers, func(a answer) bool { return a.groupID != "" && a.groupID == known.groupID })
-	if i < 0 {
-		return errors.New("no sentinel of the group answers")
+	r, err := m.plan.ownRemoval(ctx)
+	if err != nil {
+		return err
 	}
-	r := removal{host: p.self, group: p.group, sentinel: p.addr(answers[i].host, sentinelPort)}
 	if t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group); err != nil || r.hasNode(t) { // otherwise waiting would give it time to join
 		if err := r.moveMaster(ctx); err != nil {
 			m.log.Warn("No other machine has taken over as master: " + err.Error())
 		}
 	}
 	m.stopComponents()
-	return r.forgetNode(ctx)
+	return m.releaseNode(ctx, r)
+}
+
+// ownRemoval finds a sentinel of the group from which this machine was removed.
+func (p plan) ownRemoval(ctx context.Context) (*removal, error) {
+	known := recall(p.dir)
+	answers := p.survey(ctx, known, known.machines)
+	i := slices.IndexFunc(answers, func(a answer) bool { return a.groupID != "" && a.groupID == known.groupID })
+	if i < 0 {
+		return nil, errors.New("no sentinel of the group answers")
+	}
+	return &removal{host: p.self, group: p.group, sentinel: p.addr(answers[i].host, sentinelPort)}, nil
+}
+
+// releaseNode has the sentinels forget the stopped node. If the master fails first, that node may have the only other
+// copy of a write. It then runs again, until another machine has the master.
+func (m *machine) releaseNode(ctx context.Context, r *removal) error {
+	node := m.services[conf.Node]
+	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		switch runs := node.PID() != 0; {
+		case !runs && r.isAwaited(t):
+			m.log.Warn("The group has no master, and may need this machine's data: its node runs until another has taken over")
+			err = m.start(conf.Node)
+		case !runs:
+			return r.tryToForget(ctx, t)
+		case t.Serves() && r.isHere(t.Master.Addr):
+			_, err = r.do(ctx, "FAILOVER", r.group)
+		case t.Serves():
+			node.Stop(stopWait)
+		}
+		return false, err
+	})
+}
+
+// refuseStart returns ErrRemoved, but first helps a group that waits for this machine's node.
+func (m *machine) refuseStart(ctx context.Context) error {
+	refusal := removedError(m.plan.dir)
+	cfg, err := m.plan.check(nil)
+	if err != nil {
+		return refusal
+	}
+	ctx = view.WithAccess(ctx, cfg.access)
+	r, err := m.plan.ownRemoval(ctx)
+	if err != nil {
+		return refusal
+	}
+	if t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group); err != nil || !r.isAwaited(t) {
+		return refusal
+	}
+	return errors.Join(refusal, m.releaseNode(ctx, r))
 }

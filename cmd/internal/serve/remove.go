@@ -64,7 +64,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 			return fmt.Errorf("cannot remove the sentinel of %s: %w", host, err)
 		}
 	}
-	if err := r.forgetNode(ctx); err != nil {
+	if err := r.until(ctx, r.tryToForget); err != nil {
 		return fmt.Errorf("the sentinel of %s is removed, but its node is still in the group: %w; stop that node, and repeat this command", host, err)
 	}
 	fmt.Fprintf(out, "removed %s; the group's machines are %s\n", host, list(remaining))
@@ -186,6 +186,11 @@ func needsOperator(t *topology.Topology, waited time.Duration) bool {
 	return waited > restartWait && strings.Contains(t.Reason, " FORCE")
 }
 
+// isAwaited reports whether the group waits for nodes that are down, and still has the machine's.
+func (r *removal) isAwaited(t *topology.Topology) bool {
+	return !t.Serves() && needsOperator(t, stepWait) && r.hasNode(t)
+}
+
 // removeSentinel removes a raft member. It first lowers a quorum that exceeds a majority of the remaining
 // sentinels, so that they can still fail over when one of them is lost.
 func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
@@ -204,14 +209,12 @@ func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) 
 	})
 }
 
-// forgetNode repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.
-func (r *removal) forgetNode(ctx context.Context) error {
-	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
-		if slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }) {
-			_, err = r.do(ctx, "RESET", r.group)
-		}
-		return !r.hasNode(t), err
-	})
+// tryToForget is the step that repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.
+func (r *removal) tryToForget(ctx context.Context, t *topology.Topology) (done bool, err error) {
+	if slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }) {
+		_, err = r.do(ctx, "RESET", r.group)
+	}
+	return !r.hasNode(t), err
 }
 
 // until calls step with the current topology until it reports that it is done, or stepWait has passed.

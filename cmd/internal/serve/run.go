@@ -151,7 +151,7 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 		return cfg, entered, err
 	}
 	if exists(removedFile(p.dir)) {
-		return nil, 0, removedError(p.dir)
+		return nil, 0, m.refuseStart(ctx)
 	}
 	if len(members) == 1 && len(p.peers) > 1 {
 		m.log.Warn("This machine is the only member of its group, and peers counts only at the first start: start the others with --join " + p.self)
