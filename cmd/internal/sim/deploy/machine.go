@@ -30,12 +30,12 @@ type Machine struct {
 	Zone                  string
 	Node, Sentinel, Proxy *Component // a witness has only a sentinel
 
-	group       *Group
-	components  []*Component
-	unit        process // the supervisor
-	leaving     bool    // the operator has begun to remove it
-	halfRemoved bool    // its sentinel may have been removed
-	removed     bool    // its unit is disabled
+	group      *Group
+	components []*Component
+	unit       process // the supervisor
+	leaving    bool    // the operator has begun to remove it
+	departed   bool    // its supervisor has exited for that reason
+	removed    bool    // its unit is disabled
 
 	// The latest instances, which may have ended.
 	node        *backend.Node

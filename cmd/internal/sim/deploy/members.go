@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/view"
@@ -27,55 +26,48 @@ func (g *Group) Join() error {
 	})
 }
 
-// Leave runs `holdfast remove`. If that fails without a refusal, AwaitWhole repeats it.
+// Leave runs `holdfast remove`, unless the group needs the machine. If that fails, AwaitWhole repeats it.
 func (g *Group) Leave(m *Machine) error {
-	if !slices.Contains(g.servers(), m) || len(g.servers()) == 1 {
+	fewest := 1
+	if g.Spec.Settings["read-policy"] == "replica" {
+		fewest = 3 // see serveArgs
+	}
+	if !slices.Contains(g.servers(), m) || len(g.servers()) <= fewest || g.isIndispensable(m) {
 		return errNoNode
 	}
 	if g.unsettled() != nil {
 		return errResizing
 	}
 	m.leaving = true
-	return g.finishRemoval()
+	return g.remove(m)
 }
 
-// finishRemoval removes the machine that is leaving, if there is one.
-func (g *Group) finishRemoval() error {
-	m := g.find(func(m *Machine) bool { return m.leaving })
-	if m == nil {
-		return nil
-	}
-	if g.removing {
-		return errResizing
-	}
+func (g *Group) remove(m *Machine) error {
 	g.removing = true
 	err := g.Operate(actionLimit, func(ctx context.Context) error {
 		return serve.Remove(ctx, m.Addr.String(), GroupName, g.Sentinels(), io.Discard)
 	})
-	g.removing = false
-	switch {
-	case err == nil || strings.Contains(err.Error(), "is not in the group"):
+	if g.removing = false; err == nil {
 		g.forget(m)
-		return nil
-	case strings.Contains(err.Error(), m.NodeAddr()+" (nothing listens there)") && m.halfRemoved && !m.Node.Running():
-		return errors.Join(err, g.lendNode(m))
-	case strings.Contains(err.Error(), "the sentinel of "):
-		m.halfRemoved = true
-	case strings.Contains(err.Error(), "policy strict: add a machine") && !m.halfRemoved: // the refusal may last
-		m.leaving = false
 	}
 	return err
 }
 
-// lendNode runs the node of a removed machine by hand, until the group has a master. Such a machine stops while its
-// node may still hold the only other copy of a write. If the master fails just then, the group asks for that node,
-// which serve refuses to start.
-func (g *Group) lendNode(m *Machine) error {
-	m.Node.launch()
-	defer m.Node.Stop()
-	return g.Operate(actionLimit, func(ctx context.Context) error {
-		return await(ctx, "the removed node has not helped", func() bool { return g.Master() != nil })
-	})
+// finishRemoval continues a removal that has failed, as docs/maintenance.md says.
+func (g *Group) finishRemoval() error {
+	m := g.find(func(m *Machine) bool { return m.leaving })
+	switch {
+	case m == nil:
+		return nil
+	case g.removing:
+		return errResizing
+	case m.departed && !g.lists(m):
+		g.forget(m)
+		return nil
+	case m.departed && g.Master() == nil:
+		m.Boot()
+	}
+	return g.remove(m)
 }
 
 // replenish adds a machine if a removal has left too few replicas for write-acks, as `holdfast status` advises.

@@ -49,7 +49,7 @@ func (g *Group) AwaitWhole(limit time.Duration) error {
 		pause, missing := pollEvery, errors.Join(g.finishRemoval(), g.replenish(), g.checkMembers())
 		if late := time.Now().After(deadline); missing == nil || late {
 			v, err := g.Status()
-			if missing == nil && (v.Whole || g.hasIndispensableMachine() && notWholeForStrict.MatchString(v.Text)) {
+			if missing == nil && g.isBest(v) {
 				return nil
 			}
 			if late {
@@ -64,12 +64,24 @@ func (g *Group) AwaitWhole(limit time.Duration) error {
 // notWholeForStrict matches the last of the reasons that `holdfast status` looks for.
 var notWholeForStrict = regexp.MustCompile(`(?m)^  whole: no \(.* would .*write-acks-policy strict( needs( \d+)?)?\)$`)
 
-// hasIndispensableMachine reports whether write-acks-policy strict makes some machine indispensable.
-func (g *Group) hasIndispensableMachine() bool {
-	return g.Spec.Settings["write-acks-policy"] == "strict" && slices.ContainsFunc(g.servers(), func(lost *Machine) bool {
-		rest := without(g.servers(), lost)
-		return len(rest) <= g.Spec.writeAcks() || lost.Zone != "" && !slices.ContainsFunc(rest, func(m *Machine) bool { return m.Zone != rest[0].Zone })
-	})
+// isBest reports whether every verdict is yes that can be with the group's layout.
+func (g *Group) isBest(v Verdicts) bool {
+	whole := v.Whole || slices.ContainsFunc(g.servers(), g.isIndispensable) && notWholeForStrict.MatchString(v.Text)
+	master := g.Master()
+	if master == nil || !whole || !v.Serving || !v.Quorum {
+		return false
+	}
+	return v.Failover || len(g.machines) < 3 || g.isIndispensable(master)
+}
+
+// isIndispensable reports whether write-acks-policy strict allows no writes without a machine.
+func (g *Group) isIndispensable(lost *Machine) bool {
+	rest := without(g.servers(), lost)
+	return g.Spec.Settings["write-acks-policy"] == "strict" && (len(rest) <= g.Spec.writeAcks() || spanZones(g.servers()) && !spanZones(rest))
+}
+
+func spanZones(machines []*Machine) bool {
+	return slices.ContainsFunc(machines, func(m *Machine) bool { return m.Zone != machines[0].Zone })
 }
 
 // checkMembers finds what is missing without a request. The sentinels cannot miss a node that has never reached them.

@@ -18,7 +18,7 @@ var tunings = []struct {
 	{"hash-max-listpack-entries", []string{"2"}},
 	{"list-max-listpack-size", []string{"4"}},
 	{"stream-node-max-entries", []string{"4"}},
-	{"read-policy", []string{"master", "nearest"}},
+	{"read-policy", []string{"master", "nearest", "replica"}},
 	{"shared-connections", []string{"2"}},
 	{"dedicated-idle", []string{"0", "1"}},
 	{"fast-down", []string{"no", "yes"}},

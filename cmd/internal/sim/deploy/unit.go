@@ -39,7 +39,7 @@ func (m *Machine) startUnit() {
 		switch err := m.runUnit(ctx); {
 		case ctx.Err() != nil:
 		case m.leaving && (err == nil || errors.Is(err, serve.ErrRemoved)):
-			m.removed = true
+			m.departed = true
 		default:
 			m.group.report(fmt.Errorf("start: the supervisor of %s has exited: %v", m.Name, err))
 		}
@@ -93,6 +93,9 @@ func (m *Machine) serveArgs() (args []string) {
 	}
 	maps.DeleteFunc(flags, func(_, value string) bool { return value == "" })
 	maps.Copy(flags, spec.Settings)
+	if flags["read-policy"] == "replica" && (spec.Machines < 3 || spec.Witness) { // one failure would block all reads
+		delete(flags, "read-policy")
+	}
 	for _, key := range slices.Sorted(maps.Keys(flags)) {
 		args = append(args, "--"+key, flags[key])
 	}

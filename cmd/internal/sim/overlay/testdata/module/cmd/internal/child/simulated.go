@@ -20,7 +20,7 @@ var (
 func (*Spawner) Install(path string, p program) { programs[path] = p }
 
 func (*Spawner) start(cmd *exec.Cmd, _ syscall.Signal, _ time.Duration) (*Process, error) {
-	p := &Process{done: make(chan struct{})}
+	p := &Process{PID: len(signals) + 1, done: make(chan struct{})}
 	signals[p] = programs[cmd.Path](cmd.Args[1:], func(status int) {
 		p.err = exitError(status)
 		close(p.done)
