@@ -44,14 +44,17 @@ func (d *day) run() {
 	d.wholeAt = time.Now()
 	d.startChronicles()
 	d.workload = workload.Start(d.clients, d.target())
+	stateful := d.startStateful()
 	for _, r := range d.rounds {
 		time.Sleep(r.pause)
 		d.play(r)
 	}
 	d.awaitWhole()
 	time.Sleep(time.Second) // the clients use the group that has recovered
+	stateful.Stop()
 	d.workload.Stop()
 	d.report(errors.Join(d.workload.Check(d.facts())...))
+	d.report(stateful.Check(d.facts()))
 	d.report(d.sites.finish(d))
 }
 

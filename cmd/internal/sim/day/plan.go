@@ -11,8 +11,9 @@ import (
 // plan is all that a seed draws in advance. Events name their victims by role, so they make sense whatever has happened.
 type plan struct {
 	features
-	rounds []round
-	r      *rand.Rand // for the standby and the backup
+	rounds   []round
+	r        *rand.Rand // for the standby and the backup
+	stateful *rand.Rand // for the clients of that package
 }
 
 // round is a series of events that overlap.
@@ -55,6 +56,7 @@ func drawPlan(seed uint64) plan {
 		}
 		p.rounds = append(p.rounds, next)
 	}
+	p.stateful = fork(r)
 	return p
 }
 
