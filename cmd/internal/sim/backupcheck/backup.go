@@ -2,7 +2,7 @@
 //
 //  1. The store has every write after backup-interval, so the latest state is then the group's.
 //  2. Every second of a listed range restores the state that the group had when it began. Transactions are whole or absent.
-//  3. The ranges reach back for backup-retention. Failovers and restarts leave no gap.
+//  3. The ranges reach back for backup-retention. A gap needs a reason that package retention accepts.
 //  4. `holdfast backup verify` finds no fault.
 package backupcheck
 
@@ -18,6 +18,7 @@ import (
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
+	"holdfast/cmd/internal/sim/retention"
 )
 
 const (
@@ -41,6 +42,7 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 // Backup is the backup of one group.
 type Backup struct {
 	group    *deploy.Group
+	retained *retention.Record
 	r        *rand.Rand
 	began    time.Time // the store had a snapshot by then
 	startErr error
@@ -50,7 +52,7 @@ type Backup struct {
 
 // Start waits for the first snapshot of a whole group that has the Settings, and starts to write to that group.
 func Start(g *deploy.Group, operator *kernel.Machine, r *rand.Rand) *Backup {
-	b := &Backup{group: g, r: r}
+	b := &Backup{group: g, retained: retention.Watch(g, operator), r: r}
 	_, b.startErr = b.awaitReady()
 	b.began = time.Now()
 	b.writer = operator.Start("backup-writer", b.keepWriting)

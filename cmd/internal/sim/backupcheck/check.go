@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +21,9 @@ const (
 )
 
 // Check restores the latest state and some earlier ones. The group must be whole, and all writers must have stopped.
-// mayLose says that the group may have lost acknowledged writes, or that a new copy has replaced its data.
-func (b *Backup) Check(mayLose bool) error {
+// mayLose says that the group may have lost acknowledged writes. copying says when it may have had only a part of its
+// data, as a standby that takes a new copy.
+func (b *Backup) Check(mayLose bool, copying func(time.Time) bool) error {
 	info, err := b.awaitReady()
 	if err := cmp.Or(b.startErr, err); err != nil {
 		return fmt.Errorf("restore: %w", err)
@@ -33,7 +35,7 @@ func (b *Backup) Check(mayLose bool) error {
 			return fmt.Errorf("restore: %w", err)
 		}
 		defer s.Close()
-		if err := b.checkStore(ctx, s, mayLose); err != nil {
+		if err := b.checkStore(ctx, s, mayLose, copying); err != nil {
 			var listing strings.Builder
 			s.List(&listing)
 			return fmt.Errorf("restore: %w\n%s", err, &listing)
@@ -42,7 +44,7 @@ func (b *Backup) Check(mayLose bool) error {
 	})
 }
 
-func (b *Backup) checkStore(ctx context.Context, s store, mayLose bool) error {
+func (b *Backup) checkStore(ctx context.Context, s store, mayLose bool, copying func(time.Time) bool) error {
 	if err := s.Verify(ctx, io.Discard, 0, time.Now()); err != nil {
 		return fmt.Errorf("holdfast backup verify fails: %w", err)
 	}
@@ -50,20 +52,18 @@ func (b *Backup) checkStore(ctx context.Context, s store, mayLose bool) error {
 	if err != nil {
 		return fmt.Errorf("the latest state is not that of the group %s: %w", b.group.Spec.Name, err)
 	}
-	seconds, err := s.listedSeconds()
-	if err != nil || len(seconds) == 0 {
+	ranges, err := s.ranges()
+	moments := slices.DeleteFunc(seconds(ranges), copying)
+	if err != nil || len(moments) == 0 {
 		return cmp.Or(err, errors.New("no time is listed"))
 	}
 	for range earlierMoments {
-		at := pick(b.r, seconds...)
+		at := pick(b.r, moments...)
 		if err := b.checkMoment(ctx, s, at, final, mayLose); err != nil {
 			return fmt.Errorf("the state at %s: %w", at.Format(time.TimeOnly), err)
 		}
 	}
-	if mayLose || b.group.Spec.Settings["repl-backlog-max-size"] != "" { // the nodes need not have kept the stream
-		return nil
-	}
-	return checkCoverage(seconds, time.Now().Add(-min(time.Since(b.began), b.duration("backup-retention"))))
+	return b.checkCoverage(ranges)
 }
 
 // checkLatest compares the latest state with all of the group's data, and returns its journal.
@@ -96,17 +96,4 @@ func (b *Backup) checkMoment(ctx context.Context, s store, at time.Time, final j
 		return err
 	}
 	return b.history.check(restored, final, at, mayLose)
-}
-
-// checkCoverage returns the first gap in seconds after a time.
-func checkCoverage(seconds []time.Time, covered time.Time) error {
-	for _, at := range seconds {
-		if at.Sub(covered) > time.Second {
-			return fmt.Errorf("the backup has a gap between %s and %s", covered.UTC().Format(time.TimeOnly), at.Format(time.TimeOnly))
-		}
-		if at.After(covered) {
-			covered = at
-		}
-	}
-	return nil
 }

@@ -33,8 +33,8 @@ func openStore(ctx context.Context, group string) (store, error) {
 	return s, s.Open(ctx)
 }
 
-// listedSeconds returns the times that `list` calls restorable, in order.
-func (s store) listedSeconds() (seconds []time.Time, _ error) {
+// ranges returns those that `list` calls restorable.
+func (s store) ranges() ([]check.Range, error) {
 	var out bytes.Buffer
 	if err := s.ListJSON(&out); err != nil {
 		return nil, err
@@ -43,13 +43,7 @@ func (s store) listedSeconds() (seconds []time.Time, _ error) {
 	if err := json.Unmarshal(out.Bytes(), &groups); err != nil {
 		return nil, err
 	}
-	for _, r := range groups[0].Ranges {
-		for at := r.From; !r.Undone && !at.After(r.To); at = at.Add(time.Second) {
-			seconds = append(seconds, at)
-		}
-	}
-	slices.SortFunc(seconds, time.Time.Compare)
-	return seconds, nil
+	return slices.DeleteFunc(groups[0].Ranges, func(r check.Range) bool { return r.Undone }), nil
 }
 
 // snapshot returns what `restore --output` writes.

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
+	"slices"
+	"time"
 
 	"holdfast/cmd/internal/sim/backupcheck"
 	"holdfast/cmd/internal/sim/deploy"
@@ -102,7 +105,7 @@ func (s *sites) finish(d *day) error {
 	if s.backup == nil {
 		return nil
 	}
-	return s.backup.Check(s.mayHaveLostWrites())
+	return s.backup.Check(slices.ContainsFunc(s.groups, hasAnnouncedLoss), s.copying)
 }
 
 // checkPair also asks for one more switch. Unlike those beside faults, it must succeed.
@@ -110,17 +113,26 @@ func (s *sites) checkPair(d *day) error {
 	if err := s.pair.Check(); err != nil || (&strike{day: d}).postpones(fullCacheSwitch) {
 		return err
 	}
-	if err := s.pair.Switch(); err != nil {
+	if err := s.promote(d.r); err != nil {
 		return fmt.Errorf("sites: holdfast promote fails although both sites are whole: %w", err)
+	}
+	if err := s.pair.Settle(); err != nil { // an interrupted command does not wait for the old primary to follow
+		return err
 	}
 	return s.pair.Check()
 }
 
-func (s *sites) mayHaveLostWrites() bool {
-	for _, g := range s.groups {
-		if len(g.AnnouncedLosses()) > 0 {
-			return true
+// promote switches the sites. The operator often interrupts the command at some step, and then repeats it.
+func (s *sites) promote(r *rand.Rand) error {
+	if oneIn(r, 2) {
+		if s.pair.Switch(between(r, time.Millisecond, 100*time.Millisecond)) == nil {
+			return nil
 		}
+		time.Sleep(between(r, time.Millisecond, time.Second))
 	}
-	return s.pair != nil && s.pair.Replaced()
+	return s.pair.Switch(pair.Patience)
 }
+
+func (s *sites) copying(at time.Time) bool { return s.pair != nil && s.pair.Copying(at) }
+
+func hasAnnouncedLoss(g *deploy.Group) bool { return len(g.AnnouncedLosses()) > 0 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -42,17 +43,15 @@ func cutSites(s *strike) (end func()) {
 }
 
 func switchSites(s *strike) func() {
-	return perform(func(s *strike) error { return s.day.sites.pair.Switch() })(s)
+	return perform(func(s *strike) error { return s.day.sites.promote(s.r) })(s)
 }
 
 // disturbSwitch aims a fault at a master during a switch, which is too short for other events to hit it often.
 func disturbSwitch(s *strike) func() {
 	promote := switchSites(s)
-	if promote == nil {
-		return nil
-	}
+	nodeCrash := faults[slices.IndexFunc(faults, func(k *kind) bool { return k.name == processCrash })]
 	fault := s.event
-	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, faults[0], oneOf(s.r, faults...)), master, oneIn(s.r, 2)
+	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, nodeCrash, oneOf(s.r, faults...)), master, oneIn(s.r, 2)
 	if oneIn(s.r, 5) {
 		fault.length = 12 * time.Second // a standby cancels a switch after 10
 	}

@@ -9,4 +9,8 @@ var moduleEdits = []Edit{
 	{File: "cmd/internal/addressagent/socket.go", Old: "func Listen(", New: "func _("},
 
 	{File: "proxy/internal/link/link.go", Old: "(processID,", New: "(simulatedProcessID(),"},
+
+	// For Backlog.Extent.
+	{File: "backend/internal/repl/backlog.go", Old: "type Backlog struct {", New: "type Backlog struct { origin uint64"},
+	{File: "backend/internal/repl/backlog.go", Old: "Reset(pos uint64) {", New: "Reset(pos uint64) { b.origin = pos"},
 }

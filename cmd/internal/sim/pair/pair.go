@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
+	"holdfast/cmd/internal/sim/retention"
 )
 
 // Pair is a primary and its standby.
@@ -25,7 +26,9 @@ type Pair struct {
 	switches  []Interval
 	promoting bool // `holdfast promote` is running
 	target    site // of the last switch
-	replaced  bool
+
+	stuckAt time.Time  // when the standby was first seen stuck; zero if it is not
+	copies  []Interval // of `holdfast follow --replace`
 }
 
 // Interval is a period of time. To is zero while it lasts.
@@ -41,7 +44,7 @@ func Settings(password string) map[string]string {
 
 // Follow pairs two whole groups, and waits for the copy. report is told if both take writes afterwards.
 func Follow(primary, standby *deploy.Group, operator *kernel.Machine, report func(error)) (*Pair, error) {
-	p := &Pair{primary: site{primary}, standby: site{standby}}
+	p := &Pair{primary: site{primary, retention.Watch(primary, operator)}, standby: site{standby, retention.Watch(standby, operator)}}
 	if err := p.standby.follow(p.primary, false); err != nil {
 		return nil, fmt.Errorf("sites: holdfast follow fails: %w", err)
 	}
@@ -70,8 +73,9 @@ func (p *Pair) roles() (primary, standby site) {
 	return p.primary, p.standby
 }
 
-// Switch runs `holdfast promote` at the standby, or repeats one that has failed half way. An error is no violation.
-func (p *Pair) Switch() error {
+// Switch runs `holdfast promote` at the standby, or repeats one that has failed half way. The operator interrupts it
+// after patience. An error is no violation.
+func (p *Pair) Switch(patience time.Duration) error {
 	if p.promoting {
 		return errors.New("another switch is running")
 	}
@@ -81,7 +85,7 @@ func (p *Pair) Switch() error {
 		p.switches = append(p.switches, Interval{From: time.Now()})
 	}
 	p.promoting = true
-	err := p.target.promote()
+	err := p.target.promote(patience)
 	p.promoting = false
 	if err == nil || !repeated && isRefusal(err) {
 		p.finishSwitch()
@@ -107,5 +111,7 @@ func (p *Pair) unfinished() bool {
 
 func (p *Pair) finishSwitch() { p.switches[len(p.switches)-1].To = time.Now() }
 
-// Replaced reports whether Settle has given a site a new copy.
-func (p *Pair) Replaced() bool { return p.replaced }
+// Copying reports whether a standby was taking a new copy at a time.
+func (p *Pair) Copying(at time.Time) bool {
+	return slices.ContainsFunc(p.copies, func(i Interval) bool { return at.After(i.From) && at.Before(i.To) })
+}

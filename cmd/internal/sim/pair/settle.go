@@ -4,19 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
-	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sites"
 )
 
 const (
 	settleLimit = time.Minute
 	settleEvery = 500 * time.Millisecond
-	maxDelay    = 5 * time.Second // by which a connected standby may be behind
 )
 
 // Settle does what the manual asks of an operator after the faults have ended, until the standby follows: it repeats an
@@ -32,18 +30,14 @@ func (p *Pair) Settle() error {
 
 // repair takes the next step, and returns nil if none is left.
 func (p *Pair) repair() error {
-	primary, standby := p.roles()
-	if n := standby.master(); n != nil && n.Site.State == protocol.SiteStuck {
-		if !primary.mayLackStream(n.FollowedAt.Add(-maxDelay)) {
-			return fmt.Errorf("the standby is stuck for none of the manual's reasons: %s", n.Site.Reason)
-		}
-		p.replaced = true
-		if err := standby.follow(primary, true); err != nil {
-			return fmt.Errorf("holdfast follow --replace fails: %w", err)
+	if p.noteStuck() {
+		if err := p.replaceCopy(); err != nil {
+			return err
 		}
 	}
 	if p.unfinished() {
-		if err := p.Switch(); err != nil && !isRefusal(err) {
+		// A full cache is known to refuse, which the draw full-cache-switch shows.
+		if err := p.Switch(Patience); err != nil && !strings.Contains(err.Error(), "exceeds maxmemory") {
 			return fmt.Errorf("the repeated holdfast promote fails: %w", err)
 		}
 	}
@@ -54,14 +48,28 @@ func (p *Pair) repair() error {
 	return err
 }
 
-// mayLackStream reports whether the manual allows that a source cannot continue a copy that was current at a time: it has
-// lost writes, its backlog is small, or a master since then may be a node that has restarted.
-func (s site) mayLackStream(since time.Time) bool {
-	restarted := slices.ContainsFunc(s.Machines(), func(m *deploy.Machine) bool {
-		return m.Backend() != nil && m.Backend().Started.After(since)
-	})
-	return len(s.AnnouncedLosses()) > 0 || s.Spec.Settings["repl-backlog-max-size"] != "" ||
-		restarted && slices.ContainsFunc(s.MasterChanges(), since.Before)
+// noteStuck reports whether the standby is stuck, and remembers since when.
+func (p *Pair) noteStuck() bool {
+	n := p.standby.master()
+	stuck := n != nil && n.Site.State == protocol.SiteStuck
+	if stuck && p.stuckAt.IsZero() {
+		p.stuckAt = time.Now()
+	}
+	return stuck
+}
+
+// replaceCopy gives a stuck standby a new copy, if the manual allows that it needs one.
+func (p *Pair) replaceCopy() error {
+	if n := p.standby.master(); !p.primary.retained.Excuses(n.Followed.Offset, n.FollowedAt, p.stuckAt) {
+		return fmt.Errorf("the standby is stuck at offset %d for none of the manual's reasons: %s", n.Followed.Offset, n.Site.Reason)
+	}
+	began := time.Now()
+	err := p.standby.follow(p.primary, true)
+	p.stuckAt, p.copies = time.Time{}, append(p.copies, Interval{began, time.Now()})
+	if err != nil {
+		return fmt.Errorf("holdfast follow --replace fails: %w", err)
+	}
+	return nil
 }
 
 // checkFollowing returns nil if the standby receives the stream of the primary's current master.
@@ -83,7 +91,7 @@ func (p *Pair) checkFollowing() error {
 }
 
 func (s site) report() (r protocol.SiteReport, err error) {
-	err = s.run(func(ctx context.Context, p *sites.Pair) (err error) {
+	err = s.run(Patience, func(ctx context.Context, p *sites.Pair) (err error) {
 		r, err = p.Own.Report(ctx)
 		return err
 	})

@@ -11,18 +11,22 @@ import (
 	"holdfast/backend"
 	"holdfast/backend/client"
 	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/retention"
 	"holdfast/cmd/internal/sites"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
-const (
-	patience   = 20 * time.Second // after which the operator interrupts a command
-	writeLimit = time.Second
-)
+// Patience is the time after which the operator usually interrupts a command.
+const Patience = 20 * time.Second
+
+const writeLimit = time.Second
 
 // site is one of the two groups.
-type site struct{ *deploy.Group }
+type site struct {
+	*deploy.Group
+	retained *retention.Record
+}
 
 // master returns the node that the sentinels have chosen, if it serves.
 func (s site) master() *backend.Node {
@@ -50,17 +54,17 @@ func (s site) follow(source site, replace bool) error {
 			hosts = append(hosts, m.Addr.String())
 		}
 	}
-	return s.run(func(ctx context.Context, p *sites.Pair) error {
+	return s.run(Patience, func(ctx context.Context, p *sites.Pair) error {
 		return sites.Follow(ctx, p, sites.FollowOptions{Source: strings.Join(hosts, ","), Replace: replace})
 	})
 }
 
 // promote runs `holdfast promote`.
-func (s site) promote() error {
-	return s.run(func(ctx context.Context, p *sites.Pair) error { return sites.Promote(ctx, p, sites.PromoteOptions{}) })
+func (s site) promote(patience time.Duration) error {
+	return s.run(patience, func(ctx context.Context, p *sites.Pair) error { return sites.Promote(ctx, p, sites.PromoteOptions{}) })
 }
 
-func (s site) run(command func(context.Context, *sites.Pair) error) error {
+func (s site) run(patience time.Duration, command func(context.Context, *sites.Pair) error) error {
 	return s.Operate(patience, func(ctx context.Context) error {
 		config, err := s.sourceSettings()
 		if err != nil {

@@ -33,6 +33,7 @@ func (p *Pair) awaitTwoWriters() error {
 	for {
 		time.Sleep(watchEvery)
 		primary, standby := p.roles()
+		p.noteStuck()
 		for _, m := range standby.Machines() {
 			before := stanceOf(m)
 			if refuses[before] {
