@@ -35,7 +35,7 @@ var harms = map[string]harm{
 	"freeze": silences, "container freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
 	"isolation": silences, "partition": silences, "one-way cut": silences, "cut link": silences,
 	"cut from the clients": silences, "closed port": silences, "size limit": silences, "slow link": silences,
-	"packet loss": silences, "resets": resets,
+	"packet loss": silences, "resets": resets, "throttling": silences,
 }
 
 func (d *day) target() workload.Target {
@@ -101,6 +101,9 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	if h&(silences|resets) != 0 || s.ends("node") {
 		f.LostLinks = append(f.LostLinks, spans...)
 		f.CutOffs = append(f.CutOffs, spans...)
+	}
+	if s.kind.name == fullDisk && s.component == s.machine.Node {
+		f.FullDisks = append(f.FullDisks, spans...)
 	}
 	if s.ends("node") {
 		f.NodeRestarts = append(f.NodeRestarts, spans...)

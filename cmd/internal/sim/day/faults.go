@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"holdfast/cmd/internal/sim/deploy"
@@ -13,6 +14,7 @@ const (
 	allMachinesCrash = "crash of all machines"
 	processCrash     = "crash"
 	severalCrash     = "crash of several"
+	fullDisk         = "full disk"
 	lostDirectory    = "lost directory"
 )
 
@@ -24,6 +26,8 @@ var faults = []*kind{
 	{"container freeze", 3, oneMachine, freezeContainer},
 	{"machine freeze", 3, oneMachine, func(s *strike) func() { return s.machine.Freeze() }},
 	{"starvation", 2, oneMachine, starve},
+	{"throttling", 1, oneMachine, throttle},
+	{fullDisk, 2, oneMachine, fillDisk},
 	{"slow disk", 1, oneMachine, slowDisk},
 	{lostDirectory, 2, oneMachine, loseDirectory},
 	{severalCrash, 3, manyMachines, crashSeveral},
@@ -73,9 +77,38 @@ func starve(s *strike) (end func()) {
 	if oneIn(s.r, 2) {
 		victims = []*deploy.Component{s.chooseComponent()}
 	}
+	if delay > 50*time.Millisecond && s.postpones(starvedHolder) {
+		return nil
+	}
 	s.describe("by up to %v", delay)
 	s.erratic = true
 	return each(victims, func(c *deploy.Component) func() { return c.Process().Starve(delay) })
+}
+
+// throttle is a CPU limit: a component runs for a small part of each period.
+func throttle(s *strike) (end func()) {
+	p, pause := s.chooseComponent().Process(), between(s.r, 50*time.Millisecond, 500*time.Millisecond)
+	s.describe("with pauses of %v", pause)
+	s.erratic = true
+	ended := false
+	var limiter sync.WaitGroup
+	limiter.Go(func() {
+		for ; !ended; time.Sleep(5 * time.Millisecond) {
+			thaw := p.Freeze()
+			time.Sleep(pause)
+			thaw()
+		}
+	})
+	return func() {
+		ended = true
+		limiter.Wait()
+	}
+}
+
+// fillDisk fails the writes of one process. Its successor finds space again.
+func fillDisk(s *strike) (end func()) {
+	s.erratic = true // the free space that the kernel reports stays the same, so only a write shows the fault
+	return s.chooseComponent().Process().FailWrites()
 }
 
 func slowDisk(s *strike) (end func()) {

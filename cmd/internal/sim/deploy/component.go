@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"holdfast/cmd/internal/serve"
@@ -91,7 +92,7 @@ func (c *Component) launch() {
 	})
 }
 
-// run returns the exit status. The simulation damages no file, so a component has no reason to fail.
+// run returns the exit status. The simulation damages no file, so only a full disk is a reason to fail.
 func (c *Component) run(ctx context.Context) int {
 	if c.wiped = !exists(c.file()); c.wiped && len(c.Ports) > 0 { // the agent has neither
 		return 1
@@ -104,7 +105,7 @@ func (c *Component) run(ctx context.Context) int {
 	if errors.Is(err, election.ErrRemoved) {
 		return serve.ExitForGood
 	}
-	if ctx.Err() == nil {
+	if ctx.Err() == nil && !strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		c.machine.group.report(fmt.Errorf("start: the %s of %s has exited: %w", c.Name, c.machine.Name, err))
 	}
 	return 1

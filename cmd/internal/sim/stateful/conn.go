@@ -20,7 +20,7 @@ const (
 )
 
 // listedErrors are those that faults may cause. Any other is a finding.
-var listedErrors = []string{"UNAVAILABLE", "UNKNOWN", "NOACKS", "APPLIED", "NOTAPPLIED", "OOM", "UNBLOCKED"}
+var listedErrors = []string{"UNAVAILABLE", "UNKNOWN", "NOACKS", "APPLIED", "NOTAPPLIED", "OOM", "MISCONF", "UNBLOCKED"}
 
 // conn is a connection of a visit.
 type conn struct {

@@ -44,6 +44,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":
 		return c.LostLinks.during(o) && c.NodeRestarts.during(o)
+	case "MISCONF":
+		return c.FullDisks.during(o) && !o.isRead()
 	case "OOM":
 		return c.evicts && !o.isRead()
 	case "READONLY":

@@ -33,6 +33,8 @@ type Facts struct {
 	MasterChanges []time.Time
 	// Standby are the times in which an endpoint's site did not have the writes. They excuse READONLY and old data.
 	Standby Spans
+	// FullDisks are the times in which a node could not write its files. They excuse MISCONF, as in Redis, and NOACKS.
+	FullDisks Spans
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
 }
