@@ -3,14 +3,14 @@ package main
 const leave = "leave"
 
 var actions = []*kind{
-	{"switchover", 5, action, perform(func(s *strike) error { return s.group.Switchover() })},
-	{"rewrite", 2, action, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
-	{"full resync", 3, action, perform(resync)},
-	{"restart", 2, action, perform(func(s *strike) error { return s.group.Restart(s.machine) })},
-	{"join", 1, action, perform(func(s *strike) error { return s.group.Join() })},
-	{leave, 1, action, remove},
-	{"change of a user", 3, action, perform(func(s *strike) error { return s.group.ChangeUser(s.r) })},
-	{"change of a setting", 3, action, perform(func(s *strike) error { return s.group.ChangeSetting(s.r) })},
+	{"switchover", 5, action, delays, perform(func(s *strike) error { return s.group.Switchover() })},
+	{"rewrite", 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
+	{"full resync", 3, action, delays, perform(resync)},
+	{"restart", 2, action, stops, perform(func(s *strike) error { return s.group.Restart(s.machine) })},
+	{"join", 1, action, delays, perform(func(s *strike) error { return s.group.Join() })},
+	{leave, 1, action, stops, remove},
+	{"change of a user", 3, action, delays, perform(func(s *strike) error { return s.group.ChangeUser(s.r) })},
+	{"change of a setting", 3, action, delays, perform(func(s *strike) error { return s.group.ChangeSetting(s.r) })},
 }
 
 // perform makes an event of an action. Beside faults, any action may fail.

@@ -15,83 +15,124 @@ const glanceEvery = 20 * time.Millisecond
 // chronicle records the changes of a group that follow from the events, at times that the plan does not know.
 type chronicle struct {
 	group     *deploy.Group
-	endpoints []string // all that the group has had
+	endpoints []string  // all that the group has had
+	members   []*member // the same
 	holder    *deploy.Machine
-	members   map[*deploy.Machine]*member
+	masters   []workload.Reign // all but the first
 
 	failovers workload.Spans // there was no master
+	leased    workload.Spans // write-acks was 0, so the master needed the sentinels
 	moves     workload.Spans // the floating address got another holder
 	astray    workload.Spans // its holder lacked it, or a former one still had it
-	restarted workload.Spans // the master was not its machine's first node
-	resyncs   workload.Spans // a node began its log of messages again
-	joins     workload.Spans // a new machine had yet to listen
 	standby   workload.Spans
 }
 
 // member is what a chronicle knows of a machine with a node.
 type member struct {
-	firstNode  *kernel.Process // nil until the machine serves
-	messageLog uint64
-	lastSeen   time.Time
+	*deploy.Machine
+	node, proxy downtime
+	holding     workload.Spans // it had the floating address
+	messageLog  uint64
+	loaded      time.Time // when messageLog last changed
+	lastSeen    time.Time
+}
+
+// downtime records when a component did not run.
+type downtime struct {
+	workload.Spans
+	process *kernel.Process
 }
 
 // startChronicles observes each group for the rest of the day.
 func (d *day) startChronicles() {
 	for _, g := range d.sites.groups {
-		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder(), members: map[*deploy.Machine]*member{}})
+		d.chronicles = append(d.chronicles, &chronicle{group: g, holder: g.Holder()})
 	}
 	go func() {
 		for ; ; time.Sleep(glanceEvery) {
 			for _, c := range d.chronicles {
+				c.glanceAtMembers()
 				c.glance(d.sites.choose(false))
+				if c.noteMasters() && d.workload != nil {
+					d.workload.Burst() // old data shows only just after the new master's first writes
+				}
 			}
 		}
 	}()
 }
 
 func (c *chronicle) glance(primary *deploy.Group) {
-	g, master, holder := c.group, c.group.Master(), c.group.Holder()
-	c.meetMachines()
-	extendIf(master == nil, &c.failovers)
-	extendIf(master != nil && master.Node.Process() != c.members[master].firstNode, &c.restarted)
+	g, holder := c.group, c.group.Holder()
+	astray := func(m *deploy.Machine) bool { return c.hasAddress(m) != (m == holder) }
+	extendIf(g.Master() == nil, &c.failovers)
+	extendIf(g.WriteAcks() == 0, &c.leased)
 	extendIf(holder != c.holder, &c.moves)
-	extendIf(g.Spec.Floating && addressIsAstray(g), &c.astray)
+	extendIf(g.Spec.Floating && (holder == nil || slices.ContainsFunc(g.Machines(), astray)), &c.astray)
 	extendIf(g != primary, &c.standby)
 	c.holder = holder
-}
-
-func addressIsAstray(g *deploy.Group) bool {
-	addr, holder := netip.MustParseAddrPort(g.Address()).Addr(), g.Holder()
-	return holder == nil || slices.ContainsFunc(g.Machines(), func(m *deploy.Machine) bool { return m.HasAddress(addr) != (m == holder) })
-}
-
-func (c *chronicle) meetMachines() {
-	for _, m := range servers(c.group) {
-		if c.members[m] == nil {
-			c.members[m] = new(member)
-		}
-		c.glanceAt(m, c.members[m])
-	}
-	for _, e := range endpoints(c.group) {
+	for _, e := range endpoints(g) {
 		if !slices.Contains(c.endpoints, e) {
 			c.endpoints = append(c.endpoints, e)
 		}
 	}
 }
 
-func (c *chronicle) glanceAt(m *deploy.Machine, known *member) {
-	known.lastSeen = time.Now()
-	if known.firstNode == nil && m.Node.Running() && m.Proxy.Running() {
-		known.firstNode = m.Node.Process()
-		if c.endpoints != nil { // not at the first glance
-			c.joins = append(c.joins, workload.Span{From: time.Unix(0, 0), To: time.Now().Add(aftermath), Endpoint: m.Endpoint()})
+func (c *chronicle) hasAddress(m *deploy.Machine) bool {
+	return c.group.Spec.Floating && m.HasAddress(netip.MustParseAddrPort(c.group.Address()).Addr())
+}
+
+func (c *chronicle) glanceAtMembers() {
+	first := c.members == nil
+	for _, machine := range servers(c.group) {
+		m := c.member(machine)
+		if m == nil {
+			m = &member{Machine: machine}
+			c.members = append(c.members, m)
 		}
+		m.glance(first)
+		extendIf(c.hasAddress(machine), &m.holding)
 	}
+}
+
+// member returns nil for a witness.
+func (c *chronicle) member(machine *deploy.Machine) *member {
+	if i := slices.IndexFunc(c.members, func(m *member) bool { return m.Machine == machine }); i >= 0 {
+		return c.members[i]
+	}
+	return nil
+}
+
+// noteMasters reports whether the master has changed.
+func (c *chronicle) noteMasters() bool {
+	changes := c.group.MasterChanges()[len(c.masters):]
+	for _, at := range changes {
+		if n := len(c.masters); n > 0 {
+			c.masters[n-1].To = at
+		}
+		c.masters = append(c.masters, workload.Reign{Span: workload.Span{From: at}})
+	}
+	if m := c.member(c.group.Master()); m != nil && len(changes) > 0 {
+		c.masters[len(c.masters)-1].Loaded = m.loaded
+	}
+	return len(changes) > 0
+}
+
+func (m *member) glance(first bool) {
+	m.lastSeen = time.Now()
+	m.node.glance(m.Node, first)
+	m.proxy.glance(m.Proxy, first)
 	if node := m.Backend(); node != nil {
 		id := any(node).(interface{ MessageLogID() uint64 }).MessageLogID() // the overlay adds it
-		extendIf(id != known.messageLog && c.endpoints != nil, &c.resyncs)
-		known.messageLog = id
+		if id != m.messageLog && !first {
+			m.loaded = time.Now()
+		}
+		m.messageLog = id
 	}
+}
+
+func (d *downtime) glance(c *deploy.Component, first bool) {
+	extendIf(!c.Running() || c.Process() != d.process && !first, &d.Spans)
+	d.process = c.Process()
 }
 
 // extendIf makes the spans cover the time from the previous glance to the next.
@@ -114,4 +155,12 @@ func (c *chronicle) everywhere(aftermath time.Duration, spans ...workload.Span) 
 		}
 	}
 	return all
+}
+
+// at is like everywhere, for the endpoints that led to one machine.
+func (c *chronicle) at(machine *deploy.Machine, spans ...workload.Span) workload.Spans {
+	m := c.member(machine)
+	return slices.DeleteFunc(c.everywhere(aftermath, spans...), func(s workload.Span) bool {
+		return m == nil || s.Endpoint != m.Endpoint() && !m.holding.Overlap(s)
+	})
 }

@@ -3,40 +3,32 @@ package main
 import (
 	"cmp"
 	"flag"
-	"fmt"
 	"slices"
 	"time"
 
-	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/workload"
 )
 
-const (
-	aftermath    = 3 * time.Second // for all components to notice a change, and to reconnect
-	unsyncedTail = time.Second     // of the append-only file
-)
+const aftermath = 3 * time.Second // for all components to notice a change, and to reconnect
 
 var logRequests = flag.Bool("requests", false, "also log each request of the clients")
 
-// harm is what an event can do besides delaying requests.
+// harm is what an event does to its victim. It decides which exceptions the event excuses.
 type harm int
 
 const (
-	ends     harm = 1 << iota // its victim's processes
-	silences                  // its victim, for some or all others
-	resets                    // its victim's connections
-)
+	stops harm = 1 << iota // its processes, cleanly
+	kills                  // its processes
+	cutsPower
+	wipes    // its files
+	silences // it, for some or all others
+	stalls   // its processes, perhaps within a command
+	resets   // its connections
 
-// harms has the kinds of events by name. One that is missing excuses only delays.
-var harms = map[string]harm{
-	processCrash: ends, "stop": ends, "restart": ends, leave: ends, lostDirectory: ends, severalCrash: ends,
-	machineCrash: ends | silences, allMachinesCrash: ends | silences,
-	"freeze": silences, "container freeze": silences, "machine freeze": silences, "starvation": silences, "slow disk": silences,
-	"isolation": silences, "partition": silences, "one-way cut": silences, "cut link": silences,
-	"cut from the clients": silences, "closed port": silences, "size limit": silences, "slow link": silences,
-	"packet loss": silences, "resets": resets, "throttling": silences,
-}
+	delays    harm = 0 // requests, as every event may
+	powerLoss      = kills | cutsPower | silences
+)
 
 func (d *day) target() workload.Target {
 	t := workload.Target{
@@ -57,96 +49,78 @@ func (d *day) facts() (f workload.Facts) {
 		f.Standby, f.Delays = append(f.Standby, span), append(f.Delays, span)
 	}
 	for _, c := range d.chronicles {
-		c.addChanges(&f)
+		c.addMasters(&f)
+		c.addEndpoints(&f)
 		for _, s := range d.strikes {
 			if s.group == c.group {
 				c.addStrike(&f, s)
 			}
 		}
-		for _, announced := range c.group.AnnouncedLosses() {
-			since := f.Delays.Onset(c.endpoints[0], announced) // until then, the replicas kept up
-			d.report(d.checkLoss(c.group, since, announced))
-			c.addLoss(&f, since, announced)
-		}
+		f.Losses = append(f.Losses, d.losses(c, f.Delays)...)
 	}
 	return f
 }
 
-func (c *chronicle) addChanges(f *workload.Facts) {
+func (c *chronicle) addMasters(f *workload.Facts) {
 	changes := c.everywhere(aftermath, c.failovers...)
-	for _, at := range c.group.MasterChanges() { // a switchover can fit between two glances
-		changes = append(changes, c.everywhere(aftermath, workload.Span{From: at.Add(-glanceEvery), To: at})...)
+	for _, m := range c.masters { // a switchover can fit between two glances
+		changes = append(changes, c.everywhere(aftermath, workload.Span{From: m.From.Add(-glanceEvery), To: m.From})...)
+		for _, span := range c.everywhere(0, m.Span) {
+			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded})
+		}
 	}
-	f.MasterChanges = append(f.MasterChanges, c.group.MasterChanges()...)
 	f.Delays = append(f.Delays, changes...)
 	f.LostLinks = append(f.LostLinks, changes...)
-	f.RestartedMaster = append(f.RestartedMaster, c.everywhere(0, c.restarted...)...)
-	f.Disconnections = append(f.Disconnections, c.joins...)
-	f.NodeRestarts = append(f.NodeRestarts, c.everywhere(aftermath, c.resyncs...)...)
-	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)
+}
+
+func (c *chronicle) addEndpoints(f *workload.Facts) {
+	for _, m := range c.members { // serve may start a component long after an event
+		f.Delays = append(f.Delays, c.everywhere(aftermath, m.node.Spans...)...)
+		f.Disconnections = append(f.Disconnections, c.at(m.Machine, m.proxy.Spans...)...)
+	}
 	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.astray)...)...)
+	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)
 	f.Standby = append(f.Standby, c.everywhere(0, c.standby...)...)
 }
 
 func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
-	h, to := harms[s.kind.name], cmp.Or(s.to, time.Now())
-	if m := c.members[s.machine]; s.kind.name == leave && m != nil && !slices.Contains(c.group.Machines(), s.machine) {
+	span := c.spanOf(s)
+	all, local := c.everywhere(aftermath, span), append(c.at(s.machine, span), c.at(s.farEnd, span)...)
+	if s.kind.scope == manyMachines {
+		local = all
+	}
+	f.Delays = append(f.Delays, all...)
+	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills) && c.leased.Overlap(span) || s.hitsNode(stops|kills) {
+		f.LostLinks = append(f.LostLinks, all...)
+	}
+	if s.hitsNode(stalls) {
+		f.Stalls = append(f.Stalls, all...)
+	}
+	if s.does(silences) {
+		f.CutOffs = append(f.CutOffs, local...)
+	}
+	if s.hits("proxy", stops|kills|resets) || s.does(wipes) { // after a lost directory, serve restarts all components
+		f.Disconnections = append(f.Disconnections, local...)
+	}
+}
+
+// spanOf returns the time in which an event was felt.
+func (c *chronicle) spanOf(s *strike) workload.Span {
+	to := cmp.Or(s.to, time.Now())
+	if m := c.member(s.machine); s.kind.name == leave && m != nil && !slices.Contains(c.group.Machines(), s.machine) {
 		to = m.lastSeen // the operator repeats a removal that has failed
 	}
-	if h&silences != 0 { // TCP doubles its pauses, so it may be silent for as long again
+	if s.does(silences | stalls) { // TCP doubles its pauses, so it may be silent for as long again
 		to = to.Add(to.Sub(s.from))
 	}
-	spans := c.everywhere(aftermath, workload.Span{From: s.from, To: to})
-	f.Delays = append(f.Delays, spans...)
-	if h&(silences|resets) != 0 || s.ends("node") {
-		f.LostLinks = append(f.LostLinks, spans...)
-		f.CutOffs = append(f.CutOffs, spans...)
-	}
-	if s.kind.name == fullDisk && s.component == s.machine.Node {
-		f.FullDisks = append(f.FullDisks, spans...)
-	}
-	if s.ends("node") {
-		f.NodeRestarts = append(f.NodeRestarts, spans...)
-	}
-	if h&resets != 0 || s.ends("proxy") {
-		f.Disconnections = append(f.Disconnections, slices.DeleteFunc(spans, s.spares)...)
-	}
+	return workload.Span{From: s.from, To: to}
 }
 
-// ends reports whether the event ends a component. After a lost directory, serve restarts them all.
-func (s *strike) ends(component string) bool {
-	return harms[s.kind.name]&ends != 0 && (s.component == nil || s.component.Name == component || s.kind.name == lostDirectory)
+// does reports whether the event does any of the harms.
+func (s *strike) does(h harm) bool { return s.kind.harm&h != 0 }
+
+func (s *strike) hits(component string, h harm) bool {
+	return s.does(h) && (s.component == nil || s.component.Name == component)
 }
 
-// spares reports whether the span's endpoint is on another machine than the event.
-func (s *strike) spares(span workload.Span) bool {
-	return s.kind.scope != manyMachines && !s.group.Spec.Floating && span.Endpoint != s.machine.Endpoint()
-}
-
-// addLoss lets a failover undo the writes since the group was last undisturbed.
-func (c *chronicle) addLoss(f *workload.Facts, since, announced time.Time) {
-	loss := workload.Loss{Span: workload.Span{From: announced}, Since: since.Add(-unsyncedTail)}
-	changes := c.group.MasterChanges()
-	if i, _ := slices.BinarySearchFunc(changes, announced, time.Time.Compare); i < len(changes) {
-		loss.To = changes[i]
-	}
-	if !c.standby.Onset("", announced).Before(loss.Since) { // a standby gets its writes again
-		f.Losses = append(f.Losses, loss)
-	}
-}
-
-// checkLoss checks that the settings or the faults allow a loss that the sentinels have announced.
-// The crash of one process loses nothing, not even that of a master without replicas.
-func (d *day) checkLoss(g *deploy.Group, since, announced time.Time) error {
-	count := map[string]int{}
-	for _, s := range d.strikes {
-		if s.group == g && s.ends("node") && !s.from.Before(since) && s.from.Before(announced) {
-			count[s.kind.name]++
-		}
-	}
-	if d.writeAcks == 0 || d.promotion == "available" || count[processCrash] > 1 ||
-		count[severalCrash]+count[machineCrash]+count[allMachinesCrash]+count[lostDirectory] > 0 {
-		return nil
-	}
-	return fmt.Errorf("losses: group %s announced +possible-loss at %s, although no copy of a write was lost", g.Spec.Name, announced.Format("04:05.000"))
-}
+func (s *strike) hitsNode(h harm) bool { return s.hits("node", h) }

@@ -27,7 +27,7 @@ func siteEvents(f features) []*kind {
 		siteCut,
 		{name: "site switch", weight: 10, scope: action, begin: switchSites},
 		{name: "disturbed site switch", weight: 15, scope: action, begin: disturbSwitch},
-		{name: lostDirectory, weight: 2, scope: manyMachines, begin: loseStandbyFiles},
+		{name: lostDirectory, harm: powerLoss | wipes, weight: 2, scope: manyMachines, begin: loseStandbyFiles},
 	}
 }
 

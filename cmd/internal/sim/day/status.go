@@ -67,7 +67,7 @@ func (d *day) loseMaster(g *deploy.Group, judged *deploy.Machine, r round) error
 		return nil
 	}
 	before := len(g.MasterChanges())
-	s := d.begin(event{kind: &kind{name: machineCrash, begin: crashMachine}, role: master, r: r.r}, r.style)
+	s := d.begin(event{kind: &kind{name: machineCrash, harm: powerLoss, begin: crashMachine}, role: master, r: r.r}, r.style)
 	defer s.finish()
 	for began := time.Now(); len(g.MasterChanges()) == before; time.Sleep(visitEvery) {
 		if time.Since(began) > recoveryLimit {

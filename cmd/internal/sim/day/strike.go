@@ -16,6 +16,7 @@ type kind struct {
 	name   string
 	weight int
 	scope  scope
+	harm   harm
 	// begin starts a fault, and returns the function that ends it. For an action, that function is the action. It
 	// returns nil if the event cannot happen now.
 	begin func(*strike) (end func())

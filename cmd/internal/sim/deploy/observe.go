@@ -20,6 +20,9 @@ type observations struct {
 	lossy   uint64 // the last epoch with +possible-loss
 	changes []time.Time
 	losses  []time.Time
+
+	served     topology.Topology   // the last one with a master
+	beforeLoss []topology.Topology // served, at each of losses
 }
 
 func (o *observations) see(t *topology.Topology) {
@@ -32,12 +35,15 @@ func (o *observations) see(t *topology.Topology) {
 		}
 		o.opened = t.Epoch
 	}
-	o.newest = *t
+	if o.newest = *t; t.Serves() {
+		o.served = *t
+	}
 }
 
 func (o *observations) seeLoss(epoch uint64) {
 	if epoch > o.lossy {
 		o.lossy, o.losses = epoch, append(o.losses, time.Now())
+		o.beforeLoss = append(o.beforeLoss, o.served)
 	}
 }
 
@@ -69,3 +75,12 @@ func (g *Group) MasterChanges() []time.Time { return slices.Clone(g.seen.changes
 
 // AnnouncedLosses returns when the sentinels have chosen a master with +possible-loss.
 func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losses) }
+
+// BeforeLoss returns the address and the write-acks of the last master before one of AnnouncedLosses.
+func (g *Group) BeforeLoss(announced time.Time) (master string, writeAcks int) {
+	t := g.seen.beforeLoss[slices.IndexFunc(g.seen.losses, announced.Equal)]
+	return t.Master.Addr, t.WriteAcks
+}
+
+// WriteAcks returns the write-acks in effect at the latest master.
+func (g *Group) WriteAcks() int { return g.seen.served.WriteAcks }

@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	keptReply          = 64 << 10 // the largest reply to a write that survives a failover
-	keptOvertakenReply = 2 << 10  // the same for a request that changed nothing
+	keptReply          = 64 << 10         // the largest reply to a write that survives a failover
+	keptOvertakenReply = 2 << 10          // the same for a request that changed nothing
+	acksTimeout        = 10 * time.Second // write-acks-timeout
+	promptly           = time.Second      // within which an undisturbed group answers
 	timerSlack         = 10 * time.Millisecond
 )
 
@@ -24,6 +26,8 @@ func (c checker) checkReply(o *operation, sameKey []*operation) error {
 		return violation("a transaction was aborted, although neither its key nor the master changed", o.watch, o)
 	case o.reply == null && o.took() < o.blocksFor()-timerSlack:
 		return violation("a blocking pop ended before its timeout", o)
+	case o.reply != "" && o.ended > o.awaited.add(o.blocksFor()+promptly) && !c.Delays.cover(o.conn.endpoint, o.ended):
+		return violation("a reply was late, although the group had recovered", o)
 	case o.answered() && o.key == key{} && !fitsKeyless(o.commands[0], o.reply):
 		return violation("a reply does not fit its request", o)
 	}
@@ -31,19 +35,17 @@ func (c checker) checkReply(o *operation, sameKey []*operation) error {
 }
 
 func (c checker) explainsError(o *operation, sameKey []*operation) bool {
-	heldTooLong := c.Delays.during(o) && o.took() >= c.target.holdTimeout()-timerSlack
 	switch o.errorCode() {
 	case "UNAVAILABLE":
-		return heldTooLong
+		return c.waited(o, c.target.holdTimeout())
 	case "UNKNOWN":
-		return heldTooLong || c.LostLinks.during(o) && (c.fileLacksReplies(o) ||
-			c.overtaken(o) && (largestReply(o, sameKey) > keptOvertakenReply || c.NodeRestarts.during(o)))
+		return c.explainsUnknown(o, sameKey)
 	case "NOACKS":
-		return c.Delays.during(o) && !c.target.Unconfirmed
+		return c.waited(o, acksTimeout) && !c.target.Unconfirmed
 	case "APPLIED":
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":
-		return c.LostLinks.during(o) && c.NodeRestarts.during(o)
+		return c.Stalls.during(o) || len(c.newMasters(o.conn.endpoint, o.sent, o.ended)) >= 2
 	case "MISCONF":
 		return c.FullDisks.during(o) && !o.isRead()
 	case "OOM":
@@ -58,10 +60,31 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	return false
 }
 
-// fileLacksReplies reports whether o's master has loaded a file that omits messages, or whose base has no replies.
-func (c checker) fileLacksReplies(o *operation) bool {
-	published := func(p *operation) bool { return p.key.use == subscriptions && p.sent < o.ended }
-	return c.RestartedMaster.during(o) && (c.target.NoPreamble || slices.ContainsFunc(c.operations, published))
+// waited reports whether faults have held o up until a timeout. Its reply may then have waited for earlier ones.
+func (c checker) waited(o *operation, timeout time.Duration) bool {
+	from := o.sent.add(timeout - timerSlack)
+	return from <= o.ended && c.Delays.touch(o.conn.endpoint, from, o.ended)
+}
+
+// explainsUnknown follows the list under "Unknown outcomes" in docs/internals/consistency.md.
+func (c checker) explainsUnknown(o *operation, sameKey []*operation) bool {
+	overtaken := c.overtaken(o)
+	if c.waited(o, c.target.holdTimeout()) || overtaken && c.waited(o, acksTimeout) {
+		return true
+	}
+	if overtaken && c.LostLinks.during(o) && largestReply(o, sameKey) > keptOvertakenReply {
+		return true
+	}
+	return slices.ContainsFunc(c.newMasters(o.conn.endpoint, o.sent, o.ended), func(m Reign) bool {
+		return overtaken && m.loadedAfter(o.sent) || c.lacksReplies(m)
+	})
+}
+
+// lacksReplies reports whether a master has loaded a file that omits messages, or whose base has no replies. That also
+// concerns a later request, if its link has been idle since.
+func (c checker) lacksReplies(m Reign) bool {
+	omitted := func(p *operation) bool { return p.key.use == subscriptions && m.loadedAfter(p.sent) }
+	return c.target.NoPreamble && !m.Loaded.IsZero() || slices.ContainsFunc(c.operations, omitted)
 }
 
 // overtaken reports whether a write that was pipelined behind o may have touched its key. For a transaction, and a
@@ -107,16 +130,17 @@ func (c checker) checkEnd(conn *connection) error {
 }
 
 func (c checker) explainsFailure(conn *connection) bool {
-	sinceHeard := func(s Spans) bool { return s.touch(conn.endpoint, c.lastHeard(conn), conn.closed) }
+	heard := c.lastHeard(conn)
 	switch {
 	case errors.As(conn.failure, new(unexpectedReply)):
 		return false
-	case sinceHeard(c.Disconnections):
+	case c.Disconnections.touch(conn.endpoint, heard, conn.closed):
 		return true
 	case os.IsTimeout(conn.failure):
-		return c.Delays.touch(conn.endpoint, conn.waitingSince, conn.closed)
+		return c.Delays.cover(conn.endpoint, conn.closed)
 	}
-	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) || sinceHeard(c.LostLinks) && sinceHeard(c.NodeRestarts))
+	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) ||
+		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))
 }
 
 // lastHeard returns the latest time at which the connection is known to have worked.

@@ -24,6 +24,7 @@ func parseHistory(text string) (h history) {
 		f := strings.SplitN(entry, " ", 4)
 		name := f[0]
 		o := &operation{sent: instantOf(at(number(f[1]))), ended: instantOf(at(number(f[2]))), reply: reply}
+		o.awaited = o.sent
 		if conns[name] == nil {
 			conns[name] = &connection{name: name, id: int(name[0]) << 20, greeted: o.sent, endpoint: min(name[:1], "x"), dialed: o.sent}
 			h.connections = append(h.connections, conns[name])
@@ -63,7 +64,7 @@ func happenToConnection(o *operation) bool {
 	case "EOF":
 		c.failure, c.closed = io.EOF, o.ended
 	case "TIMEOUT":
-		c.failure, c.waitingSince, c.closed = os.ErrDeadlineExceeded, o.sent, o.ended
+		c.failure, c.closed = os.ErrDeadlineExceeded, o.ended
 	default:
 		return false
 	}
@@ -83,10 +84,11 @@ func TestCheck(t *testing.T) {
 		session  = checker{target: Target{Consistency: "session"}}
 		eventual = checker{target: Target{Consistency: "eventual"}}
 		failover = checker{Facts: Facts{Delays: span(0, 20000), LostLinks: span(0, 20000)}}
-		cutOff   = checker{Facts: Facts{CutOffs: span(10, 20000), MasterChanges: []time.Time{at(50)}}}
+		cutOff   = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}}}}}
 		strong   = checker{Facts: cutOff.Facts, target: Target{Consistency: "strong"}}
 		loss     = checker{Facts: Facts{Losses: []Loss{{Span: span(200, 300)[0], Since: at(50)}}}}
 		moved    = checker{Facts: Facts{Moves: span(1, 1)}}
+		reloaded = checker{Facts: Facts{Masters: []Reign{{Span: Span{From: at(50)}, Loaded: at(40)}}}}
 		standby  = checker{Facts: Facts{Standby: Spans{{From: at(50), Endpoint: "b"}}}}
 	)
 	for _, tt := range []struct {
@@ -136,6 +138,14 @@ func TestCheck(t *testing.T) {
 		{"small reply lost", failover, "a1 0 1 SET k u = +OK | a1 2 3 GETDEL k = -APPLIED", noCause},
 		{"disconnected by a failover", failover, "a1 0 1 EOF", noCause},
 		{"timeout in a failover", failover, "a1 0 900 TIMEOUT", ""},
+		{"timeout after the recovery", failover, "a1 9000 29000 TIMEOUT", noCause},
+		{"late pop", calm, "a1 0 3000 BLPOP k 1 = nil", "late"},
+		{"early NOACKS", failover, "a1 0 900 SET k u = -NOACKS", noCause},
+		{"suspected after one failover", reloaded, "a1 0 90 SET k u = -NOTAPPLIED", noCause},
+		{"unknown to a restarted master", reloaded, "a1 0 90 SET k u = -UNKNOWN", noCause},
+		{"unknown after omitted messages", reloaded, published + "a1 9 90 SET k u = -UNKNOWN", ""},
+		{"subscriber of a restarted master", reloaded, published + "b1 60 60 EOF", ""},
+		{"subscriber of any new master", cutOff, published + "b1 60 60 EOF", noCause},
 		{"timeout without a fault", calm, "a1 0 900 TIMEOUT", noCause},
 
 		{"abort without a cause", calm, watching + "a1 8 9 GET k; SET k u = nil", "aborted"},

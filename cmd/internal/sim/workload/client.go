@@ -63,7 +63,7 @@ func (c *client) act() {
 	case c.sometimes(transactions, 8):
 		c.checkAndSet(c.key(overwrites))
 	case c.sometimes(pipelines, 3):
-		c.pipeline(2 + c.r.IntN(6))
+		c.pipeline(2 + c.r.IntN(c.mix.depth-1))
 	default:
 		c.pipeline(1)
 	}
@@ -128,6 +128,17 @@ func (c *client) audit(keys []key) []key {
 		if k.db != c.db && !c.selectDB(k.db) || !c.do(request(k, read(k)...)) {
 			return keys[i:]
 		}
+	}
+	return nil
+}
+
+// writeAtRest checks that no refusal outlasts the day. Eviction must have made room.
+func (c *client) writeAtRest() error {
+	if c.socket == nil {
+		return violation("no client can connect after all faults have healed")
+	}
+	if o := request(key{}, "SET", "audited", "yes"); !c.do(o) {
+		return violation("a write fails after all faults have healed", o)
 	}
 	return nil
 }

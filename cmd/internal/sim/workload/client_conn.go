@@ -81,6 +81,7 @@ func (c *client) flush() {
 	}
 	c.send(out)
 	for _, o := range c.queued {
+		o.awaited = c.ledger.now()
 		c.ledger.end(o, c.receiveReply(o))
 		c.w.target.Log.Info("request", "operation", o)
 		if o.inDoubt() && !o.isRead() && o.key != (key{}) && o.key.use != subscriptions {
@@ -91,8 +92,11 @@ func (c *client) flush() {
 }
 
 func (c *client) send(out []byte) {
-	c.conn.waitingSince = c.ledger.now()
-	if err := c.socket.Send(out, c.timeout); err != nil {
+	timeout := c.timeout
+	for _, o := range c.queued { // a server need not read what follows a blocked request
+		timeout += o.blocksFor()
+	}
+	if err := c.socket.Send(out, timeout); err != nil {
 		c.hangUp(err)
 	}
 }

@@ -8,18 +8,14 @@ import (
 // Facts are the events of a day that may excuse an exception. The zero value excuses nothing. Each span lasts until
 // the group has had the time to recover.
 type Facts struct {
-	// Delays are the times in which a request may have to wait. They excuse a client's timeout, NOACKS and, after
-	// hold-timeout, UNAVAILABLE and UNKNOWN.
+	// Delays are the times in which a request may have to wait. They excuse a long wait that ends within them: in a late
+	// reply, in the client's timeout or, after the product's own timeouts, in NOACKS, UNAVAILABLE or UNKNOWN.
 	Delays Spans
 	// LostLinks are the times in which a proxy may have lost its connection to the master, as it does when the master
 	// changes. They excuse an aborted EXEC, an uncounted subscriber, and the loss of a large reply.
 	LostLinks Spans
-	// NodeRestarts are the times in which a node died, restarted or took a new copy. They excuse NOTAPPLIED and, together
-	// with a lost link, a disconnected subscriber.
-	NodeRestarts Spans
-	// RestartedMaster are the times in which the master was a node that had loaded its append-only file. They excuse
-	// UNKNOWN after a lost link, if that file lacks replies.
-	RestartedMaster Spans
+	// Stalls are the times in which a node may have been held up within a command. They excuse NOTAPPLIED.
+	Stalls Spans
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
 	// were broken. They excuse the end of a connection that existed then.
 	Disconnections Spans
@@ -27,10 +23,10 @@ type Facts struct {
 	// were given up at the former holder must not take effect once the next one has answered.
 	Moves Spans
 	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data: at any time with
-	// eventual and session consistency, and for 5 seconds after one of MasterChanges with fresh.
+	// eventual and session consistency, and for 5 seconds after a change of master with fresh.
 	CutOffs Spans
-	// MasterChanges are the times at which another node became the master.
-	MasterChanges []time.Time
+	// Masters are all masters but the first.
+	Masters []Reign
 	// Standby are the times in which an endpoint's site did not have the writes. They excuse READONLY and old data.
 	Standby Spans
 	// FullDisks are the times in which a node could not write its files. They excuse MISCONF, as in Redis, and NOACKS.
@@ -38,6 +34,16 @@ type Facts struct {
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
 }
+
+// Reign is the time from the start of one master to that of the next.
+type Reign struct {
+	Span
+	// Loaded is when its node had last restarted, taken a new copy, discarded the end of its stream or caught up with a
+	// restarted node; zero if never. It may lack the messages and replies from before.
+	Loaded time.Time
+}
+
+func (r Reign) loadedAfter(t instant) bool { return !r.Loaded.IsZero() && t <= instantOf(r.Loaded) }
 
 // Loss lets each key return once, within the span, to a state that it has had at some time after Since.
 type Loss struct {
@@ -71,6 +77,11 @@ func (spans Spans) touch(endpoint string, from, to instant) bool {
 	return slices.ContainsFunc(spans, func(s Span) bool { return s.touches(endpoint, from, to) })
 }
 
+// Overlap reports whether one of the spans has a moment in common with s, at its endpoint.
+func (spans Spans) Overlap(s Span) bool { return spans.touch(s.Endpoint, s.start(), s.end()) }
+
+func (spans Spans) cover(endpoint string, t instant) bool { return spans.touch(endpoint, t, t) }
+
 func (spans Spans) during(o *operation) bool { return spans.touch(o.conn.endpoint, o.sent, o.ended) }
 
 // Onset returns the start of the unbroken series of spans that includes t, or t if there is none.
@@ -85,6 +96,12 @@ func (spans Spans) reachBack(endpoint string, t instant) instant {
 		}
 	}
 	return t
+}
+
+// newMasters returns the masters of which a proxy may have learned between two times.
+func (f Facts) newMasters(endpoint string, from, to instant) []Reign {
+	from = f.LostLinks.reachBack(endpoint, from)
+	return slices.DeleteFunc(slices.Clone(f.Masters), func(r Reign) bool { return r.start() < from || !r.touches(endpoint, from, to) })
 }
 
 func (f Facts) lossBetween(from, to instant) bool {

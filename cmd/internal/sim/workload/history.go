@@ -33,7 +33,6 @@ type connection struct {
 	dialed, closed instant
 	greeted        instant // when the id arrived
 	failure        error   // nil if the client closed it of its own accord
-	waitingSince   instant // the start of the wait that ended in the failure
 
 	subscription *operation // the confirmed SUBSCRIBE, if any
 	messages     []message
@@ -65,7 +64,8 @@ type operation struct {
 
 	conn        *connection
 	sent, ended instant
-	reply       string // as render returns it; empty if none arrived
+	awaited     instant // when the replies before it had arrived
+	reply       string  // as render returns it; empty if none arrived
 }
 
 func request(k key, words ...string) *operation {

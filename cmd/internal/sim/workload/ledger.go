@@ -42,8 +42,7 @@ func (l *ledger) unique() int {
 func (l *ledger) dial(name, endpoint string) *connection {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.tick()
-	c := &connection{name: name, endpoint: endpoint, dialed: now, waitingSince: now}
+	c := &connection{name: name, endpoint: endpoint, dialed: l.tick()}
 	l.connections = append(l.connections, c)
 	return c
 }

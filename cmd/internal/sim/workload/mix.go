@@ -33,6 +33,7 @@ type Mix struct {
 	seed      uint64
 	clients   int
 	consumers int           // further clients, which always wait for a job
+	depth     int           // of the longest pipeline
 	keys      int           // of each use
 	think     time.Duration // a client's mean pause between two actions
 	uses      []feature     // what keys are used for; never empty
@@ -44,7 +45,7 @@ type Mix struct {
 // rare state, such as an idle proxy.
 func Draw(r *rand.Rand) Mix {
 	m := Mix{
-		seed: r.Uint64(), clients: 2 + r.IntN(7), keys: 1 + r.IntN(3),
+		seed: r.Uint64(), clients: 2 + r.IntN(7), keys: 1 + r.IntN(3), depth: 7,
 		think:  oneOf(r, 300*time.Millisecond, 300*time.Millisecond, time.Second, 4*time.Second, 10*time.Second),
 		habits: someOf(r, pipelines, transactions, scripts, largeValues, databases, resp3, impatience, lulls),
 		policy: oneOf(r, "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"),
@@ -58,12 +59,15 @@ func Draw(r *rand.Rand) Mix {
 	if m.has(queues) {
 		m.consumers = r.IntN(4)
 	}
+	if m.has(pipelines) && r.IntN(8) == 0 { // a proxy routes reads differently while 64 requests wait
+		m.depth, m.think = 80, time.Second
+	}
 	return m
 }
 
 // String describes the mix in one line.
 func (m Mix) String() string {
-	return fmt.Sprintf("%d clients that act every %v, %d consumers: %v", m.clients, m.think, m.consumers, slices.Concat(m.uses, m.habits))
+	return fmt.Sprintf("%d clients that act every %v, %d consumers, depth %d: %v", m.clients, m.think, m.consumers, m.depth, slices.Concat(m.uses, m.habits))
 }
 
 // Settings returns the directives that the nodes need.

@@ -64,8 +64,8 @@ func (c checker) earliestEffect(o *operation) instant {
 	case c.target.readsMayLag():
 		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-replicaLag))
 	case c.CutOffs.during(o) && (c.target.Consistency != "strong" || c.target.Unconfirmed):
-		for _, change := range c.MasterChanges {
-			if at := instantOf(change); o.sent <= at.add(cutOffGrace) {
+		for _, m := range c.Masters {
+			if at := m.start(); o.sent <= at.add(cutOffGrace) {
 				t = min(t, at)
 			}
 		}

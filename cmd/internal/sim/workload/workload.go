@@ -97,7 +97,7 @@ func (w *Workload) readBack() error {
 	keys, _ := w.ledger.byKey()
 	for range 5 {
 		if keys = c.audit(keys); len(keys) == 0 {
-			return nil
+			return c.writeAtRest()
 		}
 		c.hangUp(nil)
 		time.Sleep(time.Second)

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"holdfast/cmd/internal/sim/workload"
+)
+
+const unsyncedTail = time.Second // of the append-only file
+
+// announcement is a +possible-loss with the events that led to it.
+type announcement struct {
+	*chronicle
+	day     *day
+	span    workload.Span // from when the group was last undisturbed
+	strikes []*strike     // within the span, in order
+}
+
+// losses checks a group's announcements, and returns what the clients may have lost.
+func (d *day) losses(c *chronicle, delays workload.Spans) (losses []workload.Loss) {
+	for _, at := range c.group.AnnouncedLosses() {
+		a := announcement{chronicle: c, day: d, span: workload.Span{From: delays.Onset(c.endpoints[0], at), To: at}}
+		a.strikes = slices.DeleteFunc(slices.Clone(d.strikes), func(s *strike) bool {
+			return s.group != c.group || s.from.Before(a.span.From) || s.from.After(at)
+		})
+		if !d.acceptsLoss() && !a.allCopiesFailed() {
+			d.report(fmt.Errorf("losses: group %s announced +possible-loss at %s, although a copy of each write has survived", c.group.Spec.Name, at.Format("04:05.000")))
+		}
+		if since, lossy := a.oldestLostWrite(); lossy && !c.standby.Onset("", at).Before(since) { // a standby gets its writes again
+			losses = append(losses, workload.Loss{Span: workload.Span{From: at, To: c.nextMaster(at)}, Since: since})
+		}
+	}
+	return losses
+}
+
+func (f features) acceptsLoss() bool { return f.writeAcks == 0 || f.promotion == "available" }
+
+// allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas writes its
+// file before it replies, so the crash of its process is not enough.
+func (a announcement) allCopiesFailed() bool {
+	master, acks := a.group.BeforeLoss(a.span.To)
+	if acks == 0 {
+		return slices.ContainsFunc(a.strikes, func(s *strike) bool {
+			return s.hitsNode(cutsPower|wipes) && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
+		})
+	}
+	failed := slices.DeleteFunc(slices.Clone(a.members), func(m *member) bool { return !m.node.Overlap(a.span) })
+	return a.first(kills) != nil && len(failed) > acks && slices.ContainsFunc(failed, func(m *member) bool { return m.NodeAddr() == master })
+}
+
+// oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
+func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
+	if a.day.acceptsLoss() || a.first(wipes) != nil { // the survivors may have lagged since the first fault
+		return a.span.From.Add(-unsyncedTail), true
+	}
+	return a.first(kills | stalls).from.Add(-unsyncedTail), a.day.tuning["write-acks-durable"] != "yes"
+}
+
+// first returns the first event that did one of the harms to a node, or nil.
+func (a announcement) first(h harm) *strike {
+	if i := slices.IndexFunc(a.strikes, func(s *strike) bool { return s.hitsNode(h) }); i >= 0 {
+		return a.strikes[i]
+	}
+	return nil
+}
+
+// nextMaster returns when the first master after t began to serve.
+func (c *chronicle) nextMaster(t time.Time) time.Time {
+	for _, m := range c.masters {
+		if !m.From.Before(t) {
+			return m.From
+		}
+	}
+	return time.Now()
+}
