@@ -22,6 +22,7 @@ const (
 	kills                  // its processes
 	cutsPower
 	wipes    // its files
+	fills    // its disk
 	silences // it, for some or all others
 	stalls   // its processes, perhaps within a command
 	resets   // its connections
@@ -90,8 +91,11 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		local = all
 	}
 	f.Delays = append(f.Delays, all...)
-	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills) && c.leased.Overlap(span) || s.hitsNode(stops|kills) {
+	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills) {
 		f.LostLinks = append(f.LostLinks, all...)
+	}
+	if s.hitsNode(fills) {
+		f.FullDisks = append(f.FullDisks, all...)
 	}
 	if s.hitsNode(stalls) {
 		f.Stalls = append(f.Stalls, all...)

@@ -43,11 +43,11 @@ func (a announcement) allCopiesFailed() bool {
 	master, acks := a.group.BeforeLoss(a.span.To)
 	if acks == 0 {
 		return slices.ContainsFunc(a.strikes, func(s *strike) bool {
-			return s.hitsNode(cutsPower|wipes) && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
+			return s.hitsNode(cutsPower|wipes|fills) && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
 		})
 	}
 	failed := slices.DeleteFunc(slices.Clone(a.members), func(m *member) bool { return !m.node.Overlap(a.span) })
-	return a.first(kills) != nil && len(failed) > acks && slices.ContainsFunc(failed, func(m *member) bool { return m.NodeAddr() == master })
+	return a.first(kills|fills) != nil && len(failed) > acks && slices.ContainsFunc(failed, func(m *member) bool { return m.NodeAddr() == master })
 }
 
 // oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
@@ -55,7 +55,7 @@ func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
 	if a.day.acceptsLoss() || a.first(wipes) != nil { // the survivors may have lagged since the first fault
 		return a.span.From.Add(-unsyncedTail), true
 	}
-	return a.first(kills | stalls).from.Add(-unsyncedTail), a.day.tuning["write-acks-durable"] != "yes"
+	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), a.day.tuning["write-acks-durable"] != "yes"
 }
 
 // first returns the first event that did one of the harms to a node, or nil.

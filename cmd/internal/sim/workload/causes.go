@@ -41,7 +41,7 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "UNKNOWN":
 		return c.explainsUnknown(o, sameKey)
 	case "NOACKS":
-		return c.waited(o, acksTimeout) && !c.target.Unconfirmed
+		return c.waited(o, acksTimeout) && !c.target.Unconfirmed || c.FullDisks.during(o)
 	case "APPLIED":
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":
@@ -69,7 +69,7 @@ func (c checker) waited(o *operation, timeout time.Duration) bool {
 // explainsUnknown follows the list under "Unknown outcomes" in docs/internals/consistency.md.
 func (c checker) explainsUnknown(o *operation, sameKey []*operation) bool {
 	overtaken := c.overtaken(o)
-	if c.waited(o, c.target.holdTimeout()) || overtaken && c.waited(o, acksTimeout) {
+	if c.waited(o, c.target.holdTimeout()) || overtaken && (c.waited(o, acksTimeout) || c.FullDisks.during(o)) {
 		return true
 	}
 	if overtaken && c.LostLinks.during(o) && largestReply(o, sameKey) > keptOvertakenReply {
