@@ -287,11 +287,10 @@ func (g *ackGate) abandon(f func(*session)) {
 }
 
 // failUnsynced handles err, a failure to write the append-only file. Clients whose replies were
-// waiting for that file to reach the disk get an error instead.
+// waiting for that file to reach the disk get NOACKS instead. Their writes stay in memory and reach the replicas,
+// and clients would take MISCONF for a refusal.
 func (g *ackGate) failUnsynced(err error) {
-	synced, text := g.durable.Releasable(), aofErrorText(err)
-	if g.durable.Awaited() != nil { // the write stays in memory, and clients take MISCONF for a refusal
-		text = "NOACKS not confirmed by a replica or the append-only file (" + err.Error() + "); the outcome of a write is unknown"
-	}
+	synced := g.durable.Releasable()
+	text := "NOACKS not confirmed by the append-only file (" + err.Error() + "); the outcome of a write is unknown"
 	g.abandon(func(s *session) { s.failPending(synced, text) })
 }

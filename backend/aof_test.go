@@ -511,8 +511,8 @@ func TestFailedSync(t *testing.T) {
 	p := beginOn(t, disk, t.TempDir(), "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always").loaded()
 	p.must("SET a 1")
 	disk.FailSyncs(true)
-	if _, err := ask(t, p.data, "SET", "b", "2"); err == nil || !strings.HasPrefix(err.Error(), "MISCONF") {
-		t.Errorf("a write that is not on disk was answered with %v", err)
+	if _, err := ask(t, p.data, "SET", "b", "2"); err == nil || !strings.HasPrefix(err.Error(), "NOACKS") {
+		t.Errorf("a write that was executed but is not on disk was answered with %v", err)
 	}
 	disk.FailSyncs(false)
 	testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, p.data, "SET", "c", "3"); return err == nil })
