@@ -10,7 +10,10 @@ import (
 	"holdfast/cmd/internal/sim/workload"
 )
 
-const aftermath = 3 * time.Second // for all components to notice a change, and to reconnect
+const (
+	aftermath = 3 * time.Second // for all components to notice a change, and to reconnect
+	saveRetry = 5 * time.Second // after a failed snapshot; as in Redis, writes are refused until the next
+)
 
 var logRequests = flag.Bool("requests", false, "also log each request of the clients")
 
@@ -95,7 +98,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		f.LostLinks = append(f.LostLinks, all...)
 	}
 	if s.hitsNode(fills) {
-		f.FullDisks = append(f.FullDisks, all...)
+		f.FullDisks = append(f.FullDisks, c.everywhere(aftermath+saveRetry, span)...)
 	}
 	if s.hitsNode(stalls) {
 		f.Stalls = append(f.Stalls, all...)
