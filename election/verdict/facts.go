@@ -55,6 +55,7 @@ type Proxy struct {
 	Addr       string // "" for the caller itself
 	Err        error  // why the proxy did not answer
 	Version    string // "" if unknown
+	Master     string // where it sends writes; "" if unknown
 	Refusal    string // why a write through the proxy failed; "" if it succeeded or none was sent
 	Conditions protocol.Conditions
 }

@@ -34,6 +34,9 @@ func (g *group) serving(findings []Finding) Verdict {
 		if p.Refusal != "" && !(g.site.isStandby() && strings.HasPrefix(p.Refusal, "READONLY ")) {
 			return No.because("a write through %s fails: %s", p.name(), p.Refusal)
 		}
+		if slices.ContainsFunc(g.replicas, func(n node) bool { return n.Addr == p.Master }) { // that node admits a write, but never confirms it
+			return No.because("%s still sends writes to the former master %s: check the network between it and the sentinels", p.name(), p.Master)
+		}
 		proxies = append(proxies, p.name())
 		through = "the master " + serves + " through " + strings.Join(proxies, ", ")
 	}

@@ -252,6 +252,7 @@ func TestJudge(t *testing.T) {
 		{"a busy master", 3, func(w *world) { w.edit = func(f *Facts) { f.Nodes[0].Err = resp.Error("BUSY x") } }, "nyyn 1", "master-busy"},
 		{"a hung proxy", 3, func(w *world) { w.proxy.Err = errDown }, "nyyn 1", "proxy does not answer"},
 		{"a proxy without the master", 3, func(w *world) { w.proxy.Conditions.Problemf("no-master", "cut") }, "nyyn 1", "cut"},
+		{"a proxy with a former master", 3, func(w *world) { w.proxy.Master = w.addr(1) }, "nyyn 1", "former master"},
 		{"a refused write", 3, func(w *world) { w.proxy.Refusal = "OOM" }, "nyyn 1", "OOM"},
 		{"a master that refuses", 3, func(w *world) { w.nodeInfo[0] = resp.Info{"holdfast_refuses_writes": "MISCONF"} }, "nyyn 1", "MISCONF"},
 		{"… as only the leader says", 3, func(w *world) { w.reason = "the disk of the master " + w.addr(0) + " fails" }, "nyyn 1", "its disk"},

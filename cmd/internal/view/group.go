@@ -118,7 +118,11 @@ func (g *Group) Judge() verdict.Verdicts {
 		}
 	}
 	for _, p := range g.Proxies {
-		f.Proxies = append(f.Proxies, verdict.Proxy{Addr: p.Addr, Err: p.Err, Version: p.Version, Refusal: p.Refusal, Conditions: p.Conditions})
+		judged := verdict.Proxy{Addr: p.Addr, Err: p.Err, Version: p.Version, Refusal: p.Refusal, Conditions: p.Conditions}
+		if len(p.Shards) == 1 {
+			judged.Master = p.Shards[0].Master
+		}
+		f.Proxies = append(f.Proxies, judged)
 	}
 	return verdict.Judge(f)
 }
