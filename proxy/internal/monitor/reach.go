@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -64,6 +65,9 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 			others = append(others, n.Addr)
 		}
 		found := portcheck.Check(ctx, t.Master.Addr, others, m.nodes.TLS)
+		if found.Answers && t.GroupID != "" {
+			r.forgetFailedConnection(t.Master.Addr)
+		}
 		if found.Answers || ctx.Err() != nil {
 			return
 		}
@@ -72,6 +76,14 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 				For: time.Since(began), Connects: found.Connects, DropsLarge: found.DropsLarge, Reached: m.source.Announced(found.Reached...)}
 			r.reports.Go(func() { r.report(ctx, o) })
 		}
+	}
+}
+
+// forgetFailedConnection ends the report that a master cannot be reached, but not that it refuses the proxy. A dial
+// may fail just after a partition has ended, and an idle proxy makes no further one that would end the report.
+func (r *masterReach) forgetFailedConnection(addr string) {
+	if why := r.m.source.LastError(addr); strings.HasPrefix(why, "cannot connect to ") || strings.HasPrefix(why, "the connection to ") {
+		r.m.source.SetError(addr, "")
 	}
 }
 
