@@ -2,7 +2,6 @@ package main
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"holdfast/cmd/internal/sim/deploy"
@@ -85,24 +84,11 @@ func starve(s *strike) (end func()) {
 	return each(victims, func(c *deploy.Component) func() { return c.Process().Starve(delay) })
 }
 
-// throttle is a CPU limit: a component runs for a small part of each period.
 func throttle(s *strike) (end func()) {
 	p, pause := s.chooseComponent().Process(), between(s.r, 50*time.Millisecond, 500*time.Millisecond)
 	s.describe("with pauses of %v", pause)
 	s.erratic = true
-	ended := false
-	var limiter sync.WaitGroup
-	limiter.Go(func() {
-		for ; !ended; time.Sleep(5 * time.Millisecond) {
-			thaw := p.Freeze()
-			time.Sleep(pause)
-			thaw()
-		}
-	})
-	return func() {
-		ended = true
-		limiter.Wait()
-	}
+	return p.Throttle(5*time.Millisecond, pause)
 }
 
 // fillDisk fails the writes of one process. Its successor finds space again.

@@ -108,7 +108,7 @@ func awaitService(g *deploy.Group, addr string, limit time.Duration, request []s
 			if err := visit(ctx, g, addr, request); err == nil {
 				served = true
 				stop()
-			} else if ctx.Err() == nil || problem == nil {
+			} else if problem == nil || !errors.Is(err, context.DeadlineExceeded) {
 				problem = err
 			}
 		})

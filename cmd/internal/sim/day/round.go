@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -8,6 +9,7 @@ import (
 // play lets the events of a round happen, and returns when all have ended.
 func (d *day) play(r round) {
 	if r.style != storm {
+		d.awaitTrustedDisks(r)
 		d.awaitWhole()
 	}
 	var strikes []*strike
@@ -28,6 +30,16 @@ func (d *day) play(r round) {
 	}
 	close(checked)
 	running.Wait()
+}
+
+// awaitTrustedDisks waits before a round with a full disk. For a minute after an earlier one, the sentinels count that
+// machine as ailing too.
+func (d *day) awaitTrustedDisks(r round) {
+	for _, s := range d.strikes {
+		if s.kind.name == fullDisk && slices.ContainsFunc(r.events, func(e event) bool { return e.kind == s.kind }) {
+			time.Sleep(time.Until(s.to.Add(time.Minute + progressLimit)))
+		}
+	}
 }
 
 // checkDuring makes the checks that need lasting faults.

@@ -17,10 +17,10 @@ type Process struct {
 	descriptors []*description
 	done        chan struct{}
 
-	dead                 bool
-	freezes, starvations int
-	diskFaults           int
-	callsLeft            int // until it is killed; 0 if there is no limit
+	dead                         bool
+	freezes, pauses, starvations int
+	diskFaults                   int
+	callsLeft                    int // until it is killed; 0 if there is no limit
 }
 
 var lastPID = 100
@@ -98,6 +98,21 @@ func (p *Process) Starve(longest time.Duration) (end func()) {
 	}
 }
 
+// Throttle is a CPU limit: the process alternates between pausing and running for its quota.
+func (p *Process) Throttle(quota, pause time.Duration) (end func()) {
+	ended := false
+	after(0, func() {
+		for ; !ended; time.Sleep(quota) {
+			p.pauses++
+			p.reschedule()
+			time.Sleep(pause)
+			p.pauses--
+			p.reschedule()
+		}
+	})
+	return func() { ended = true }
+}
+
 // FailWrites makes the process's writes to files fail as on a full disk.
 func (p *Process) FailWrites() (end func()) {
 	p.diskFaults++
@@ -107,7 +122,7 @@ func (p *Process) FailWrites() (end func()) {
 // reschedule tells the scheduler whether the goroutines may run.
 func (p *Process) reschedule() {
 	switch {
-	case !p.Runs():
+	case !p.Runs() || p.pauses > 0:
 		scheduler.Hold(p.group, 100)
 	case p.starvations > 0:
 		scheduler.Hold(p.group, 10)
