@@ -113,6 +113,11 @@ func (s *sites) checkPair(d *day) error {
 	if err := s.pair.Check(); err != nil || (&strike{day: d}).postpones(fullCacheSwitch) {
 		return err
 	}
+	if d.clients.Settings()["maxmemory"] != "" {
+		if err := s.pair.FillCache(); err != nil {
+			return fmt.Errorf("sites: the primary does not evict to take a write: %w", err)
+		}
+	}
 	if err := s.promote(d.r); err != nil {
 		return fmt.Errorf("sites: holdfast promote fails although both sites are whole: %w", err)
 	}
