@@ -94,7 +94,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		local = all
 	}
 	f.Delays = append(f.Delays, all...)
-	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills) {
+	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills|fills) {
 		f.LostLinks = append(f.LostLinks, all...)
 	}
 	if s.hitsNode(fills) {

@@ -26,7 +26,7 @@ func (c checker) checkReply(o *operation, sameKey []*operation) error {
 		return violation("a transaction was aborted, although neither its key nor the master changed", o.watch, o)
 	case o.reply == null && o.took() < o.blocksFor()-timerSlack:
 		return violation("a blocking pop ended before its timeout", o)
-	case o.reply != "" && o.ended > o.awaited.add(o.blocksFor()+promptly) && !c.Delays.cover(o.conn.endpoint, o.ended):
+	case o.reply != "" && o.ended > o.awaited.add(o.blocksFor()+promptly) && !c.explainsWait(o):
 		return violation("a reply was late, although the group had recovered", o)
 	case o.answered() && o.key == key{} && !fitsKeyless(o.commands[0], o.reply):
 		return violation("a reply does not fit its request", o)
@@ -58,6 +58,14 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 		return o.name() == "EVALSHA" && (c.mayHaveLost(o.basis) || c.Standby.during(o) || c.Standby.during(o.basis))
 	}
 	return false
+}
+
+// explainsWait reports whether a fault has lasted until the end of o. If a fault has kept a blocking pop from reaching
+// the proxy, its timeout has begun only afterwards.
+func (c checker) explainsWait(o *operation) bool {
+	endpoint := o.conn.endpoint
+	return c.Delays.cover(endpoint, o.ended) ||
+		c.Delays.cover(endpoint, o.awaited.add(timerSlack)) && c.Delays.touch(endpoint, o.ended.add(-o.blocksFor()), o.ended)
 }
 
 // waited reports whether faults have held o up until a timeout. Its reply may then have waited for earlier ones.
@@ -137,7 +145,9 @@ func (c checker) explainsFailure(conn *connection) bool {
 	case c.Disconnections.touch(conn.endpoint, heard, conn.closed):
 		return true
 	case os.IsTimeout(conn.failure):
-		return c.Delays.cover(conn.endpoint, conn.closed)
+		return c.Delays.cover(conn.endpoint, conn.closed) || slices.ContainsFunc(c.operations, func(o *operation) bool {
+			return o.conn == conn && o.reply == "" && c.explainsWait(o)
+		})
 	}
 	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) ||
 		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))

@@ -140,6 +140,7 @@ func TestCheck(t *testing.T) {
 		{"timeout in a failover", failover, "a1 0 900 TIMEOUT", ""},
 		{"timeout after the recovery", failover, "a1 9000 29000 TIMEOUT", noCause},
 		{"late pop", calm, "a1 0 3000 BLPOP k 1 = nil", "late"},
+		{"pop that arrived late", failover, "a1 9000 24000 BLPOP k 5 = nil", ""},
 		{"early NOACKS", failover, "a1 0 900 SET k u = -NOACKS", noCause},
 		{"suspected after one failover", reloaded, "a1 0 90 SET k u = -NOTAPPLIED", noCause},
 		{"unknown to a restarted master", reloaded, "a1 0 90 SET k u = -UNKNOWN", noCause},
