@@ -124,6 +124,7 @@ var directions = []struct {
 // owners maps a library to the only package that may import it.
 var owners = map[string]string{
 	"github.com/hashicorp/raft": "election/internal/consensus",
+	module + "cmd/internal/sim": "cmd/internal/sim", // the release contains no simulator
 	"github.com/mdlayher":       "cmd/internal/addressagent",
 	"github.com/vishvananda":    "cmd/internal/addressagent",
 	"github.com/minio":          "backend/internal/objectstore",

@@ -41,7 +41,7 @@ var (
 func (p program) try(t trial) outcome {
 	o := outcome{trial: t}
 	var err error
-	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-with", t.with, fmt.Sprint("-packets=", *packets))
+	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-with", t.with, fmt.Sprint("-requests=", *requests), fmt.Sprint("-packets=", *packets))
 	_, unfinished := fmt.Sscanf(summaryLine.FindString(o.log), "summary: %d seconds, %d changes of master, %d requests, trace %s",
 		&o.seconds, &o.masterChanges, &o.requests, &o.trace)
 	_, o.violation, _ = strings.Cut(o.log, violationText)

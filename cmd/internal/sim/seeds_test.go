@@ -16,12 +16,13 @@ import (
 )
 
 var (
-	seeds   = flag.String("seeds", "", "the seeds to run: `N or FIRST-LAST`")
-	only    = flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
-	with    = flag.String("with", "", "turn these postponed `draws` on, separated by commas; see day/postponed.go")
-	logs    = flag.Bool("logs", false, "print the log of every seed")
-	brief   = flag.Bool("brief", false, "do not shrink the first violation, nor print its log")
-	packets = flag.Bool("packets", false, "add the content of all packets to the log")
+	seeds    = flag.String("seeds", "", "the seeds to run: `N or FIRST-LAST`")
+	only     = flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
+	with     = flag.String("with", "", "turn these postponed `draws` on, separated by commas; see day/postponed.go")
+	logs     = flag.Bool("logs", false, "print the log of every seed")
+	brief    = flag.Bool("brief", false, "do not shrink the first violation, nor print its log")
+	requests = flag.Bool("requests", false, "add the requests of the clients to the log")
+	packets  = flag.Bool("packets", false, "add the content of all packets to the log")
 )
 
 func TestSeeds(t *testing.T) {

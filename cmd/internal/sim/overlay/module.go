@@ -8,6 +8,7 @@ var moduleEdits = []Edit{
 	{File: "cmd/internal/reload/listen.go", Old: "func Listen(", New: "func _("},
 	{File: "cmd/internal/addressagent/socket.go", Old: "func Listen(", New: "func _("},
 
+	// A global variable that must differ between processes.
 	{File: "proxy/internal/link/link.go", Old: "(processID,", New: "(simulatedProcessID(),"},
 
 	// For Backlog.Extent.
