@@ -109,10 +109,11 @@ func (c *chronicle) noteMasters() bool {
 		if n := len(c.masters); n > 0 {
 			c.masters[n-1].To = at
 		}
-		c.masters = append(c.masters, workload.Reign{Span: workload.Span{From: at}})
-	}
-	if m := c.member(c.group.Master()); m != nil && len(changes) > 0 {
-		c.masters[len(c.masters)-1].Loaded = m.loaded
+		reign := workload.Reign{Span: workload.Span{From: at}}
+		if m := c.member(c.group.MasterAfter(len(c.masters))); m != nil { // it may have been replaced already
+			reign.Loaded = m.loaded
+		}
+		c.masters = append(c.masters, reign)
 	}
 	return len(changes) > 0
 }

@@ -19,6 +19,7 @@ type observations struct {
 	opened  uint64 // the last epoch that had a master
 	lossy   uint64 // the last epoch with +possible-loss
 	changes []time.Time
+	masters []string // the address of each of changes
 	losses  []time.Time
 
 	served     topology.Topology   // the last one with a master
@@ -31,7 +32,7 @@ func (o *observations) see(t *topology.Topology) {
 	}
 	if t.Serves() && t.Epoch != o.opened {
 		if o.opened != 0 {
-			o.changes = append(o.changes, time.Now())
+			o.changes, o.masters = append(o.changes, time.Now()), append(o.masters, t.Master.Addr)
 		}
 		o.opened = t.Epoch
 	}
@@ -72,6 +73,11 @@ func (g *Group) Holder() *Machine {
 
 // MasterChanges returns when each master after the first began to serve. A node may succeed itself.
 func (g *Group) MasterChanges() []time.Time { return slices.Clone(g.seen.changes) }
+
+// MasterAfter returns the machine that became the master in the change with this index, or nil if it has left.
+func (g *Group) MasterAfter(change int) *Machine {
+	return g.find(func(m *Machine) bool { return m.NodeAddr() == g.seen.masters[change] })
+}
 
 // AnnouncedLosses returns when the sentinels have chosen a master with +possible-loss.
 func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losses) }
