@@ -241,6 +241,29 @@ func TestOldMasterRewindsOverRecords(t *testing.T) {
 	}
 }
 
+// The backup or a standby may need the earlier stream if the old master is promoted again.
+func TestRewindKeepsTheEarlierStream(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	old, m := all[0], all[1]
+	old.must("SET both 1")
+	old.node.Heartbeat()
+	settle(t, old, m)
+	replace(t, old, m)
+	want := map[string]string{
+		"master_replid2":                 old.info("master_replid"),
+		"repl_backlog_first_byte_offset": old.info("repl_backlog_first_byte_offset"),
+	}
+	old.node.Heartbeat()
+	old.followed(t, m)
+	want["holdfast_last_write_offset"] = m.info("holdfast_last_write_offset")
+	for field, value := range want {
+		if got := old.info(field); got != value {
+			t.Errorf("%s is %s, want %s", field, got, value)
+		}
+	}
+}
+
 // If the backlog does not reach back to the point where the histories part, the name of the file
 // and its content say so.
 func TestTooSmallABacklogIsSaid(t *testing.T) {

@@ -62,7 +62,7 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	if lost.Messages { // their replies are void, and the master may not name the sender of its next write
 		n.links.replies.Omit(n.Stream.Position())
 	}
-	n.Stream.Reset(h, about.From, n.Stream.ResumePoint().DB)
+	n.Stream.Rewind(h, about.From)
 	n.Stream.RestoreCommitInfo(told, false)
 	n.gate.hideLoadedData()
 	n.Log.Info("Rewinding the replication stream to match the master; no data is affected",
@@ -105,6 +105,7 @@ type rewind struct {
 	history *repl.History
 	db      int
 	told    string
+	stamps  string
 	codes   []string // source code of the function libraries before the truncation
 	setup   string
 	lost    *aof.DiscardedFile
@@ -139,7 +140,7 @@ func (n *Node) beginRewind(m repl.Master, cancel context.CancelFunc) *rewind {
 	n.Loading.Store(true)
 	n.refreshFlags()
 	return &rewind{logSink: logSink{n: n, resume: true}, m: m, about: about, lost: n.discarded.NewFile(about, about.From),
-		history: n.Stream.History(), db: n.Stream.ResumePoint().DB, told: n.Stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.setup.EncodeAll()}
+		history: n.Stream.History(), db: n.Stream.ResumePoint().DB, told: n.Stream.Here().CommitInfo, codes: n.scripts.Codes(), setup: n.setup.EncodeAll(), stamps: n.Stream.Here().Backup}
 }
 
 // end leaves the loading state, so that commands run again.
@@ -292,6 +293,7 @@ func (s *rewind) putBack() error {
 	err := n.replaceFunctions(s.codes)
 	n.Stream.Reset(s.history, s.about.To, s.db)
 	n.Stream.RestoreCommitInfo(s.told, false)
+	n.Stream.Stamps().Restore(s.stamps)
 	n.setup.Adopt(s.setup)
 	n.Mu.Unlock()
 	fresh.Close()

@@ -60,6 +60,7 @@ type chunk struct {
 	next         atomic.Pointer[chunk]
 	held         atomic.Int32 // readers whose position is in this chunk
 	firstUnitEnd unitEnd      // the first point in the chunk at which a command or transaction ends; set only by the writer
+	borrowed     bool         // buf must not be reused; see truncate
 }
 
 // NewBacklog returns an empty backlog of size bytes at position pos.
@@ -75,6 +76,10 @@ func NewBacklog(size, pos uint64) *Backlog {
 func (b *Backlog) Reset(pos uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.reset(pos)
+}
+
+func (b *Backlog) reset(pos uint64) {
 	for _, r := range b.readers {
 		r.drop(errHistoryReplaced)
 	}
@@ -233,7 +238,7 @@ func (b *Backlog) trim(end uint64) {
 		if next.start+b.size > needed {
 			return
 		}
-		if len(b.first.buf) == b.chunk {
+		if len(b.first.buf) == b.chunk && !b.first.borrowed {
 			b.spares.put(b.first)
 		}
 		b.first = next

@@ -46,7 +46,9 @@ func (h *History) Back(id string, pos uint64) *History {
 	case -1:
 		later = len(h.Epochs)
 	}
-	return &History{ID: id, Epochs: slices.Clone(h.Epochs[:later])}
+	back := h.shift(id, pos)
+	back.Epochs = slices.Clone(h.Epochs[:later])
+	return back
 }
 
 // partEnd returns the stream offset at which the epoch h.Epochs[i] ends. The last epoch is still open,

@@ -152,7 +152,7 @@ func TestBack(t *testing.T) {
 		got := h.Back(other, pos)
 		if got == nil != (want == "") {
 			t.Errorf("back at %d: %v", pos, got)
-		} else if got != nil && got.String() != fmt.Sprintf("%s/%s/0/%s", other, NoID, want) {
+		} else if got != nil && got.String() != fmt.Sprintf("%s/%s/%d/%s", other, id, pos, want) {
 			t.Errorf("back at %d: %v, want %s", pos, got, want)
 		}
 	}

@@ -104,11 +104,15 @@ func (s *Stream) Active() bool { return s.active.Load() }
 // Reset replaces the history after a full resync, or after loading from disk. The stream becomes
 // active and continues at offset pos with database db selected. All readers are dropped.
 func (s *Stream) Reset(h *History, pos uint64, db int) {
-	s.hist.Store(h)
 	s.log.Reset(pos)
 	s.stamps.reset(pos)
 	s.messagesEnd.Store(0)
 	s.fillerEnd.Store(0)
+	s.restart(h, db)
+}
+
+func (s *Stream) restart(h *History, db int) {
+	s.hist.Store(h)
 	s.log.markUnitEnd(db)
 	s.db = db
 	s.commits.restore("")
