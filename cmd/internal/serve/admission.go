@@ -15,6 +15,7 @@ import (
 type entrance struct {
 	machines []string // the group's machines; at a bootstrap, the first has the first master
 	through  string   // the machine to join through; "" to bootstrap
+	node     string   // the machine whose node to join through, if that is another
 	awaited  []string // at a bootstrap, earlier machines whose nodes may have newer data
 }
 
@@ -30,6 +31,7 @@ type answer struct {
 	leads    bool     // the sentinel is the raft leader
 	led      bool     // the sentinel knows a leader
 	groupID  string   // the ID of its group of this machine's name; "" if it knows none yet
+	node     string   // see otherNode
 }
 
 // errWaiting marks the errors of admit that the other machines can resolve.
@@ -117,7 +119,7 @@ func (p plan) admitToGroup(a answer) (entrance, error) {
 	case member && !a.elected && list(a.machines) == list(p.peers): // the other machine saw all peers agree a moment earlier
 		return entrance{machines: p.peers}, nil
 	case member || len(p.join) > 0:
-		return entrance{machines: a.machines, through: a.host}, nil
+		return entrance{machines: a.machines, through: a.host, node: a.node}, nil
 	}
 	return entrance{}, fmt.Errorf("this machine, %s, has the peers %s, but the running group has the machines %s: correct --peers, or add this machine with --join %s",
 		p.self, list(p.peers), list(a.machines), a.host)

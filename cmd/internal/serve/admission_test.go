@@ -8,9 +8,27 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
+	"holdfast/election/topology"
 )
 
 func refuses(host string) answer { return answer{host: host, err: &view.Refused{Reply: "WRONGPASS"}} }
+
+func TestNodeDoesNotJoinThroughAWitness(t *testing.T) {
+	o, err := parse([]string{"--join", "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := plan{options: o, self: "a"}
+	for _, c := range []struct{ leader, up, want string }{{"b", "c", "b"}, {"witness", "c", "c"}, {"witness", "a", "b"}} {
+		node := func(host string) topology.Node { return topology.Node{Addr: host + ":6379", Up: host == c.up} }
+		group := &topology.Topology{Master: node("a"), Replicas: []topology.Node{node("b"), node("c")}}
+		e, err := p.admit([]answer{{host: c.leader, machines: []string{"b", "c", "witness"}, running: true, node: p.otherNode(c.leader, group)}})
+		if got := p.membership(e).Value(conf.Node, "replicaof"); err != nil || got != c.want+" 6379" {
+			t.Errorf("%+v: replicaof is %q, error %v", c, got, err)
+		}
+	}
+}
 
 func TestAdmit(t *testing.T) {
 	down := func(host string) answer { return answer{host: host, err: errors.New("down")} }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os/exec"
@@ -98,7 +99,7 @@ func (m *machine) awaitSentinel(ctx context.Context, cfg *conf.SentinelConfig, s
 		poll.Sleep(ctx, 3*cfg.Raft.Timeout) // a group that lists this machine calls it more often than that
 		return m.checkClaims(ctx)
 	case s == nodeEmptied:
-		return m.introduceNode(m.awaitLeader(ctx, leaderWait))
+		return m.introduceNode(ctx, m.awaitLeader(ctx, leaderWait))
 	default:
 		m.awaitLeader(ctx, removalWait)
 	}
@@ -119,10 +120,13 @@ func (m *machine) awaitLeader(ctx context.Context, limit time.Duration) []view.M
 
 // introduceNode points an emptied node to another machine's, in case the sentinels have forgotten it. Only a
 // member that raft has heard from will do: the address of any other may lead to another group.
-func (m *machine) introduceNode(members []view.Member) error {
+func (m *machine) introduceNode(ctx context.Context, members []view.Member) error {
 	p := m.plan
 	for _, member := range members {
 		if host := hostOf(member.Addr); member.Heard && host != p.self {
+			if member.ID != host { // serve does not run that sentinel
+				host = cmp.Or(p.ask(m.loggedIn(ctx), host).node, host)
+			}
 			return conf.Rewrite(File(p.dir, conf.Node), conf.Node, conf.Change{Key: "replicaof", Text: host + " " + p.port(nodePort)})
 		}
 	}

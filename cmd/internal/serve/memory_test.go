@@ -37,7 +37,7 @@ func TestAdmitFromMemory(t *testing.T) {
 		o, err := parse(strings.Fields(c.flags))
 		must(t, err)
 		e, err := plan{options: o, self: "a"}.admitFromMemory(memory{"g", []string{"a", "b", "c"}}, c.answers)
-		got := fmt.Sprint(e)
+		got := fmt.Sprintf("{%v %s %v}", e.machines, e.through, e.awaited)
 		if err != nil {
 			got = err.Error()
 		}

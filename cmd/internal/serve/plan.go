@@ -86,7 +86,7 @@ func (p plan) membership(e entrance) supervise.Settings {
 	}
 	var join, replicaOf string
 	if e.through != "" {
-		join, replicaOf = p.addr(e.through, sentinelPort), e.through+" "+p.port(nodePort)
+		join, replicaOf = p.addr(e.through, sentinelPort), cmp.Or(e.node, e.through)+" "+p.port(nodePort)
 	} else {
 		for _, host := range slices.Sorted(slices.Values(e.machines)) {
 			g.Members = append(g.Members, host+"="+p.addr(host, raftPort))

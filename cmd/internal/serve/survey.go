@@ -20,6 +20,7 @@ import (
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
+	"holdfast/election/topology"
 )
 
 const (
@@ -108,9 +109,23 @@ func (p plan) ask(ctx context.Context, host string) answer {
 		if err != nil {
 			return answer{host: host, err: err}
 		}
-		a.groupID = t.GroupID
+		a.groupID, a.node = t.GroupID, p.otherNode(host, t)
 	}
 	return a
+}
+
+// otherNode returns a machine with a node, preferably one that is up, if host has none, like a witness. Otherwise it
+// returns "".
+func (p plan) otherNode(host string, t *topology.Topology) (other string) {
+	for _, n := range append(slices.Clone(t.Replicas), t.Master) {
+		switch at := hostOf(n.Addr); {
+		case at == host:
+			return ""
+		case at != p.self && (n.Up || other == ""):
+			other = at
+		}
+	}
+	return other
 }
 
 // askSentinel returns a sentinel's reply to one command, or the zero value.
