@@ -88,5 +88,10 @@ func (g *Group) BeforeLoss(announced time.Time) (master string, writeAcks int) {
 	return t.Master.Addr, t.WriteAcks
 }
 
+// EndedWithLoss reports whether the master of an epoch was replaced with +possible-loss.
+func (g *Group) EndedWithLoss(epoch uint64) bool {
+	return slices.ContainsFunc(g.seen.beforeLoss, func(t topology.Topology) bool { return t.Epoch == epoch })
+}
+
 // WriteAcks returns the write-acks in effect at the latest master.
 func (g *Group) WriteAcks() int { return g.seen.served.WriteAcks }

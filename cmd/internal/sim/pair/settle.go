@@ -60,7 +60,7 @@ func (p *Pair) noteStuck() bool {
 
 // replaceCopy gives a stuck standby a new copy, if the manual allows that it needs one.
 func (p *Pair) replaceCopy() error {
-	if n := p.standby.master(); !p.primary.retained.Excuses(n.Followed.Offset, n.FollowedAt, p.stuckAt) {
+	if n := p.standby.master(); !p.primary.retained.Excuses(n.Followed.Offset, n.FollowedAt, p.stuckAt) && !p.primary.retained.Lost(n.Followed) {
 		return fmt.Errorf("the standby is stuck at offset %d for none of the manual's reasons: %s", n.Followed.Offset, n.Site.Reason)
 	}
 	began := time.Now()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 )
@@ -53,6 +54,21 @@ func (r *Record) observe() {
 		from = max(from, end-min(end, size))
 	}
 	r.duties = append(r.duties, duty{time.Now(), from})
+}
+
+// Lost reports whether a point lies in a part of the stream whose loss the group has announced. A replaced master that
+// was cut off may deliver that part much later.
+func (r *Record) Lost(p protocol.StreamPoint) bool {
+	m := r.group.Master()
+	if m == nil || m.Backend() == nil || !r.group.EndedWithLoss(p.Epoch) {
+		return false
+	}
+	for _, a := range m.Backend().Stream.History().Ancestors() {
+		if a.ID == p.ID {
+			return a.Until < p.Offset
+		}
+	}
+	return false
 }
 
 // Excuses reports whether the group may have been unable to continue its stream at an offset, between two times.
