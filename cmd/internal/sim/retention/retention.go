@@ -31,6 +31,9 @@ type Record struct {
 type duty struct {
 	at   time.Time
 	from uint64
+
+	master   *deploy.Machine
+	uploaded uint64 // the end of the backup, or 0
 }
 
 // Watch begins a record. It sends no requests.
@@ -53,7 +56,20 @@ func (r *Record) observe() {
 	if r.group.Spec.Settings["repl-backlog-max-size"] != "" { // the drawn values are tiny, and no day reaches the default
 		from = max(from, end-min(end, size))
 	}
-	r.duties = append(r.duties, duty{time.Now(), from})
+	r.duties = append(r.duties, duty{time.Now(), from, m, m.Backend().Stream.Stamps().Uploaded()})
+}
+
+// BeganAfterBackup reports whether a master took over between two times with a stream that began after the end of the
+// backup. The store does not show that end if the former master has uploaded more since.
+func (r *Record) BeganAfterBackup(from, to time.Time) bool {
+	var last duty
+	for _, d := range r.duties {
+		if d.master != last.master && last.uploaded > 0 && d.from > last.uploaded && d.at.After(from) && !d.at.After(to.Add(watchEvery)) {
+			return true
+		}
+		last = d
+	}
+	return false
 }
 
 // Lost reports whether a point lies in a part of the stream whose loss the group has announced. A replaced master that
