@@ -14,6 +14,10 @@ const (
 	processCrash     = "crash"
 	severalCrash     = "crash of several"
 	fullDisk         = "full disk"
+	closedPort       = "closed port"
+	sizeLimit        = "size limit"
+	oneWayCut        = "one-way cut"
+	clientsCut       = "cut from the clients"
 	lostDirectory    = "lost directory"
 )
 
@@ -34,14 +38,18 @@ var faults = []*kind{
 
 	{"isolation", 2, oneMachine, silences, isolate},
 	{"partition", 4, oneMachine, silences, partition},
-	{"one-way cut", 2, oneMachine, silences, cutOneWay},
+	{oneWayCut, 2, oneMachine, silences, cutOneWay},
 	{"cut link", 2, oneMachine, silences, cutLink},
-	{"cut from the clients", 1, oneMachine, silences, cutClients},
-	{"closed port", 3, oneMachine, silences, closePorts},
-	{"size limit", 2, oneMachine, silences, limitSize},
+	{clientsCut, 1, oneMachine, silences, cutClients},
+	{closedPort, 3, oneMachine, silences, closePorts},
+	{sizeLimit, 2, oneMachine, silences, limitSize},
 	{"slow link", 2, oneMachine, silences, slowLink},
 	{"packet loss", 1, oneMachine, silences, losePackets},
 	{"resets", 2, oneMachine, resets, func(s *strike) func() { s.machine.ResetConnections(); return func() {} }},
+}
+
+func faultNamed(name string) *kind {
+	return faults[slices.IndexFunc(faults, func(k *kind) bool { return k.name == name })]
 }
 
 // crash kills a component at one of its next system calls.

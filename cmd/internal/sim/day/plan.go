@@ -95,6 +95,9 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 		}
 		if s == ailment {
 			e.role = oneOf(r, master, leader, holder, replica)
+			if oneIn(r, 2) { // a machine that still answers some packets is the hardest to judge
+				e.kind = faultNamed(oneOf(r, closedPort, closedPort, sizeLimit, oneWayCut, clientsCut))
+			}
 		}
 		if s == storm || e.kind.scope == oneMachine || s == outage && e.kind.scope == manyMachines {
 			next.events = append(next.events, e)
