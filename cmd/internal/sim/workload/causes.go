@@ -52,6 +52,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 		return c.evicts && !o.isRead()
 	case "READONLY":
 		return c.Standby.during(o) && !o.isRead()
+	case "EXECABORT": // the next master has kept the reply to EXEC, but not the refusal that explains it
+		return o.isTransaction() && c.LostLinks.during(o) && c.overtaken(o) && (c.evicts || c.FullDisks.during(o) || c.Standby.during(o))
 	case "UNBLOCKED": // as when a Redis becomes a replica
 		return c.Standby.during(o) && o.blocksFor() > 0
 	case "NOSCRIPT":
