@@ -241,7 +241,7 @@ func (s *Sentinel) raftConfig() consensus.Config {
 	r := s.cfg.Raft
 	c := consensus.Config{
 		ID: r.ID, Addr: r.Advertise, Listen: r.Listen, Join: s.cfg.Join != "", Single: r.Single, Dir: s.cfg.Dir, Timeout: r.Timeout, TLS: s.tls.raft,
-		Passwords: s.raftPasswords, Foundings: s.foundings, Logger: s.log, Network: s.network, NoSync: s.network != nil,
+		Passwords: s.raftPasswords, Foundings: s.foundings, Fail: s.endWith, Logger: s.log, Network: s.network, NoSync: s.network != nil,
 	}
 	c.Departed = func(id string) bool { return s.machine.State().HasDeparted(id) }
 	if s.discovery != nil {

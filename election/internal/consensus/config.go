@@ -40,6 +40,9 @@ type Config struct {
 	// Departed reports whether the Machine has applied the removal of the member with that ID. It may be nil.
 	Departed func(id string) bool
 
+	// Fail is called if the member must be restarted with a new Machine. It must not block, and may be nil.
+	Fail func(error)
+
 	// Discovery returns the value of Greeting.Discovery. It is nil unless the sentinel finds its cluster
 	// without a member list.
 	Discovery func() json.RawMessage

@@ -33,6 +33,7 @@ type durableTransport struct {
 	store    *writeBehind
 	ballot   *ballot
 	notices  *commitNotices
+	hearing  hearing
 	requests chan raft.RPC
 }
 
@@ -57,8 +58,12 @@ func (t *durableTransport) receive() {
 }
 
 func (t *durableTransport) deliver(rpc raft.RPC) {
-	if req, is := rpc.Command.(*raft.RequestPreVoteRequest); is && t.busy() {
+	if req, is := rpc.Command.(*raft.RequestPreVoteRequest); is && (t.abstains(req.LastLogTerm, req.LastLogIndex) || t.busy()) {
 		rpc.Respond(&raft.RequestPreVoteResponse{Term: req.Term, Granted: false}, nil)
+		return
+	}
+	if req, is := rpc.Command.(*raft.RequestVoteRequest); is && !req.LeadershipTransfer && t.abstains(req.LastLogTerm, req.LastLogIndex) { // a chosen successor has the whole log
+		rpc.Respond(&raft.RequestVoteResponse{Term: req.Term, Granted: false}, nil)
 		return
 	}
 	if promises(rpc.Command) {

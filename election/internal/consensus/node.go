@@ -110,7 +110,7 @@ func (n *Node) open(m Machine) error {
 		ballot: &ballot{suspend: n.suspendElectionTimeout}, requests: make(chan raft.RPC),
 	}
 	n.wg.Go(t.receive)
-	if n.raft, err = raft.NewRaft(c, f, n.store, n.store, n.store.snapshots, t); err != nil {
+	if n.raft, err = raft.NewRaft(c, f, guardedLog{n.store, n}, n.store, n.store.snapshots, t); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	n.opened.Store(true)

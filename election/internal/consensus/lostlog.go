@@ -1,0 +1,52 @@
+package consensus
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+// In election timeouts. A member without a leader asks for votes at least once in three.
+const hearingTime, candidateMemory = 4, 40
+
+// hearing restricts the votes of a member with an empty log. That member may have lost committed entries, so it first
+// listens to all candidates, and then supports only the most complete log.
+type hearing struct {
+	began, bestAt time.Time
+	best          []uint64 // term and index of the last entry
+}
+
+func (h *hearing) supports(term, index uint64, now time.Time, timeout time.Duration) bool {
+	if now.Sub(h.bestAt) > candidateMemory*timeout {
+		*h = hearing{began: now}
+	}
+	if slices.Compare([]uint64{term, index}, h.best) < 0 {
+		return false
+	}
+	h.best, h.bestAt = []uint64{term, index}, now
+	return index <= 1 || now.Sub(h.began) >= hearingTime*timeout // a new cluster has only its list of members
+}
+
+// abstains reports whether this member refuses a candidate with that last entry, although raft might not.
+func (t *durableTransport) abstains(term, index uint64) bool {
+	own, _ := t.store.LastIndex() // the log is in memory
+	return own <= 1 && !t.hearing.supports(term, index, time.Now(), t.timeout)
+}
+
+var errDiverged = errors.New("raft: the leader lacks entries that this sentinel has applied, because another sentinel's dir was lost or restored: " +
+	"start this sentinel again; if the error recurs, first move raft.db and snapshots out of its dir")
+
+// guardedLog keeps raft from replacing applied entries, since it would never apply their replacements.
+type guardedLog struct {
+	*store
+	n *Node
+}
+
+func (l guardedLog) DeleteRange(first, last uint64) error {
+	oldest, _ := l.FirstIndex() // a compaction begins there
+	if first > oldest && l.n.cfg.Fail != nil && l.n.opened.Load() && first <= l.n.raft.AppliedIndex() {
+		l.n.cfg.Fail(errDiverged)
+		return errDiverged
+	}
+	return l.store.DeleteRange(first, last)
+}
