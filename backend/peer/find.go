@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/client"
@@ -24,6 +25,9 @@ const headStart = time.Second
 
 // errNoSites replaces the reply of a server that does not know HOLDFAST SITE.
 const errNoSites = resp.Error("ERR the node does not run Holdfast 0.3.0 or later: upgrade all components of its group")
+
+// Referral begins a replica's reply to HOLDFAST SITE. The address of its master follows.
+const Referral = "NOTMASTER this node is a replica of "
 
 // Ask sends HOLDFAST SITE. Only a group's serving master answers, and other nodes reply with NOTMASTER.
 func Ask(ctx context.Context, conn *client.Conn, r protocol.SiteRequest) (report protocol.SiteReport, err error) {
@@ -73,13 +77,22 @@ func find(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (strin
 
 func findGroup(ctx context.Context, cfg *conf.NodeConfig, p protocol.SitePeer) (string, error) {
 	reported := slices.DeleteFunc(slices.Clone(p.Nodes), func(addr string) bool { return slices.Contains(p.Addrs, addr) })
-	return first(ctx, cfg, p.Addrs, reported, func(ctx context.Context, conn *client.Conn, addr string) (string, error) {
+	var joined atomic.Value // the address of a master that has joined the group since its last report
+	ask := func(ctx context.Context, conn *client.Conn, addr string) (string, error) {
 		report, err := Ask(ctx, conn, protocol.SiteRequest{Action: protocol.SiteGet})
+		if master, ok := strings.CutPrefix(fmt.Sprint(err), Referral); ok && !slices.Contains(slices.Concat(p.Addrs, reported), master) {
+			joined.Store(master)
+		}
 		if err == nil && report.Group != p.Group {
 			err = fmt.Errorf("it belongs to the group %s instead of %s; if it has lost its data, holdfast promote --force keeps this side's; then run holdfast follow at the side that is to be the standby", report.Group, p.Group)
 		}
 		return addr, err
-	})
+	}
+	addr, err := first(ctx, cfg, p.Addrs, reported, ask)
+	if master, ok := joined.Load().(string); ok && err != nil {
+		return first(ctx, cfg, []string{master}, nil, ask)
+	}
+	return addr, err
 }
 
 // question asks the server at addr where the master is.

@@ -109,6 +109,7 @@ func TestFind(t *testing.T) {
 		"typed is a replica":   {Group: "g", Addrs: []string{replica}, Nodes: []string{silent, replica, master}},
 		"typed is dead":        {Group: "g", Addrs: []string{silent}, Nodes: []string{master}},
 		"nothing was typed":    {Group: "g", Nodes: []string{silent, master}},
+		"the master is new":    {Group: "g", Nodes: []string{closed, answering("-" + Referral + master + "\r\n")}},
 		"Sentinel":             {MasterName: "m", Addrs: []string{silent, answering("*-1\r\n"), sentinel}, Nodes: []string{replica}},
 		"Sentinels have ended": {MasterName: "m", Addrs: []string{closed}, Nodes: []string{master}},
 	} {

@@ -31,6 +31,8 @@ func (c *Coordinator) Answer(request []byte) ([]byte, error) {
 		return nil, fmt.Errorf("ERR invalid request: %w", err)
 	case !c.Role.Managed:
 		return nil, errors.New("ERR this node belongs to no group, so it can neither have nor be a standby")
+	case !c.leads() && c.Role.Master != "":
+		return nil, errors.New(peer.Referral + c.Role.Master)
 	case !c.leads() || c.Loading.Load():
 		return nil, errors.New("NOTMASTER this node is not its group's serving master")
 	case len(nodes) == 0:
