@@ -60,7 +60,7 @@ func TestPlanted(t *testing.T) {
 		if len(f.Edit) > 0 {
 			faulty = build(t, "day", f.Edit...)
 		}
-		all := trials(t, "1-1000", f.With)
+		all := trials(t, "1-2000", f.With)
 		for o := range faulty.tryAll(all) {
 			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
 				t.Logf("found by seed %d: %s", o.seed, o.headline())

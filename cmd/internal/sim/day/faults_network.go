@@ -96,6 +96,9 @@ func limitSize(s *strike) (end func()) {
 	}
 	size := oneOf(s.r, 600, 1000, 1400)
 	s.describe("%d bytes", size)
+	if others := except(servers(s.group), s.machine); len(others) == 1 { // a witness exchanges no large packets
+		s.farEnd = others[0]
+	}
 	s.erratic = true
 	return s.impair(s.chooseNetwork(), s.chooseDirection(inward, outward, bothWays), kernel.Impairment{LargerThan: size})
 }

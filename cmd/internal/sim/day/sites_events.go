@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -49,7 +48,7 @@ func switchSites(s *strike) func() {
 // disturbSwitch aims a fault at a master during a switch, which is too short for other events to hit it often.
 func disturbSwitch(s *strike) func() {
 	promote := switchSites(s)
-	nodeCrash := faults[slices.IndexFunc(faults, func(k *kind) bool { return k.name == processCrash })]
+	nodeCrash := faultNamed(processCrash)
 	fault := s.event
 	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, nodeCrash, oneOf(s.r, faults...)), master, oneIn(s.r, 2)
 	if oneIn(s.r, 5) {

@@ -49,7 +49,7 @@ type strike struct {
 	group     *deploy.Group
 	machine   *deploy.Machine
 	component *deploy.Component // nil if the fault concerns the whole machine
-	farEnd    *deploy.Machine   // of a cut link
+	farEnd    *deploy.Machine   // set if the fault shows on only one link
 	erratic   bool              // its effect depends on chance or on the traffic, so what works now may fail in a moment
 	detail    string
 	from, to  time.Time // to is zero while it lasts

@@ -15,6 +15,7 @@ type client struct {
 	name    string
 	timeout time.Duration
 	resp3   bool
+	home    int  // selects its endpoint on a day with readers
 	lingers bool // it keeps a connection to a former endpoint, as a pool does after a change in the DNS
 
 	socket *sessions.Conn // nil while it is not connected
@@ -49,6 +50,22 @@ func (c *client) consume() {
 			time.Sleep(upTo(c.r, time.Second))
 		}
 		if c.misplaced() {
+			c.hangUp(nil)
+		}
+	}
+}
+
+// watch is the life of a client that only reads.
+func (c *client) watch() {
+	defer c.hangUp(nil)
+	for !isClosed(c.w.pace.stopped) {
+		if c.socket == nil && !c.connect() {
+			continue
+		}
+		if k, ok := c.ledger.lastWritten(c.db); ok {
+			c.do(request(k, read(k)...))
+		}
+		if time.Sleep(upTo(c.r, 300*time.Millisecond)); c.misplaced() {
 			c.hangUp(nil)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // connect makes one attempt to connect, and pauses after a failure.
 func (c *client) connect() bool {
 	c.dials++
-	c.conn = c.ledger.dial(fmt.Sprint(c.name, ".", c.dials), oneOf(c.r, c.w.target.Endpoints()...))
+	c.conn = c.ledger.dial(fmt.Sprint(c.name, ".", c.dials), c.chooseEndpoint())
 	var err error
 	if c.socket, err = sessions.Dial(c.conn.endpoint, min(c.timeout, 2*time.Second)); err != nil {
 		c.conn.closed, c.conn.failure = c.ledger.now(), err
@@ -23,6 +23,16 @@ func (c *client) connect() bool {
 	}
 	time.Sleep(50*time.Millisecond + upTo(c.r, 500*time.Millisecond))
 	return false
+}
+
+// chooseEndpoint keeps the writers at one proxy on a day with readers, unless it has just failed them. Otherwise every
+// read at a master that is cut off would wait behind a write, and none could be stale.
+func (c *client) chooseEndpoint() string {
+	all := c.w.target.Endpoints()
+	if c.mix.readers > 0 && (c.conn == nil || c.conn.failure == nil) {
+		return all[c.home%len(all)]
+	}
+	return oneOf(c.r, all...)
 }
 
 // greet sets up the connection, and asks which proxy it has reached.

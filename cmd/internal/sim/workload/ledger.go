@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -85,4 +86,16 @@ func (l *ledger) requests() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.operations)
+}
+
+// lastWritten returns the key of the latest write to a database, which may still be in flight.
+func (l *ledger) lastWritten(db int) (k key, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range slices.Backward(l.operations) {
+		if o.key.name != "" && o.key.db == db && o.key.use != subscriptions && !o.isRead() {
+			return o.key, true
+		}
+	}
+	return key{}, false
 }

@@ -33,6 +33,7 @@ type Mix struct {
 	seed      uint64
 	clients   int
 	consumers int           // further clients, which always wait for a job
+	readers   int           // further clients, which never write
 	depth     int           // of the longest pipeline
 	keys      int           // of each use
 	think     time.Duration // a client's mean pause between two actions
@@ -62,12 +63,13 @@ func Draw(r *rand.Rand) Mix {
 	if m.has(pipelines) && r.IntN(8) == 0 { // a proxy routes reads differently while 64 requests wait
 		m.depth, m.think = 80, time.Second
 	}
+	m.readers = oneOf(r, 0, 3)
 	return m
 }
 
 // String describes the mix in one line.
 func (m Mix) String() string {
-	return fmt.Sprintf("%d clients that act every %v, %d consumers, depth %d: %v", m.clients, m.think, m.consumers, m.depth, slices.Concat(m.uses, m.habits))
+	return fmt.Sprintf("%d clients that act every %v, %d consumers, %d readers, depth %d: %v", m.clients, m.think, m.consumers, m.readers, m.depth, slices.Concat(m.uses, m.habits))
 }
 
 // Settings returns the directives that the nodes need.

@@ -41,6 +41,8 @@ type Workload struct {
 	unread               error         // why Stop could not read everything back
 }
 
+const firstReader = 20 // follows the numbers of all other clients
+
 // Start runs the clients until Stop.
 func Start(mix Mix, t Target) *Workload {
 	t.Log = cmp.Or(t.Log, slog.New(slog.DiscardHandler))
@@ -50,6 +52,11 @@ func Start(mix Mix, t Target) *Workload {
 	}
 	for i := range mix.consumers {
 		w.clients.Go(w.newClient("consumer", mix.clients+i).consume)
+	}
+	for i := range mix.readers {
+		c := w.newClient("reader", firstReader+i)
+		c.home += i
+		w.clients.Go(c.watch)
 	}
 	if mix.has(subscriptions) {
 		for i := range 3 {
@@ -62,6 +69,7 @@ func Start(mix Mix, t Target) *Workload {
 func (w *Workload) newClient(role string, number int) *client {
 	r := rand.New(rand.NewPCG(w.mix.seed, uint64(number)))
 	c := &client{w: w, name: fmt.Sprint(role, number), timeout: w.target.patience(), generator: generator{r: r, mix: w.mix, ledger: w.ledger}}
+	c.home = int(w.mix.seed % 5)
 	c.resp3, c.lingers = c.sometimes(resp3, 2), r.IntN(3) == 0
 	if c.sometimes(databases, 2) {
 		c.db = otherDB
