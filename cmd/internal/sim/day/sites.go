@@ -11,6 +11,7 @@ import (
 
 	"holdfast/cmd/internal/sim/backupcheck"
 	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/pair"
 )
 
@@ -89,6 +90,7 @@ func (s *sites) settle() error {
 
 // finish checks the state of the deployment at rest.
 func (s *sites) finish(d *day) error {
+	kernel.Impair(kernel.Impairment{From: d.application}) // its kernel may still retransmit a write that a client has given up
 	if s.backup != nil {
 		s.backup.Stop()
 	}
