@@ -132,7 +132,7 @@ func (m *member) glance(first bool) {
 }
 
 func (d *downtime) glance(c *deploy.Component, first bool) {
-	extendIf(!c.Running() || c.Process() != d.process && !first, &d.Spans)
+	extendIf(!c.Running() || c.Stopping() || c.Process() != d.process && !first, &d.Spans)
 	d.process = c.Process()
 }
 

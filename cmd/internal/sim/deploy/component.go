@@ -24,6 +24,8 @@ type Component struct {
 	main    func(context.Context) error
 	process process
 
+	terminated *kernel.Process // the last one that received SIGTERM
+
 	exited  func(status int) // tells the supervisor; nil unless that takes the component for running
 	stopped bool             // by Stop
 	awaited bool             // the supervisor has told it to stop
@@ -35,6 +37,9 @@ func (c *Component) Process() *kernel.Process { return c.process.Process }
 
 // Running reports whether the component has a process.
 func (c *Component) Running() bool { return c.process.running() }
+
+// Stopping reports whether the process has received SIGTERM. A proxy then refuses connections while it drains.
+func (c *Component) Stopping() bool { return c.Running() && c.process.Process == c.terminated }
 
 // Start ends the effect of a kill or of Stop, unless the machine is off. It does not wait.
 func (c *Component) Start() {
@@ -52,7 +57,7 @@ func (c *Component) Start() {
 
 // Stop sends SIGTERM. It does not wait.
 func (c *Component) Stop() {
-	c.stopped = true
+	c.stopped, c.terminated = true, c.Process()
 	c.process.terminate()
 }
 
@@ -76,7 +81,7 @@ func (c *Component) signal(sig syscall.Signal) {
 		c.process.Kill()
 		c.tellSupervisor(1)
 	case syscall.SIGTERM:
-		c.awaited = true
+		c.awaited, c.terminated = true, c.Process()
 		if c.process.terminate(); !c.Running() {
 			c.tellSupervisor(1)
 		}
