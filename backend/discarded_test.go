@@ -264,6 +264,25 @@ func TestRewindKeepsTheEarlierStream(t *testing.T) {
 	}
 }
 
+// The rest of the former epoch follows the rewind without a SELECT.
+func TestRewindReturnsToItsDatabase(t *testing.T) {
+	t.Parallel()
+	all := found(t, 3, 1)
+	m, chosen, ahead := all[0], all[1], all[2]
+	m.must("SELECT 3")
+	m.must("SET both 1")
+	settle(t, m, chosen)
+	replace(t, m, chosen)
+	m.must("SET later 1")
+	ahead.group("", "SEAL g 3")
+	ahead.group("", fmt.Sprintf("PROMOTE g 3 %s 3 0", ahead.fact("g 1 3 0", "run-id")))
+	chosen.group("", fmt.Sprintf("FOLLOW g 3 127.0.0.1 %d", ahead.port))
+	testkit.Eventually(t, "it has followed", func() bool { return chosen.fact("g 1 3 3", "data-epoch") == "3" })
+	if got := chosen.info("db3"); !strings.HasPrefix(got, "keys=2,") || ahead.info("sync_full") != "0" {
+		t.Errorf("database 3 has %s after %s full resyncs", got, ahead.info("sync_full"))
+	}
+}
+
 // If the backlog does not reach back to the point where the histories part, the name of the file
 // and its content say so.
 func TestTooSmallABacklogIsSaid(t *testing.T) {

@@ -62,7 +62,7 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 	if lost.Messages { // their replies are void, and the master may not name the sender of its next write
 		n.links.replies.Omit(n.Stream.Position())
 	}
-	n.Stream.Rewind(h, about.From)
+	n.Stream.Rewind(h, about.From, max(lost.FromDB, 0))
 	n.Stream.RestoreCommitInfo(told, false)
 	n.gate.hideLoadedData()
 	n.Log.Info("Rewinding the replication stream to match the master; no data is affected",

@@ -41,6 +41,7 @@ type DiscardedFile struct {
 	Writes   int  // number of commands and transactions in the file
 	Acked    int  // number of writes in the file for which a client is known to have received a reply
 	Messages bool // the discarded range has messages, which the file omits
+	FromDB   int  // the database that the stream has selected at From, if the writes come from the backlog
 	disk     Disk
 	dir      string
 	file     File

@@ -95,22 +95,26 @@ func (d *Discarded) FromBacklog(m repl.Master) (*aof.DiscardedFile, error) {
 			tail.From, tail.From-about.From)
 	}
 	lost := d.NewFile(about, max(tail.From, about.From))
-	if err := UnitsAfter(tail, about.From, lost.Unit); err != nil {
+	var err error
+	if lost.FromDB, err = UnitsAfter(tail, about.From, lost.Unit); err != nil {
 		lost.Drop()
 		return nil, fmt.Errorf("cannot save the writes that the master lacks: %w", err)
 	}
 	return lost, nil
 }
 
-// UnitsAfter calls each with the units of tail that end after the given offset.
-func UnitsAfter(tail *repl.Tail, offset uint64, each func(*aof.Unit) error) error {
-	at := tail.From
-	return aof.Units(tail, tail.DB, func(u *aof.Unit) error {
+// UnitsAfter calls each with the units of tail that end after the given offset. It returns the database that is
+// selected there.
+func UnitsAfter(tail *repl.Tail, offset uint64, each func(*aof.Unit) error) (db int, err error) {
+	at, db := tail.From, tail.DB
+	err = aof.Units(tail, tail.DB, func(u *aof.Unit) error {
 		if at += u.Size(); at <= offset {
+			db = u.DB
 			return nil
 		}
 		return each(u)
 	})
+	return db, err
 }
 
 // NewFile returns a file for discarded writes. The second argument is the stream offset of the first

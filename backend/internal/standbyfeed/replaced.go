@@ -82,7 +82,7 @@ func (r *Replaced) saveWrites(fork protocol.StreamPoint) (string, error) {
 	about := aof.DiscardedRange{ID: fork.ID, Epoch: fork.Epoch, From: fork.Offset, To: end, Master: "the promoted standby"}
 	lost := aof.NewDiscardedFile(r.Disk.FS, r.Config().Dir, about, fork.Offset)
 	defer lost.Drop()
-	err := persist.UnitsAfter(tail, fork.Offset, func(u *aof.Unit) error {
+	_, err := persist.UnitsAfter(tail, fork.Offset, func(u *aof.Unit) error {
 		if takesFromSource(u) { // what follows is not the group's own, and the source may have lost more since
 			return errNoFork
 		}
