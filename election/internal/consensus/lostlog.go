@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -12,8 +13,8 @@ const hearingTime, candidateMemory = 4, 40
 // hearing restricts the votes of a member with an empty log. That member may have lost committed entries, so it first
 // listens to all candidates, and then supports only the most complete log.
 type hearing struct {
-	began, bestAt time.Time
-	best          []uint64 // term and index of the last entry
+	began, bestAt, firstRefusal time.Time
+	best                        []uint64 // term and index of the last entry
 }
 
 func (h *hearing) supports(term, index uint64, now time.Time, timeout time.Duration) bool {
@@ -21,7 +22,8 @@ func (h *hearing) supports(term, index uint64, now time.Time, timeout time.Durat
 		*h = hearing{began: now}
 	}
 	if slices.Compare([]uint64{term, index}, h.best) < 0 {
-		return false
+		h.firstRefusal = cmp.Or(h.firstRefusal, now)
+		return now.Sub(h.firstRefusal) > candidateMemory*timeout // the best cannot win: it lacks a majority, or is no member
 	}
 	h.best, h.bestAt = []uint64{term, index}, now
 	return index <= 1 || now.Sub(h.began) >= hearingTime*timeout // a new cluster has only its list of members

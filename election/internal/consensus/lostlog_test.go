@@ -18,7 +18,8 @@ func TestHearing(t *testing.T) {
 	}{
 		{0, 1, 1, true},
 		{0, 2, 22, false}, {1, 2, 25, false}, {4, 2, 22, false}, {4, 1, 30, false}, {4, 1, 1, false}, {5, 2, 25, true},
-		{45, 2, 22, false}, {46, 2, 22, false}, {50, 2, 22, true}, // the best candidate is gone
+		{44, 2, 22, false}, {46, 2, 22, false}, {50, 2, 22, true}, // the best candidate is gone
+		{51, 1, 1, false}, {90, 2, 22, true}, {91, 1, 1, false}, {92, 1, 1, true}, // it keeps asking, and never wins
 	} {
 		if h.supports(c.term, c.index, time.Unix(c.second, 0), time.Second) != c.want {
 			t.Errorf("wrong answer to %+v", c)
