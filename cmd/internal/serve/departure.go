@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -129,11 +130,12 @@ func (p plan) ownRemoval(ctx context.Context) (*removal, error) {
 // copy of a write. It then runs again, until another machine has the master.
 func (m *machine) releaseNode(ctx context.Context, r *removal) error {
 	node := m.services[conf.Node]
-	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+	step := func(ctx context.Context, t *topology.Topology) (done bool, err error) {
 		switch runs := node.PID() != 0; {
 		case !runs && r.isAwaited(t):
 			m.log.Warn("The group has no master, and may need this machine's data: its node runs until another has taken over")
-			err = m.start(conf.Node)
+			err = node.StartWith(child.Unprivileged, m.command(conf.Node.String(), File(m.plan.dir, conf.Node)))
+			poll.Sleep(ctx, time.Second) // it may exit at once
 		case !runs:
 			return r.tryToForget(ctx, t)
 		case t.Serves() && r.isHere(t.Master.Addr):
@@ -142,7 +144,15 @@ func (m *machine) releaseNode(ctx context.Context, r *removal) error {
 			node.Stop(stopWait)
 		}
 		return false, err
-	})
+	}
+	for {
+		if err := r.until(ctx, step); node.PID() == 0 || ctx.Err() != nil { // loading may take any time
+			return err
+		}
+		if other, err := m.plan.ownRemoval(ctx); err == nil { // the first sentinel may have failed
+			r = other
+		}
+	}
 }
 
 // refuseStart returns ErrRemoved, but first helps a group that waits for this machine's node.
