@@ -31,7 +31,7 @@ var (
 	resolvedDesc    = desc("resolved_total", "Applied writes whose outcome was recovered from the master after a lost connection.")
 	unavailableDesc = desc("unavailable_total", "Requests answered -UNAVAILABLE after hold-timeout: they were certainly not applied.")
 	notAppliedDesc  = desc("notapplied_total", "Requests answered -NOTAPPLIED: not resent because they may have crashed a node, or a later write overtook them during resharding.")
-	noAcksDesc      = desc("noacks_total", "Writes answered -NOACKS: they were executed, but not acknowledged within write-acks-timeout.")
+	noAcksDesc      = desc("noacks_total", "Writes answered -NOACKS: they were executed, but not acknowledged in time or not synced.")
 	unconfirmedDesc = desc("unconfirmed_reads_total", "Reads resent because their data was not acknowledged within write-acks-timeout.")
 	refusalsDesc    = desc("refusals_total", "Times that a node refused requests because it was not serving.")
 	protocolDesc    = desc("protocol_errors_total", "Clients disconnected because of invalid input.")

@@ -16,7 +16,7 @@ type epoll struct {
 	candidates []*interest // those that may be ready
 }
 
-// interest is a descriptor in an epoll instance. A closed object has no events, so its interest need not be removed.
+// interest is a descriptor in an epoll instance. A closed socket has no events, so its interest need not be removed.
 type interest struct {
 	epoll  *epoll
 	fd     int
