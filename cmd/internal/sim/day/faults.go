@@ -14,6 +14,7 @@ const (
 	processCrash     = "crash"
 	severalCrash     = "crash of several"
 	fullDisk         = "full disk"
+	groupCut         = "partition"
 	closedPort       = "closed port"
 	sizeLimit        = "size limit"
 	oneWayCut        = "one-way cut"
@@ -37,7 +38,7 @@ var faults = []*kind{
 	{allMachinesCrash, 1, manyMachines, powerLoss, crashAllMachines},
 
 	{"isolation", 2, oneMachine, silences, isolate},
-	{"partition", 4, oneMachine, silences, partition},
+	{groupCut, 8, oneMachine, silences, partition},
 	{oneWayCut, 2, oneMachine, silences, cutOneWay},
 	{"cut link", 2, oneMachine, silences, cutLink},
 	{clientsCut, 1, oneMachine, silences, cutClients},

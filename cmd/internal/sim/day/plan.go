@@ -93,6 +93,10 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 			gap:    oneOf(r, between(r, time.Millisecond, 300*time.Millisecond), between(r, 300*time.Millisecond, 3*time.Second)),
 			length: drawLength(r),
 		}
+		if s == outage && len(next.events) == 0 && oneIn(r, 2) { // most promises on reads and errors concern these two
+			e.kind = faultNamed(oneOf(r, groupCut, groupCut, groupCut, severalCrash))
+			e.role, count = oneOf(r, master, master, replica), oneOf(r, 1, count)
+		}
 		if s == ailment {
 			e.role = oneOf(r, master, leader, holder, replica)
 			if oneIn(r, 2) { // a machine that still answers some packets is the hardest to judge
