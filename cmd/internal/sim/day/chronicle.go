@@ -67,7 +67,7 @@ func (c *chronicle) glance(primary *deploy.Group) {
 	extendIf(g.Master() == nil, &c.failovers)
 	extendIf(g.WriteAcks() == 0, &c.leased)
 	extendIf(holder != c.holder, &c.moves)
-	extendIf(g.Spec.Floating && (holder == nil || slices.ContainsFunc(g.Machines(), astray)), &c.astray)
+	extendIf(g.Spec.Floating && (holder == nil || time.Since(holder.Released) <= glanceEvery || slices.ContainsFunc(g.Machines(), astray)), &c.astray)
 	extendIf(g != primary, &c.standby)
 	c.holder = holder
 	for _, e := range endpoints(g) {

@@ -19,7 +19,10 @@ const (
 )
 
 // agent does for a proxy what package addressagent does on a real kernel.
-type agent struct{ machine *kernel.Machine }
+type agent struct {
+	machine  *kernel.Machine
+	released *time.Time
+}
 
 // Check returns the hardware address of this machine, and that of another that answers for addr.
 func (a agent) Check(ctx context.Context, addr netip.Addr) (own, answering []string, _ error) {
@@ -83,6 +86,7 @@ func (a agent) Wake(ctx context.Context, addr netip.Addr, port uint16, clients [
 func (a agent) Release(ctx context.Context, addr netip.Addr) error {
 	if ctx.Err() == nil {
 		a.machine.RemoveAddress(addr)
+		*a.released = time.Now()
 	}
 	return ctx.Err()
 }

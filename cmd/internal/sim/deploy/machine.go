@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"net/netip"
+	"time"
 
 	"holdfast/backend"
 	"holdfast/cmd/internal/addressagent"
@@ -29,6 +30,7 @@ type Machine struct {
 	*kernel.Machine
 	Zone                  string
 	Node, Sentinel, Proxy *Component // a witness has only a sentinel
+	Released              time.Time  // when its proxy last gave up the floating address
 
 	group      *Group
 	components []*Component

@@ -66,6 +66,6 @@ func (m *Machine) runProxy(ctx context.Context) error {
 		}
 	})
 	p.SetMachine(m.Addr.String())
-	p.UseAddressAgent(agent{m.Machine})
+	p.UseAddressAgent(agent{m.Machine, &m.Released})
 	return p.Run(ctx)
 }
