@@ -121,6 +121,16 @@ func (a Identity) isRemovedBy(peers []Identity) bool {
 	return stored > len(a.Members)/2
 }
 
+// BeganToJoin reports whether m has copied this log after an addition that a change of leader has undone.
+func (n *Node) BeganToJoin(ctx context.Context, m Member) bool {
+	own, departed := n.Identity(), n.cfg.Departed != nil && n.cfg.Departed(m.ID)
+	return n.cfg.Network == nil && !departed && own.lostAdditionOf(n.askMember(ctx, m, own))
+}
+
+func (a Identity) lostAdditionOf(b Identity) bool {
+	return b.Joins && overlap(a.Foundings, b.Foundings) && !a.shuns(b) && !a.knowsRemovalOf(b, false)
+}
+
 // askMember returns the identity of a member, or the zero value if there is no reply from it.
 func (n *Node) askMember(ctx context.Context, m Member, own Identity) Identity {
 	conn, err := n.dial(ctx, m.Addr)

@@ -43,6 +43,21 @@ func TestStandingOfACaller(t *testing.T) {
 	}
 }
 
+func TestUndoneAdditionMayBeRepeated(t *testing.T) {
+	joiner := listing("c a b", "x", 10)
+	joiner.Joins = true
+	for name, own := range map[string]Identity{
+		"undone":        listing("a b", "x", 1),
+		"another group": listing("a b", "y", 1),
+		"rolled back":   listing("a", "x", 1),
+		"replaced":      listing("a b c2", "x", 20),
+	} {
+		if got := own.lostAdditionOf(joiner); got != (name == "undone") {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestWhoProvesARemoval(t *testing.T) {
 	says := func(id Identity) Identity { id.Removed = true; return id }
 	for name, c := range map[string]struct {

@@ -56,7 +56,7 @@ func greet(ctx context.Context, raft *consensus.Node, m consensus.Member) error 
 		return fmt.Errorf("ERR the sentinel at %s is %s, not %s: see its raft.id", m.Addr, g.ID, m.ID)
 	case g.Addr != m.Addr:
 		return fmt.Errorf("ERR sentinel %s advertises the raft address %s, not %s: use the advertised address", m.ID, g.Addr, m.Addr)
-	case !g.New():
+	case !g.New() && !raft.BeganToJoin(ctx, m):
 		return fmt.Errorf("ERR the sentinel at %s already belongs to a group: stop it, move raft.db and snapshots out of its dir, and start it with --join", m.Addr)
 	}
 	return nil
