@@ -11,6 +11,10 @@ import (
 var (
 	// A site's role is stored with its data, so a standby whose only node has lost its files returns as a primary.
 	standbyLosesFiles = postpone("standby-loses-files", func(*strike) bool { return true })
+	// With write-acks 0, a failover can undo a fence on which the other site has acted. The switch at rest is still made.
+	unconfirmedFence = postpone("unconfirmed-fence", func(s *strike) bool {
+		return s.day.writeAcks == 0 && len(s.day.sites.choose(false).Machines()) > 1
+	})
 	// The standby of a full cache may exceed the same maxmemory, and then refuses to take over.
 	fullCacheSwitch = postpone("full-cache-switch", func(s *strike) bool { return s.day.clients.Settings()["maxmemory"] != "" })
 )
@@ -42,12 +46,18 @@ func cutSites(s *strike) (end func()) {
 }
 
 func switchSites(s *strike) func() {
+	if s.postpones(unconfirmedFence) {
+		return nil
+	}
 	return perform(func(s *strike) error { return s.day.sites.promote(s.r) })(s)
 }
 
 // disturbSwitch aims a fault at a master during a switch, which is too short for other events to hit it often.
 func disturbSwitch(s *strike) func() {
 	promote := switchSites(s)
+	if promote == nil {
+		return nil
+	}
 	nodeCrash := faultNamed(processCrash)
 	fault := s.event
 	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, nodeCrash, oneOf(s.r, faults...)), master, oneIn(s.r, 2)
