@@ -49,6 +49,11 @@ var replayEdits = []Edit{
 	everywhere("runtime/select.go", "cheaprandn(", "randn("),
 	everywhere("runtime/time.go", "cheaprand()", "uint32(simRandom())"),
 
+	// A select starts its timers in the order in which it locks their channels, which is that of their addresses.
+	{File: "runtime/chan.go", Old: "\tclosed ", New: "\tserial uintptr; closed "},
+	{File: "runtime/chan.go", Old: "c.elemtype =", New: "sim.channels++; c.serial = sim.channels; c.elemtype ="},
+	prologue("runtime/select.go", "(c *hchan) sortkey", "return c.serial"),
+
 	// A mutex changes its order of waiters after a millisecond, and a pool shows when the collector has run.
 	prologue("runtime/sema.go", "internal_sync_nanotime", "return time_runtimeNano()"),
 	prologue("sync/pool.go", "poolCleanup", "return"),

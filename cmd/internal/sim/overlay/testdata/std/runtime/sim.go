@@ -19,6 +19,7 @@ var sim struct {
 	random     uint64
 	runnable   [1 << 16]guintptr // the scheduler must not allocate
 	count      uint64
+	channels   uintptr // how many were made
 	collecting bool
 }
 
