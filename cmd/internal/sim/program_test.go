@@ -41,7 +41,9 @@ func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 		p.path = *keep
 	}
 	err = o.MakeReplayable(goroot)
-	if p.replayable = err == nil && strings.HasPrefix(runtime.Version(), overlay.GoVersion); !p.replayable {
+	if p.replayable = strings.HasPrefix(runtime.Version(), overlay.GoVersion); p.replayable {
+		must(t, err)
+	} else {
 		fmt.Printf("Seeds may not replay exactly: that needs %s, and this is %s.\n", overlay.GoVersion, runtime.Version())
 	}
 	must(t, o.Apply(moduleRoot(t), edits))

@@ -50,7 +50,7 @@ var replayEdits = []Edit{
 	everywhere("runtime/time.go", "cheaprand()", "uint32(simRandom())"),
 
 	// A select starts its timers in the order in which it locks their channels, which is that of their addresses.
-	{File: "runtime/chan.go", Old: "\tclosed ", New: "\tserial uintptr; closed "},
+	{File: "runtime/chan.go", Old: "\telemsize ", New: "\tserial uintptr; elemsize "},
 	{File: "runtime/chan.go", Old: "c.elemtype =", New: "sim.channels++; c.serial = sim.channels; c.elemtype ="},
 	prologue("runtime/select.go", "(c *hchan) sortkey", "return c.serial"),
 
