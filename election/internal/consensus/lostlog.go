@@ -21,7 +21,10 @@ func (h *hearing) supports(term, index uint64, now time.Time, timeout time.Durat
 	if now.Sub(h.bestAt) > candidateMemory*timeout {
 		*h = hearing{began: now}
 	}
-	if slices.Compare([]uint64{term, index}, h.best) < 0 {
+	switch slices.Compare([]uint64{term, index}, h.best) {
+	case 1:
+		h.firstRefusal = time.Time{} // a better candidate gets its own time to win
+	case -1:
 		h.firstRefusal = cmp.Or(h.firstRefusal, now)
 		return now.Sub(h.firstRefusal) > candidateMemory*timeout // the best cannot win: it lacks a majority, or is no member
 	}

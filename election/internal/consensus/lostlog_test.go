@@ -20,6 +20,7 @@ func TestHearing(t *testing.T) {
 		{0, 2, 22, false}, {1, 2, 25, false}, {4, 2, 22, false}, {4, 1, 30, false}, {4, 1, 1, false}, {5, 2, 25, true},
 		{44, 2, 22, false}, {46, 2, 22, false}, {50, 2, 22, true}, // the best candidate is gone
 		{51, 1, 1, false}, {90, 2, 22, true}, {91, 1, 1, false}, {92, 1, 1, true}, // it keeps asking, and never wins
+		{93, 2, 25, true}, {94, 2, 22, false}, {130, 2, 25, true}, {135, 2, 22, true}, // a better one returns
 	} {
 		if h.supports(c.term, c.index, time.Unix(c.second, 0), time.Second) != c.want {
 			t.Errorf("wrong answer to %+v", c)
