@@ -12,8 +12,8 @@ import (
 
 // trial selects a day. Its fields are the flags of the program.
 type trial struct {
-	seed       int
-	only, with string
+	seed              int
+	only, with, match string
 }
 
 // outcome is what the program has printed for a trial.
@@ -41,7 +41,8 @@ var (
 func (p program) try(t trial) outcome {
 	o := outcome{trial: t}
 	var err error
-	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-with", t.with, fmt.Sprint("-requests=", *requests), fmt.Sprint("-packets=", *packets))
+	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-with", t.with, "-match", t.match,
+		fmt.Sprint("-requests=", *requests), fmt.Sprint("-packets=", *packets))
 	_, unfinished := fmt.Sscanf(summaryLine.FindString(o.log), "summary: %d seconds, %d changes of master, %d requests, trace %s",
 		&o.seconds, &o.masterChanges, &o.requests, &o.trace)
 	_, o.violation, _ = strings.Cut(o.log, violationText)
@@ -50,6 +51,8 @@ func (p program) try(t trial) outcome {
 	}
 	return o
 }
+
+func (o outcome) skipped() bool { return o.log == "skipped\n" }
 
 func (o outcome) check() string {
 	name, _, _ := strings.Cut(o.violation, ":")
@@ -85,7 +88,7 @@ func (p program) shrink(o outcome) outcome {
 // leaveOut looks for size consecutive events that the violation does not need.
 func (p program) leaveOut(o outcome, size int) (smaller outcome, ok bool) {
 	for end := len(o.events()); end > 0; end -= size {
-		t := o.trial
+		t := trial{seed: o.seed, with: o.with}
 		t.only = cmp.Or(strings.Join(slices.Delete(o.events(), max(end-size, 0), end), ","), "none")
 		if smaller = p.try(t); smaller.check() == o.check() {
 			return smaller, true

@@ -17,6 +17,7 @@ var planted = flag.String("planted", "", "plant the fault with this `name` in te
 type plantedFault struct {
 	Check string // that must fail; if empty, any but a crash
 	With  string // postponed draws that it needs
+	Match string // skips the seeds in which it is unlikely to show, like the flag
 	Edit  []overlay.Edit
 }
 
@@ -60,7 +61,7 @@ func TestPlanted(t *testing.T) {
 		if len(f.Edit) > 0 {
 			faulty = build(t, "day", f.Edit...)
 		}
-		all := trials(t, "1-2000", f.With)
+		all := trials(t, "1-5000", f.With, f.Match)
 		for o := range faulty.tryAll(all) {
 			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
 				t.Logf("found by seed %d: %s", o.seed, o.headline())

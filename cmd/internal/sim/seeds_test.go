@@ -19,6 +19,7 @@ var (
 	seeds    = flag.String("seeds", "", "the seeds to run: `N or FIRST-LAST`")
 	only     = flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
 	with     = flag.String("with", "", "turn these postponed `draws` on, separated by commas; see day/postponed.go")
+	match    = flag.String("match", "", "run only the seeds whose plan has these `phrases`, separated by commas")
 	logs     = flag.Bool("logs", false, "print the log of every seed")
 	brief    = flag.Bool("brief", false, "do not shrink the first violation, nor print its log")
 	requests = flag.Bool("requests", false, "add the requests of the clients to the log")
@@ -30,7 +31,7 @@ func TestSeeds(t *testing.T) {
 	p := build(t, "day", readPlanted(t, *planted).Edit...)
 	var total cost
 	days := 0
-	for o := range p.tryAll(trials(t, "1-4", *with)) {
+	for o := range p.tryAll(trials(t, "1-4", *with, *match)) {
 		days++
 		total = cost{total.seconds + o.seconds, total.masterChanges + o.masterChanges, total.requests + o.requests, total.cpu + o.cpu}
 		explain := o.violation != "" && !t.Failed() && !*brief
@@ -44,6 +45,9 @@ func TestSeeds(t *testing.T) {
 			t.Error(o.report())
 		}
 	}
+	if days == 0 {
+		t.Fatalf("no seed's plan has %q", *match)
+	}
 	t.Logf("%d seeds: %.2f simulated hours, %d changes of master, %d requests, %v of CPU",
 		days, float64(total.seconds)/3600, total.masterChanges, total.requests, total.cpu.Round(time.Second))
 }
@@ -56,7 +60,7 @@ func TestReplay(t *testing.T) {
 		testkit.Require(t, "replay", errors.New("the overlay was written for another version of Go"))
 	}
 	var thrice []trial
-	for _, one := range trials(t, "5", *with) {
+	for _, one := range trials(t, "5", *with, *match) {
 		thrice = append(thrice, one, one, one)
 	}
 	var first outcome
@@ -69,6 +73,9 @@ func TestReplay(t *testing.T) {
 		case o.log != first.log:
 			t.Errorf("seed %d has two courses:\n%s", o.seed, firstDifference(first.log, o.log))
 		}
+	}
+	if first.log == "" {
+		t.Error("no seed has run to its end")
 	}
 }
 
@@ -83,7 +90,7 @@ func firstDifference(a, b string) string {
 }
 
 // trials returns a trial for each seed of the flag, or of the given default.
-func trials(t *testing.T, usual, draws string) (all []trial) {
+func trials(t *testing.T, usual, draws, phrases string) (all []trial) {
 	from, to, _ := strings.Cut(cmp.Or(*seeds, usual), "-")
 	first, errFirst := strconv.Atoi(from)
 	last, errLast := strconv.Atoi(cmp.Or(to, from))
@@ -91,12 +98,12 @@ func trials(t *testing.T, usual, draws string) (all []trial) {
 		t.Fatalf("-seeds %s: give a number, or a range such as 1-200", *seeds)
 	}
 	for seed := first; seed <= last; seed++ {
-		all = append(all, trial{seed, *only, draws})
+		all = append(all, trial{seed, *only, draws, phrases})
 	}
 	return all
 }
 
-// tryAll yields the outcomes in order. It runs as many trials at once as go test -parallel says.
+// tryAll yields the outcomes of the matching seeds in order. It runs as many trials at once as go test -parallel says.
 func (p program) tryAll(all []trial) iter.Seq[outcome] {
 	parallel := flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
 	return func(yield func(outcome) bool) {
@@ -119,7 +126,7 @@ func (p program) tryAll(all []trial) iter.Seq[outcome] {
 				rest, pending = rest[1:], append(pending, result)
 				running.Go(func() { result <- p.try(t); <-slots })
 			case o := <-next:
-				if pending = pending[1:]; !yield(o) {
+				if pending = pending[1:]; !o.skipped() && !yield(o) {
 					return
 				}
 			}

@@ -1,9 +1,12 @@
 package main
 
-const leave = "leave"
+const (
+	switchover = "switchover"
+	leave      = "leave"
+)
 
 var actions = []*kind{
-	{"switchover", 5, action, delays, perform(func(s *strike) error { return s.group.Switchover() })},
+	{switchover, 5, action, delays, perform(func(s *strike) error { return s.group.Switchover() })},
 	{"rewrite", 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
 	{"full resync", 3, action, delays, perform(resync)},
 	{"restart", 2, action, stops, perform(func(s *strike) error { return s.group.Restart(s.machine) })},

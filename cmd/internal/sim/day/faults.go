@@ -12,6 +12,7 @@ const (
 	machineCrash     = "machine crash"
 	allMachinesCrash = "crash of all machines"
 	processCrash     = "crash"
+	processFreeze    = "freeze"
 	severalCrash     = "crash of several"
 	fullDisk         = "full disk"
 	groupCut         = "partition"
@@ -25,7 +26,7 @@ const (
 var faults = []*kind{
 	{processCrash, 8, oneMachine, kills, crash},
 	{"stop", 2, oneMachine, stops, stop},
-	{"freeze", 6, oneMachine, silences | stalls, freeze},
+	{processFreeze, 6, oneMachine, silences | stalls, freeze},
 	{machineCrash, 4, oneMachine, powerLoss, crashMachine},
 	{"container freeze", 3, oneMachine, silences | stalls, freezeContainer},
 	{"machine freeze", 3, oneMachine, silences | stalls, func(s *strike) func() { return s.machine.Freeze() }},
@@ -49,8 +50,9 @@ var faults = []*kind{
 	{"resets", 2, oneMachine, resets, func(s *strike) func() { s.machine.ResetConnections(); return func() {} }},
 }
 
-func faultNamed(name string) *kind {
-	return faults[slices.IndexFunc(faults, func(k *kind) bool { return k.name == name })]
+func kindNamed(name string) *kind {
+	all := slices.Concat(faults, actions)
+	return all[slices.IndexFunc(all, func(k *kind) bool { return k.name == name })]
 }
 
 // crash kills a component at one of its next system calls.

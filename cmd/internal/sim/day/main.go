@@ -7,7 +7,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"os"
 	"strings"
 
 	"holdfast/cmd/internal/sim/kernel"
@@ -16,6 +15,7 @@ import (
 func main() {
 	seed := flag.Uint64("seed", 1, "decides everything")
 	only := flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
+	match := flag.String("match", "", "skip the seed unless its plan has these `phrases`, separated by commas")
 	flag.Func("with", "turn these postponed `draws` on, separated by commas", turnOn)
 	flag.BoolVar(&kernel.LogPackets, "packets", false, "log the packets too")
 	flag.Parse()
@@ -24,7 +24,11 @@ func main() {
 	if *only != "" {
 		p.keepOnly(strings.Split(*only, ","))
 	}
-	p.print(os.Stdout)
+	if !p.mentions(strings.Split(*match, ",")) {
+		fmt.Println("skipped")
+		return
+	}
+	fmt.Print(p)
 	kernel.Latency, kernel.BufferSize = p.latency, p.bufferSize
 	kernel.Run(*seed, func() int {
 		d := newDay(p)

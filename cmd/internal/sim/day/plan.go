@@ -2,9 +2,9 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -24,12 +24,12 @@ type round struct {
 	r      *rand.Rand
 }
 
-type style int
+type style string
 
 const (
-	storm   style = iota // faults come and go anywhere
-	outage               // faults anywhere last until status has been checked
-	ailment              // faults of one machine in a whole group last until progress and status have been checked
+	storm   style = "storm"   // faults come and go anywhere
+	outage  style = "outage"  // faults anywhere last until status has been checked
+	ailment style = "ailment" // faults of one machine in a whole group last until progress and status have been checked
 )
 
 // event is a fault, or an action of the operator.
@@ -38,7 +38,8 @@ type event struct {
 	kind        *kind
 	role        role
 	atStandby   bool
-	gap, length time.Duration // the gap begins with the previous event; only a storm uses the length
+	inFailover  bool          // the gap begins when the group has no master, and not with the previous event
+	gap, length time.Duration // only a storm uses the length
 	r           *rand.Rand
 }
 
@@ -50,6 +51,9 @@ func drawPlan(seed uint64) plan {
 	today, number := drawKinds(r, p.features), 0
 	for _, s := range styles {
 		next := drawRound(fork(r), s, today, p.roles())
+		if s == storm && p.machines > 1 && oneIn(r, 4) {
+			next.events = drawCascade(fork(r))
+		}
 		for i := range next.events {
 			number++
 			next.events[i].number = number
@@ -94,13 +98,13 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 			length: drawLength(r),
 		}
 		if s == outage && len(next.events) == 0 && oneIn(r, 2) { // most promises on reads and errors concern these two
-			e.kind = faultNamed(oneOf(r, groupCut, groupCut, groupCut, severalCrash))
+			e.kind = kindNamed(oneOf(r, groupCut, groupCut, groupCut, severalCrash))
 			e.role, count = oneOf(r, master, master, replica), oneOf(r, 1, count)
 		}
 		if s == ailment {
 			e.role = oneOf(r, master, leader, holder, replica)
 			if oneIn(r, 2) { // a machine that still answers some packets is the hardest to judge
-				e.kind = faultNamed(oneOf(r, closedPort, closedPort, sizeLimit, oneWayCut, clientsCut))
+				e.kind = kindNamed(oneOf(r, closedPort, closedPort, sizeLimit, oneWayCut, clientsCut))
 			}
 		}
 		if s == storm || e.kind.scope == oneMachine || s == outage && e.kind.scope == manyMachines {
@@ -108,6 +112,21 @@ func drawRound(r *rand.Rand, s style, today []*kind, roles []role) round {
 		}
 	}
 	return next
+}
+
+// drawCascade returns a storm in which a replica falls behind, the master is replaced, and a further fault strikes at
+// some step of that. A failover takes milliseconds, so independent events would rarely meet this way.
+func drawCascade(r *rand.Rand) []event {
+	ofOneMachine := slices.DeleteFunc(slices.Clone(faults), func(k *kind) bool { return k.scope != oneMachine })
+	next := func(who role, gap time.Duration, likely ...string) event {
+		k := kindNamed(oneOf(r, likely...))
+		return event{kind: oneOf(r, k, k, oneOf(r, ofOneMachine...)), role: who, gap: gap, length: drawLength(r), r: fork(r)}
+	}
+	lag := next(replica, 0, groupCut, oneWayCut, processFreeze)
+	loss := next(master, between(r, 10*time.Millisecond, 500*time.Millisecond), processCrash, processCrash, machineCrash, switchover)
+	blow := next(oneOf(r, unharmed, unharmed, leader), between(r, 100*time.Microsecond, 50*time.Millisecond), processCrash, processFreeze)
+	lag.length, blow.inFailover = oneOf(r, lag.length, loss.gap+blow.gap), !oneIn(r, 3)
+	return []event{lag, loss, blow}[oneOf(r, 0, 0, 1):]
 }
 
 // drawLength returns the length of a fault. A third end when the others have replaced the victim, but its own timeouts
@@ -124,9 +143,24 @@ func (p *plan) keepOnly(numbers []string) {
 	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
 }
 
-func (p *plan) print(w io.Writer) {
+// String describes the features, and the faults that last.
+func (p plan) String() string {
+	w := new(strings.Builder)
 	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
 		p.machines, p.witness, p.zones, p.floating, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
+	for _, r := range p.rounds {
+		for _, e := range r.events {
+			if r.style != storm {
+				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
+			}
+		}
+	}
+	return w.String()
+}
+
+// mentions reports whether the plan's description contains all phrases.
+func (p plan) mentions(phrases []string) bool {
+	return !slices.ContainsFunc(phrases, func(phrase string) bool { return !strings.Contains(p.String(), phrase) })
 }

@@ -16,6 +16,9 @@ func (d *day) play(r round) {
 	var running sync.WaitGroup
 	checked := make(chan struct{})
 	for _, e := range r.events {
+		if e.inFailover {
+			d.awaitFailover()
+		}
 		time.Sleep(e.gap)
 		if r.style == ailment && len(strikes) > 0 {
 			e.role = previous
@@ -30,6 +33,13 @@ func (d *day) play(r round) {
 	}
 	close(checked)
 	running.Wait()
+}
+
+// awaitFailover returns when the primary has no master, or when the last event has evidently not cost it its master.
+func (d *day) awaitFailover() {
+	for began := time.Now(); d.sites.choose(false).Master() != nil && time.Since(began) < 2*time.Second; {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // awaitTrustedDisks waits before a round with a full disk. For a minute after an earlier one, the sentinels count that

@@ -58,7 +58,7 @@ func disturbSwitch(s *strike) func() {
 	if promote == nil {
 		return nil
 	}
-	nodeCrash := faultNamed(processCrash)
+	nodeCrash := kindNamed(processCrash)
 	fault := s.event
 	fault.kind, fault.role, fault.atStandby = oneOf(s.r, siteCut, nodeCrash, oneOf(s.r, faults...)), master, oneIn(s.r, 2)
 	if oneIn(s.r, 5) {

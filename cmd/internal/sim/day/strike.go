@@ -39,6 +39,7 @@ const (
 	leader
 	holder
 	previous // the machine of the previous event
+	unharmed // a machine with a node and without a fault; in a failover, often the next master
 )
 
 // strike is an event that happens, with its victim.
@@ -107,13 +108,20 @@ func (s *strike) victim() *deploy.Machine {
 	if past := s.day.strikes; len(past) > 0 && slices.Contains(all, past[len(past)-1].machine) {
 		byRole[previous] = past[len(past)-1].machine
 	}
+	if rest := slices.DeleteFunc(servers(g), s.day.isStruck); len(rest) > 0 {
+		byRole[unharmed] = oneOf(s.r, rest...)
+	}
 	return cmp.Or(byRole[s.role], oneOf(s.r, all...))
+}
+
+func (d *day) isStruck(m *deploy.Machine) bool {
+	return slices.ContainsFunc(d.strikes, func(s *strike) bool { return s.machine == m && s.to.IsZero() })
 }
 
 // chooseComponent narrows the fault to one component, mostly the one that gives the machine its role.
 func (s *strike) chooseComponent() *deploy.Component {
 	m := s.machine
-	s.component = map[role]*deploy.Component{master: m.Node, replica: m.Node, leader: m.Sentinel, holder: m.Proxy}[s.role]
+	s.component = map[role]*deploy.Component{master: m.Node, replica: m.Node, unharmed: m.Node, leader: m.Sentinel, holder: m.Proxy}[s.role]
 	if s.component == nil || oneIn(s.r, 6) {
 		s.component = oneOf(s.r, components(m)...)
 	}
