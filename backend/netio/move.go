@@ -93,7 +93,9 @@ func (l *Loop) Adopt(m *Moved) error {
 }
 
 func (m *Moved) start(c *Conn) {
-	c.dialled = m.Dialled
+	if c.dialled = m.Dialled; c.dialled {
+		c.probeWhileIdle() // net.FileConn has set its own defaults
+	}
 	if c.session = m.Session(c); c.session == nil {
 		c.session = refusedSession{}
 		c.Close()

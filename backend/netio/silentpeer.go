@@ -21,6 +21,20 @@ const checksPerTimeout = 4
 // half a second of the previous one, and the next probe follows within a second.
 const probeGrace = time.Second
 
+const (
+	keepAliveEvery = 2      // seconds; 10,000 idle connections cost the two kernels about 2% of a processor
+	keepAliveCount = 75     // the kernel gives up after 150 seconds, as with the defaults of package net
+	idleGraceMS    = 15_000 // silence before unanswered keepalives count, so that an idle connection outlasts a short cut
+)
+
+// probeWhileIdle makes the kernel send frequent keepalives. A reset is sent only once. If it is lost, nothing else tells
+// a connection that only waits, as for a blocked client or a subscriber, that its other end is gone.
+func (c *Conn) probeWhileIdle() {
+	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveCount)
+	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveEvery)
+	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveEvery)
+}
+
 // silence tracks how long a TCP acknowledgement from the peer has been outstanding.
 type silence struct {
 	since time.Time // when the wait for an acknowledgement began; zero if none is outstanding
@@ -28,7 +42,7 @@ type silence struct {
 
 // update returns how long the peer has been silent, given the kernel's current TCP state.
 func (s *silence) update(now time.Time, info *unix.TCPInfo) time.Duration {
-	if info.Unacked == 0 && info.Probes == 0 {
+	if info.Unacked == 0 && (info.Probes == 0 || info.Notsent_bytes == 0 && info.Last_ack_recv < idleGraceMS) {
 		s.since = time.Time{}
 		return 0
 	}

@@ -28,10 +28,21 @@ func TestSilence(t *testing.T) {
 		{7000, 1100, 0, 1, 0},
 		{9000, 3100, 0, 2, 1000}, // no probe is answered any more
 	} {
-		info := unix.TCPInfo{Unacked: uint32(look.unacked), Probes: uint8(look.probes), Last_ack_recv: uint32(look.lastAck)}
+		info := unix.TCPInfo{Unacked: uint32(look.unacked), Probes: uint8(look.probes), Last_ack_recv: uint32(look.lastAck), Notsent_bytes: uint32(look.probes)}
 		got := s.update(start.Add(time.Duration(look.at)*time.Millisecond), &info)
 		if want := time.Duration(look.want) * time.Millisecond; got != want {
 			t.Errorf("look %d: silent for %v, want %v", i, got, want)
+		}
+	}
+}
+
+func TestIdleConnectionOutlastsAShortCut(t *testing.T) {
+	start := time.Now()
+	var s silence
+	for cut := 2 * time.Second; cut < 30*time.Second; cut += time.Second {
+		got := s.update(start.Add(cut), &unix.TCPInfo{Probes: 1, Last_ack_recv: uint32(cut.Milliseconds())})
+		if want := max(0, cut-15*time.Second-probeGrace); got != want {
+			t.Errorf("after %v: silent for %v, want %v", cut, got, want)
 		}
 	}
 }

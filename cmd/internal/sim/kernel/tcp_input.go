@@ -59,7 +59,9 @@ func (c *connection) handshake(p packet) {
 
 // advance handles a packet of an established connection.
 func (c *connection) advance(p packet) {
-	c.heard, c.probes = time.Now(), 0
+	if p.kind != probe { // Linux answers a probe, but does not count it as a sign of life
+		c.heard, c.probes = time.Now(), 0
+	}
 	c.store(p)
 	if p.kind != ack {
 		c.send(packet{kind: ack, echoedDelay: p.delay})

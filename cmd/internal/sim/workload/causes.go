@@ -13,7 +13,6 @@ const (
 	keptReply          = 64 << 10         // the largest reply to a write that survives a failover
 	keptOvertakenReply = 2 << 10          // the same for a request that changed nothing
 	acksTimeout        = 10 * time.Second // write-acks-timeout
-	linkKeepAlive      = 15 * time.Second // of a proxy's idle connection to a node
 	promptly           = time.Second      // within which an undisturbed group answers
 	timerSlack         = 10 * time.Millisecond
 )
@@ -67,15 +66,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 // the proxy, its timeout has begun only afterwards.
 func (c checker) explainsWait(o *operation) bool {
 	endpoint := o.conn.endpoint
-	return c.Delays.cover(endpoint, o.ended) || c.awaitedKeepAlive(o) ||
+	return c.Delays.cover(endpoint, o.ended) ||
 		c.Delays.cover(endpoint, o.awaited.add(timerSlack)) && c.Delays.touch(endpoint, o.ended.add(-o.blocksFor()), o.ended)
-}
-
-// awaitedKeepAlive reports whether o was blocked on a link that fell silent before its proxy was cut off. The master
-// closes such a link, which only the next keepalive reveals (see deadproxy in docs/internals/safety.md).
-func (c checker) awaitedKeepAlive(o *operation) bool {
-	silent, deadline := o.ended.add(-linkKeepAlive), o.awaited.add(o.blocksFor())
-	return o.blocksFor() > 0 && o.sent <= silent && silent <= deadline.add(promptly) && c.CutOffs.touch(o.conn.endpoint, o.sent, deadline)
 }
 
 // waited reports whether faults have held o up until a timeout. Its reply may then have waited for earlier ones.
