@@ -179,12 +179,12 @@ func (l *loop) failover(name string, force bool, done func(error)) {
 
 // Reset implements api.Leader for SENTINEL RESET. A node that has just stopped cannot be forgotten
 // until it is marked down and removed from the set of replicas that acknowledge writes. Reset retries
-// during that time, so that the client need not repeat the command.
-func (ld leader) Reset(matches func(name string) bool) (groups int, err error) {
+// during that time, so that the client need not repeat the command, unless that names one node.
+func (ld leader) Reset(matches func(name string) bool, only string) (groups int, err error) {
 	for deadline := time.Now().Add(nodeWait); ; time.Sleep(tick) {
 		retry := false
 		err = ld.await(func(l *loop, done func(error)) {
-			groups, retry = l.reset(matches, done), l.hasDisconnectedReplica(matches)
+			groups, retry = l.reset(matches, only, done), only == "" && l.hasDisconnectedReplica(matches)
 		})
 		if err != nil || !retry || time.Now().After(deadline) {
 			return groups, err
@@ -194,8 +194,8 @@ func (ld leader) Reset(matches func(name string) bool) (groups int, err error) {
 
 // reset proposes a group.Forget raft entry for each group whose name matches, which asks the sentinels
 // to forget the group's nodes, as SENTINEL RESET does, and forgets the proxies that are gone. It returns the
-// number of matching groups, and calls done when all proposals have finished.
-func (l *loop) reset(matches func(name string) bool, done func(error)) int {
+// number of matching groups, and calls done when all proposals have finished. For only, see api.Leader.
+func (l *loop) reset(matches func(name string) bool, only string, done func(error)) int {
 	state, matched := l.machine.State(), []*group.Group{}
 	for _, name := range state.Names() {
 		if matches(name) {
@@ -207,11 +207,14 @@ func (l *loop) reset(matches func(name string) bool, done func(error)) int {
 		done(nil)
 	}
 	for _, g := range matched {
-		if m := l.groups[g.Name]; m != nil {
+		addrs := g.Addrs()
+		if only != "" {
+			addrs = []string{only}
+		} else if m := l.groups[g.Name]; m != nil {
 			l.listProxies(state, g, m, time.Now())
 			m.proxies.Reset()
 		}
-		l.commit(g.Name, &group.Forget{Addrs: g.Addrs()}, time.Now(), func(err error) {
+		l.commit(g.Name, &group.Forget{Addrs: addrs}, time.Now(), func(err error) {
 			failed = errors.Join(failed, err)
 			if left--; left == 0 {
 				done(failed)

@@ -27,7 +27,7 @@ var sentinelCommands = []*Command{
 		ofSentinel("raft", -3),
 		ofSentinel("remove", 3),
 		ofSentinel("replicas", 3),
-		ofSentinel("reset", 3),
+		ofSentinel("reset", -3),
 		ofSentinel("sentinels", 3),
 		ofSentinel("set", -5),
 		ofSentinel("simulate-failure", -3),

@@ -210,9 +210,14 @@ func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) 
 }
 
 // tryToForget is the step that repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.
+// It names the node: others that are down must still count for the zones, for a failover and for the status.
 func (r *removal) tryToForget(ctx context.Context, t *topology.Topology) (done bool, err error) {
-	if slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }) {
-		_, err = r.do(ctx, "RESET", r.group)
+	if i := slices.IndexFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }); i >= 0 {
+		var v resp.Value
+		v, err = r.do(ctx, "RESET", r.group, t.Replicas[i].Addr)
+		if strings.HasPrefix(v.Text, "ERR wrong number") || strings.HasPrefix(v.Text, "ERR unknown request") {
+			_, err = r.do(ctx, "RESET", r.group) // before 0.4.0, a sentinel or its leader can only forget all
+		}
 	}
 	return !r.hasNode(t), err
 }

@@ -97,7 +97,8 @@ type Leader interface {
 	// SetFeatureLevel changes a group's feature level, if its members and its data allow that.
 	SetFeatureLevel(name string, level protocol.FeatureLevel) error
 	// Reset forgets the nodes and proxies that are down in the matching groups, and returns how many groups match.
-	Reset(matches func(name string) bool) (groups int, err error)
+	// Unless only is empty, it forgets nothing but the node at that address.
+	Reset(matches func(name string) bool, only string) (groups int, err error)
 	// Introduce handles a data node's request to join a group: it adds the node, or records the node's
 	// new address.
 	Introduce(name string, i *protocol.Introduction) error

@@ -31,7 +31,9 @@ func (c *conn) lead(args [][]byte) {
 	case what == "TRANSFER" && len(args) == 2:
 		c.replyStatus(c.server.Leader.Transfer(string(args[1])))
 	case what == "RESET" && len(args) == 2:
-		c.leadReset(string(args[1]))
+		c.leadReset(string(args[1]), "")
+	case what == "RESET" && len(args) == 3:
+		c.leadReset(string(args[1]), string(args[2]))
 	case what == "SET" && len(args) >= 4:
 		c.leadSet(string(args[1]), args[2:])
 	case what == "RAFT" && len(args) > 1:

@@ -46,8 +46,8 @@ var subcommands = []struct {
 	{"REMOVE", 1, 1, remove, []string{"REMOVE <master-name>", "    Stop monitoring a master. Its nodes keep running."}},
 	{"REPLICAS", 1, 1, replicas, []string{"REPLICAS <master-name>", "    Show the state of a master's replicas."}},
 	{"SLAVES", 1, 1, replicas, nil},
-	{"RESET", 1, 1, func(c *conn, args [][]byte) { c.forward("RESET", string(args[0])) },
-		[]string{"RESET <pattern>", "    Forget the nodes that are down, for every master whose name matches."}},
+	{"RESET", 1, 2, func(c *conn, args [][]byte) { c.forward(append([]string{"RESET"}, stringsOf(args)...)...) },
+		[]string{"RESET <pattern> [<host:port>]", "    Forget the nodes that are down, or only that one, for every master whose name matches."}},
 	{"SENTINELS", 1, 1, sentinels, []string{"SENTINELS <master-name>", "    Show the other sentinels."}},
 	{"SET", 3, -1, set, []string{"SET <master-name> <option> <value> [<option> <value> ...]",
 		"    Change a master's settings atomically on all sentinels. Scripts change on this sentinel only."}},
@@ -224,8 +224,8 @@ func (c *conn) awaitGroup(name string, deadline time.Time) {
 }
 
 // leadReset handles SENTINEL RESET on the leader.
-func (c *conn) leadReset(pattern string) {
-	n, err := c.server.Leader.Reset(func(name string) bool { return matches(pattern, name) })
+func (c *conn) leadReset(pattern, only string) {
+	n, err := c.server.Leader.Reset(func(name string) bool { return matches(pattern, name) }, only)
 	if err != nil {
 		c.replyStatus(err)
 		return
