@@ -1,0 +1,88 @@
+// Command stories simulates the named sequence of events, which seeds draw too rarely. It panics at a violation.
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/backend/client"
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
+	"lost-reset": lostReset, "remove-one": removeOne, "remove-two": removeTwo,
+}
+
+func main() {
+	kernel.Run(1, func() int {
+		operator := kernel.NewMachine("operator", netip.MustParseAddr("203.0.113.2"))
+		operator.Run("story", func() {
+			g := deploy.Start(deploy.Spec{Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story"}, operator, must)
+			must(g.AwaitWhole(time.Minute))
+			stories[os.Args[1]](g, slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m == g.Master() }))
+			must(g.AwaitWhole(time.Minute))
+		})
+		return 0
+	})
+}
+
+// lostReset ends the links of blocked clients at the master, while their proxy cannot hear of it.
+func lostReset(g *deploy.Group, replicas []*deploy.Machine) {
+	for _, cut := range []time.Duration{500 * time.Millisecond, 4 * time.Second} {
+		var pops sync.WaitGroup
+		for range 12 {
+			c, err := client.Dial(context.Background(), replicas[0].Endpoint(), client.Options{Password: g.Spec.Password, Timeout: time.Minute})
+			must(err)
+			pops.Go(func() {
+				defer c.Close()
+				_, err := c.Do(context.Background(), "BLPOP", "jobs", "0.5")
+				must(err)
+			})
+		}
+		time.Sleep(200 * time.Millisecond)
+		heal := kernel.Impair(kernel.Impairment{From: g.Master().Machine, To: replicas[0].Machine})
+		g.Master().ResetConnections()
+		time.Sleep(cut)
+		heal()
+		healed := time.Now()
+		if pops.Wait(); time.Since(healed) > 3*time.Second {
+			panic(fmt.Sprintf("a pop has ended %v after a cut of %v", time.Since(healed), cut))
+		}
+		must(g.AwaitWhole(time.Minute))
+	}
+}
+
+// removeOne removes a machine while the node of another is down.
+func removeOne(g *deploy.Group, replicas []*deploy.Machine) {
+	replicas[0].PowerOff()
+	thaw := replicas[1].Node.Process().Freeze()
+	defer thaw()
+	time.Sleep(20 * time.Second)
+	must(g.Leave(replicas[0]))
+	time.Sleep(10 * time.Second)
+	v, err := g.Status()
+	if must(err); v.Whole {
+		panic("the node that is down is not missed:\n" + v.Text)
+	}
+}
+
+// removeTwo removes two lost machines, one after the other.
+func removeTwo(g *deploy.Group, replicas []*deploy.Machine) {
+	replicas[0].PowerOff()
+	replicas[1].PowerOff()
+	time.Sleep(20 * time.Second)
+	must(g.Leave(replicas[0]))
+	must(g.Leave(replicas[1]))
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
