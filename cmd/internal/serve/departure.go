@@ -146,11 +146,9 @@ func (m *machine) releaseNode(ctx context.Context, r *removal) error {
 		return false, err
 	}
 	for {
-		if err := r.until(ctx, step); node.PID() == 0 || ctx.Err() != nil { // loading may take any time
+		ran := node.PID() != 0
+		if err := r.until(ctx, step); err == nil || !ran && node.PID() == 0 || ctx.Err() != nil { // loading may take any time
 			return err
-		}
-		if other, err := m.plan.ownRemoval(ctx); err == nil { // the first sentinel may have failed
-			r = other
 		}
 	}
 }

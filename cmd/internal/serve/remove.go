@@ -24,7 +24,8 @@ const stepWait = time.Minute
 // removal takes one machine out of a group.
 type removal struct {
 	host, group string
-	sentinel    string // address of a sentinel on another machine, which gets all commands
+	sentinel    string             // address of a sentinel on another machine, which gets all commands
+	last        *topology.Topology // from that sentinel, or nil
 }
 
 // Remove takes the machine at host out of the group, whether or not it runs. It moves the master away,
@@ -228,7 +229,10 @@ func (r *removal) until(ctx context.Context, step func(context.Context, *topolog
 		done := false
 		t, err := view.AskTopology(ctx, []string{r.sentinel}, r.group)
 		if err == nil {
+			r.last = t
 			done, err = step(ctx, t)
+		} else if r.last != nil { // the sentinel may have failed together with the master
+			_, _ = r.connect(ctx, r.last, slices.Clone(r.last.Sentinels))
 		}
 		if done {
 			return err
