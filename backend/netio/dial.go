@@ -60,10 +60,7 @@ func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Sessi
 
 // startDialled gives an outgoing connection its session. limit is DialOptions.Unacknowledged.
 func (c *Conn) startDialled(limit time.Duration, done func(*Conn, error) Session) {
-	c.probeWhileIdle()
-	if limit > 0 {
-		c.endWhenSilent(limit)
-	}
+	c.watchPeer(limit)
 	if c.session = done(c, nil); c.session == nil {
 		c.session = refusedSession{}
 		c.Close()

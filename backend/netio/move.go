@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"time"
 )
 
 // A connection can move to another process on the same machine without its peer noticing. Both
@@ -65,6 +66,7 @@ type Moved struct {
 	Dialled        bool  // the connection is outgoing: the other process dialled it
 	Loop           *Loop // the loop to which Server.Adopt assigns the connection; if nil, the server chooses
 	Session        func(*Conn) Session
+	Unacknowledged time.Duration // as in DialOptions, if Dialled
 }
 
 // errReset is the error for a connection that its peer has reset while it moved. Such a socket has no remote
@@ -94,7 +96,7 @@ func (l *Loop) Adopt(m *Moved) error {
 
 func (m *Moved) start(c *Conn) {
 	if c.dialled = m.Dialled; c.dialled {
-		c.probeWhileIdle() // net.FileConn has set its own defaults
+		c.watchPeer(m.Unacknowledged)
 	}
 	if c.session = m.Session(c); c.session == nil {
 		c.session = refusedSession{}

@@ -27,12 +27,16 @@ const (
 	idleGraceMS    = 15_000 // silence before unanswered keepalives count, so that an idle connection outlasts a short cut
 )
 
-// probeWhileIdle makes the kernel send frequent keepalives. A reset is sent only once. If it is lost, nothing else tells
-// a connection that only waits, as for a blocked client or a subscriber, that its other end is gone.
-func (c *Conn) probeWhileIdle() {
+// watchPeer makes the kernel send frequent keepalives. A reset is sent only once. If it is lost, nothing else tells
+// a connection that only waits, as for a blocked client or a subscriber, that its other end is gone. limit is
+// DialOptions.Unacknowledged.
+func (c *Conn) watchPeer(limit time.Duration) {
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveCount)
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveEvery)
 	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveEvery)
+	if limit > 0 {
+		c.endWhenSilent(limit)
+	}
 }
 
 // silence tracks how long a TCP acknowledgement from the peer has been outstanding.

@@ -100,6 +100,11 @@ func dropPackets(t *testing.T, socket syscall.Conn) {
 // repeated with a new proxy.
 func TestDirectivesOfSilentNodes(t *testing.T) {
 	t.Parallel()
+	t.Run("dialled", func(t *testing.T) { loseSilentNode(t, false) })
+	t.Run("inherited", func(t *testing.T) { loseSilentNode(t, true) })
+}
+
+func loseSilentNode(t *testing.T, reloaded bool) {
 	testkit.Eventually(t, "the connection and the next attempt to connect time out", func() bool {
 		n := startNode(t, "run-a", "master")
 		var plainTCP net.ListenConfig
@@ -110,9 +115,14 @@ func TestDirectivesOfSilentNodes(t *testing.T) {
 		}
 		defer ln.Close()
 		go n.accept(ln)
-		_, addr := startProxy(t, "--master", ln.Addr().String(), "--tcp-user-timeout", "100ms", "--connect-timeout", "50ms", "--hold-timeout", "300ms")
+		flags := []string{"--master", ln.Addr().String(), "--tcp-user-timeout", "100ms", "--connect-timeout", "50ms", "--hold-timeout", "300ms"}
+		p, addr := startProxy(t, flags...)
 		c := connect(t, addr)
 		c.do("SET", "k", "v")
+		if reloaded {
+			c.do("WATCH", "k") // this connection to the node moves with its client
+			replace(t, p, addr, flags...)
+		}
 		dropPackets(t, ln.(*net.TCPListener))
 		n.set(func() {
 			for c := range n.conns {

@@ -86,7 +86,7 @@ func (a *arrival) placeLink(item *reload.BatchItem) {
 		s.Connection = nil
 		return
 	}
-	placed := a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true}, func(l *loop, nc *netio.Conn) netio.Session {
+	placed := a.place(item, netio.Moved{Unread: s.Connection.Unread, Dialled: true, Unacknowledged: a.engine.cfg.TCPUserTimeout}, func(l *loop, nc *netio.Conn) netio.Session {
 		nq := a.queueOf(l, item)
 		if nq.conn != nil { // two connections that had different logins in the previous process have the same login here; keep only the first
 			return nil

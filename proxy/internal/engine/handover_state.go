@@ -169,7 +169,7 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 	}
 	c.suspend()
 	nq.arriving = true
-	m := &netio.Moved{Conn: own[0], Unread: s.Connection.Unread, Dialled: true, Session: func(nc *netio.Conn) netio.Session {
+	m := &netio.Moved{Conn: own[0], Unread: s.Connection.Unread, Dialled: true, Unacknowledged: l.engine.cfg.TCPUserTimeout, Session: func(nc *netio.Conn) netio.Session {
 		c.proceed()
 		nq.arriving = false
 		if nq.closed { // the client has disconnected
