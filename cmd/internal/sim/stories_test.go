@@ -9,11 +9,13 @@ import (
 func TestStories(t *testing.T) {
 	testkit.Slow(t)
 	p := build(t, "stories")
-	for _, story := range []string{"lost-reset", "remove-one", "remove-two"} {
-		t.Run(story, func(t *testing.T) {
-			if out, _, err := p.execute(story); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
-		})
+	for _, story := range []string{"lost-reset", "remove-one", "remove-two", "hidden-master", "hidden-successor"} {
+		for _, acks := range []string{"0", "2"} {
+			t.Run(story+"/write-acks="+acks, func(t *testing.T) {
+				if out, _, err := p.execute(story, acks); err != nil {
+					t.Errorf("%v\n%s", err, out)
+				}
+			})
+		}
 	}
 }

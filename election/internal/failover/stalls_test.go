@@ -115,11 +115,27 @@ func TestStalls(t *testing.T) {
 			g.Holders.Members = append(g.Holders.Members, addr)
 		}
 	}
+	neverReached := func(p *protocol.ProbeReply, _ time.Duration) { p.Link, p.DataEpoch = protocol.LinkDown, 3 }
+	withoutHolders := func(writeAcks int) func(*group.Group) {
+		return func(g *group.Group) {
+			g.Settings.WriteAcks, g.Holders.N, g.Holders.Members = writeAcks, 0, nil
+			for _, addr := range g.Others() {
+				n := g.Nodes[addr]
+				n.Up = false
+				g.Nodes[addr] = n
+			}
+		}
+	}
 	wasFull := protocol.Disk{Known: true, Failed: time.Second}
 	from := func(o ...protocol.Outage) []protocol.Outage { return o }
 
 	for name, c := range map[string]stallStory{
 		"healthy": {},
+
+		"never reached, write-acks 0":            {outages: from(cut, cut), proxies: 3, replica: neverReached, change: withoutHolders(0), want: "seal for b, unreachable, 0s"},
+		"never reached, lowered write-acks":      {outages: from(cut, cut), proxies: 3, replica: neverReached, change: withoutHolders(1), says: "it is not replaced"},
+		"never reached, and only slow":           {outages: from(mute, mute), proxies: 3, replica: neverReached, change: withoutHolders(0), says: "it is not replaced"},
+		"never reached, but by half the proxies": {outages: from(cut), proxies: 2, replica: neverReached, change: withoutHolders(0), says: "it is not replaced"},
 
 		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
 		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 0s"},

@@ -1,4 +1,5 @@
-// Command stories simulates the named sequence of events, which seeds draw too rarely. It panics at a violation.
+// Command stories simulates a sequence of events that seeds draw too rarely. Its arguments are the name of the story and
+// write-acks. It panics at a violation.
 package main
 
 import (
@@ -17,13 +18,17 @@ import (
 
 var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"lost-reset": lostReset, "remove-one": removeOne, "remove-two": removeTwo,
+	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor,
 }
 
 func main() {
 	kernel.Run(1, func() int {
 		operator := kernel.NewMachine("operator", netip.MustParseAddr("203.0.113.2"))
 		operator.Run("story", func() {
-			g := deploy.Start(deploy.Spec{Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story"}, operator, must)
+			g := deploy.Start(deploy.Spec{
+				Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story",
+				Settings: map[string]string{"sentinel.write-acks": os.Args[2]},
+			}, operator, must)
 			must(g.AwaitWhole(time.Minute))
 			stories[os.Args[1]](g, slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m == g.Master() }))
 			must(g.AwaitWhole(time.Minute))
