@@ -7,6 +7,7 @@ const (
 
 var actions = []*kind{
 	{switchover, 5, action, delays, perform(func(s *strike) error { return s.group.Switchover() })},
+	{"client pause", 2, action, delays, perform(func(s *strike) error { return s.group.Pause(s.r) })},
 	{"rewrite", 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
 	{"full resync", 3, action, delays, perform(resync)},
 	{"restart", 2, action, stops, perform(func(s *strike) error { return s.group.Restart(s.machine) })},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"holdfast/backend/client"
@@ -74,6 +75,11 @@ func (g *Group) Switchover() error {
 		}
 		return await(ctx, "no new master serves", func() bool { return g.seen.opened != before })
 	})
+}
+
+// Pause holds up the clients of all proxies for less than a second. It does not wait for the end.
+func (g *Group) Pause(r *rand.Rand) error {
+	return g.send(pick(r, g.Endpoints()...), "CLIENT", "PAUSE", pick(r, "50", "900"), pick(r, "WRITE", "ALL"))
 }
 
 // Rewrite starts a rewrite of a node's append-only file.

@@ -38,6 +38,9 @@ func DrawSettings(r *rand.Rand) map[string]string {
 	if settings["appendfsync"] == "always" { // otherwise each write would wait for a second
 		settings["write-acks-durable"] = pick(r, "yes", "no")
 	}
+	if settings["repl-ping-replica-period"] == "1" { // otherwise an idle link would time out
+		settings["repl-timeout"] = pick(r, "4", "60")
+	}
 	return settings
 }
 
