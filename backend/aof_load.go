@@ -104,6 +104,7 @@ type logSink struct {
 
 	header repl.Cut // the stream at the last Place, while only SELECT has followed it
 	told   string   // the repl.CommitInfo of a base without a preamble, until the Place at its end
+	stamps string   // the same for its repl.Stamps
 }
 
 // drift returns by how many bytes earlier releases fall short of the offset that has been replayed.
@@ -191,6 +192,9 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			if told, ok := bytes.CutPrefix(payload, []byte(repl.CommitInfoPrefix)); ok {
 				s.told = string(told)
 			}
+			if stamps, ok := bytes.CutPrefix(payload, []byte(repl.StampsPrefix)); ok {
+				s.stamps = string(stamps)
+			}
 		case "replconf":
 		default:
 			if err := s.replay(c.DB, c.Args); err != nil {
@@ -271,10 +275,11 @@ func (s *logSink) Place(p aof.Place) error {
 			n.Stream.Stamps().Restore(s.header.Backup)
 		} else {
 			n.Stream.RestoreCommitInfo(s.told, false)
+			n.Stream.Stamps().Restore(s.stamps)
 			n.links.replies.Forget()
 		}
 	}
-	s.placed, s.header, s.told = true, n.Stream.Here(), ""
+	s.placed, s.header, s.told, s.stamps = true, n.Stream.Here(), "", ""
 	return nil
 }
 

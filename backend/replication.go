@@ -105,6 +105,7 @@ func psync(s *session, x *commands.Ctx) {
 		n.setup.ScheduleResend()
 	}
 	n.setup.RepeatPause()
+	n.backup.UploadNow() // the replica may have restarted from a snapshot of its own
 	s.replica.hello.User, s.replica.hello.Client = s.user.Name(), s
 	s.replica.hello.Loop = s.conn.Loop()
 	s.replica.detached = true

@@ -84,9 +84,10 @@ func (n *Node) withoutKeys(part repl.Part, cut func() rdb.Info) []byte {
 	return enc.Seal(enc.Take(rdb.Piece{}), true)
 }
 
-// snapshotHeader returns the header for a snapshot taken now at the given stream position. The engine lock
-// is held.
+// snapshotHeader returns the header for a snapshot taken now at the given stream position. It also brings the
+// backup to that position, because the next master may start from the snapshot. The engine lock is held.
 func (n *Node) snapshotHeader(at repl.Cut) rdb.Info {
+	n.backup.UploadNow()
 	return rdb.Info{
 		RedisVersion: RedisVersion, Created: n.Now / 1000, UsedMemory: n.Store.UsedMemory(), Keys: rdb.CountKeys(n.Store),
 		StreamID: at.ID, StreamOffset: at.Offset, StreamDB: at.DB, DataEpoch: at.Epoch, CommitInfo: at.CommitInfo, Backup: at.Backup,

@@ -8,7 +8,7 @@
 //  1. A master uploads only what is confirmed (Deps.Confirmed). Every later master has the same bytes, so a
 //     replaced master that still uploads does no harm, and no lock is needed.
 //  2. Objects are immutable, and there is no index. A segment ends with a unit, after backup-interval,
-//     segmentSize or a flush. Without a write, only that size, a new term or a snapshot causes one.
+//     segmentSize, a flush or UploadNow. Without a write, only that size, a new term or a snapshot causes one.
 //  3. The stream says when each write was made, and from which offset the backup needs it (repl.Stamps). Every
 //     node retains it from there. That offset passes only what the store has accepted.
 //  4. A new master continues where the backup ends. If it lacks a write after that offset, or the write has no

@@ -21,6 +21,7 @@ const flushInterval = time.Second
 type segmentState struct {
 	writer   archive.SegmentWriter
 	caughtUp time.Time // when a segment last took all that was confirmed
+	urgent   uint64    // the writes up to this offset do not wait for backup-interval
 	busy     bool      // a segment is being uploaded
 	err      error
 }
@@ -99,7 +100,7 @@ func (t *term) pending(c *chain, limit uint64) pending {
 	stamps := t.Stream.Stamps()
 	_, seen, writes := stamps.NextWrite(c.end)
 	return pending{
-		bytes: limit - min(c.end, limit), required: !c.reaches(c.goal), writes: writes,
+		bytes: limit - min(c.end, limit), required: !c.reaches(max(c.goal, t.segments.urgent)), writes: writes,
 		flush: c.end < stamps.FlushEnd(), age: time.Since(seen), sinceLast: time.Since(t.segments.caughtUp),
 	}
 }

@@ -58,6 +58,7 @@ func newTerm(u *Uploader) *term {
 		t.unprotected = time.Now()
 	}
 	t.segments.writer = archive.SegmentWriter{Recipients: u.keys, Began: t.began.Unix(), Seen: u.origin.seen}
+	t.segments.urgent = stamps.WriteEnd()
 	t.announced = repl.Everything // so that the replicas learn at once that this master backs up
 	return t
 }

@@ -132,6 +132,15 @@ func (u *Uploader) NoteFlush() {
 	}
 }
 
+// UploadNow uploads the writes so far as soon as they are confirmed, and never waits. A node that loads a snapshot lacks
+// the stream before it, so as the next master it can continue only a backup that has those writes. The engine lock is held.
+func (u *Uploader) UploadNow() {
+	if u.hasTerm() {
+		u.term.segments.urgent = u.Stream.Stamps().WriteEnd()
+		u.term.wakeSegments.Send()
+	}
+}
+
 // Info returns the backup's fields of INFO. The engine lock is held.
 func (u *Uploader) Info() info.Backup {
 	b, cfg := u.stats, u.Config()

@@ -41,6 +41,9 @@ func (s *Stream) replayOmitted(raw []byte, size uint64) {
 	s.fillerEnd.Store(end)
 	body, framed := bytes.CutSuffix(raw, []byte(execCommand))
 	most := min(s.log.Size(), maxFiller)
+	if s.stamps.Uploaded() > 0 { // the backup may lack writes before the messages
+		most = min(s.log.Capacity(), maxFiller)
+	}
 	if len(raw) == 0 && size > most {
 		s.log.Reset(end - most)
 		size = most

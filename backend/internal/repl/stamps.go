@@ -253,6 +253,9 @@ func (p *Stamps) reset(pos uint64) {
 	p.renew()
 }
 
+// StampsPrefix begins the record that has the result of String in a base file without a preamble.
+const StampsPrefix = "hf:stamps:"
+
 const stampsFormat = "%d %d %d %d %t"
 
 // String encodes the state for a snapshot. It is empty if the stream has had no record.
@@ -271,7 +274,9 @@ func (p *Stamps) Restore(text string) {
 	if err != nil || from.writeEnd > p.writeEnd {
 		return
 	}
-	p.records = []stamp{{time: unix, seen: seenBeforeStart(unix)}}
+	// A write may follow a replica's snapshot without a new record. The second entry tells NextWrite that it begins after it.
+	seen := seenBeforeStart(unix)
+	p.records = []stamp{{time: unix, seen: seen}, {p.s.log.Written(), unix, seen, from.writeEnd}}
 	p.writeEnd, p.flushEnd, p.earliest, p.timed = from.writeEnd, from.writeEnd, from.earliest, from.timed
 	if p.SetUploaded(from.uploaded); !p.timed {
 		p.s.log.limitBackup(p.s.log.Written())

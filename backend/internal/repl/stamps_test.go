@@ -163,6 +163,21 @@ func TestExcerptReplacesOnlyWhatHasNoWrite(t *testing.T) {
 	}
 }
 
+func TestWriteWithoutRecordAfterASnapshotIsNoGap(t *testing.T) {
+	m := newStamping()
+	m.do(0, "SET", "a", "1")
+	written := m.Offset()
+	m.Ping()
+	cut, r := m.Cut(), NewStream(minChunk)
+	r.Reset(m.History(), cut.Offset, 0)
+	r.stamps.Restore(cut.Backup)
+	r.Replay([]byte("*2\r\n$3\r\nDEL\r\n$1\r\na\r\n"), 0, 0)
+	r.stamps.NoteWrite(r.Offset())
+	if !r.Reaches(written) || r.Reaches(written-1) {
+		t.Error("the stream does not reach back exactly to the last write before its snapshot")
+	}
+}
+
 func TestExcerptEndsWithAUnit(t *testing.T) {
 	m := newStamping()
 	m.log.BoundRetention(1 << 30)

@@ -25,7 +25,7 @@ func NewCommandWriter(timestamp bool) *CommandWriter {
 }
 
 // Header writes the timestamp, if enabled, the function libraries, the replicated scripts, users and
-// settings, and the holders.
+// settings, the holders, and the state of the backup.
 func (w *CommandWriter) Header(info rdb.Info) {
 	w.place = aof.Place{ID: info.StreamID, Offset: info.StreamOffset, Epoch: info.DataEpoch}
 	var head []byte
@@ -40,6 +40,9 @@ func (w *CommandWriter) Header(info rdb.Info) {
 	}
 	if info.CommitInfo != "" && info.CommitInfo != new(repl.CommitInfo).String() {
 		head = resp.AppendCommand(head, "PING", repl.CommitInfoPrefix+info.CommitInfo)
+	}
+	if info.Backup != "" {
+		head = resp.AppendCommand(head, "PING", repl.StampsPrefix+info.Backup)
 	}
 	w.Prepend(head)
 }
