@@ -24,7 +24,7 @@ func (b *Backup) checkCoverage(ranges []check.Range) (err error) {
 	covered := time.Now().Add(-min(time.Since(b.began), b.duration("backup-retention"))).UTC()
 	var offset uint64 // unknown before the first range, whose predecessor may have expired
 	for _, r := range ranges {
-		if r.From.Sub(covered) > time.Second && !b.retained.Excuses(offset, covered, r.From) && !b.retained.BeganAfterBackup(covered, r.From) {
+		if r.From.Sub(covered) > time.Second && !b.retained.ExcusesGap(offset, covered, r.From) {
 			return fmt.Errorf("the backup has a gap between %s and %s", covered.Format(time.TimeOnly), r.From.Format(time.TimeOnly))
 		}
 		if r.To.After(covered) {

@@ -54,6 +54,11 @@ func (p *Process) Done() <-chan struct{} { return p.done }
 // Runs reports whether the process is neither dead nor frozen.
 func (p *Process) Runs() bool { return !p.dead && p.freezes == 0 && p.machine.freezes == 0 }
 
+// Impaired reports whether a fault stops or delays the process, or its writes to files.
+func (p *Process) Impaired() bool {
+	return !p.Runs() || p.pauses+p.starvations+p.diskFaults > 0 || p.machine.disk.delay > 0
+}
+
 // Kill is SIGKILL: the process makes no further system call, and its descriptors are closed.
 func (p *Process) Kill() {
 	if p.dead {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend"
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
@@ -25,20 +26,25 @@ type observedBacklog interface {
 type Record struct {
 	group  *deploy.Group
 	duties []duty
+
+	loads    map[*deploy.Machine]*load
+	impaired map[*deploy.Machine]time.Time // when its node last was
 }
 
-// duty is the offset from which the master had to have the stream at a time.
+// duty says which part of the stream the master had to have at a time.
 type duty struct {
-	at   time.Time
-	from uint64
+	at       time.Time
+	origin   uint64 // where its stream began
+	released uint64 // up to where it was allowed to release it
 
 	master   *deploy.Machine
 	uploaded uint64 // the end of the backup, or 0
+	covered  bool   // see load
 }
 
 // Watch begins a record. It sends no requests.
 func Watch(g *deploy.Group, operator *kernel.Machine) *Record {
-	r := &Record{group: g}
+	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}}
 	operator.Start("retention", func() {
 		for range time.Tick(watchEvery) {
 			r.observe()
@@ -48,28 +54,24 @@ func Watch(g *deploy.Group, operator *kernel.Machine) *Record {
 }
 
 func (r *Record) observe() {
+	r.observeFaults()
 	m := r.group.Master()
 	if m == nil || m.Backend() == nil {
 		return
 	}
-	from, end, size := any(m.Backend().Stream.Backlog()).(observedBacklog).Extent()
+	n := m.Backend()
+	origin, end, size := extent(n)
+	d := duty{at: time.Now(), origin: origin, master: m, uploaded: n.Stream.Stamps().Uploaded()}
 	if r.group.Spec.Settings["repl-backlog-max-size"] != "" { // the drawn values are tiny, and no day reaches the default
-		from = max(from, end-min(end, size))
+		d.released = end - min(end, size)
 	}
-	r.duties = append(r.duties, duty{time.Now(), from, m, m.Backend().Stream.Stamps().Uploaded()})
+	d.covered = r.loadOf(m).covered
+	r.duties = append(r.duties, d)
+	r.observeLoads(m)
 }
 
-// BeganAfterBackup reports whether a master took over between two times with a stream that began after the end of the
-// backup. The store does not show that end if the former master has uploaded more since.
-func (r *Record) BeganAfterBackup(from, to time.Time) bool {
-	var last duty
-	for _, d := range r.duties {
-		if d.master != last.master && last.uploaded > 0 && d.from > last.uploaded && d.at.After(from) && !d.at.After(to.Add(watchEvery)) {
-			return true
-		}
-		last = d
-	}
-	return false
+func extent(n *backend.Node) (origin, end, size uint64) {
+	return any(n.Stream.Backlog()).(observedBacklog).Extent()
 }
 
 // Lost reports whether a point lies in a part of the stream whose loss the group has announced. A replaced master that
@@ -89,8 +91,12 @@ func (r *Record) Lost(p protocol.StreamPoint) bool {
 
 // Excuses reports whether the group may have been unable to continue its stream at an offset, between two times.
 func (r *Record) Excuses(offset uint64, from, to time.Time) bool {
+	return r.excuses(from, to, func(d duty) bool { return max(d.origin, d.released) > offset })
+}
+
+func (r *Record) excuses(from, to time.Time, lacks func(duty) bool) bool {
 	r.observe()
 	within := func(t time.Time) bool { return t.After(from.Add(-deposedLimit)) && !t.After(to.Add(watchEvery)) }
 	return slices.ContainsFunc(r.group.AnnouncedLosses(), within) ||
-		slices.ContainsFunc(r.duties, func(d duty) bool { return within(d.at) && d.from > offset })
+		slices.ContainsFunc(r.duties, func(d duty) bool { return within(d.at) && lacks(d) })
 }
