@@ -22,6 +22,7 @@ type access struct {
 	authenticated   bool   // the client has logged in, or needed no password
 	mustLogIn       bool   // the master has just reported that the default user needs a password
 	queryUnanswered bool   // the master did not answer the ACL query for the current request, so it is not asked again
+	fenceUnanswered bool   // that query was the one of awaitsFence; others give up long before hold-timeout
 }
 
 func (a *access) admit() {

@@ -51,14 +51,14 @@ func (s *queueSet) awaitsFence(c *client) (waits, handled bool) {
 		return false, false
 	}
 	master := l.queueSetFor(sessionKey{Selection: defaults, cred: l.engine.own, grant: grant}).anyMaster()
-	switch unanswered := c.access.queryUnanswered; {
+	switch unanswered := c.access.queryUnanswered && c.access.fenceUnanswered; {
 	case unanswered && !master.login.MayTry(l.engine.clock.now()): // the proxy's login was refused; the client's takes the grant to the master
 		return false, false
 	case unanswered:
 		return true, c.replyUnavailable(master)
 	case c.pending == 0:
 		c.ask(master, false, func(reply []byte) {
-			if reply != nil {
+			if c.access.fenceUnanswered = reply == nil; reply != nil {
 				l.engine.grants.NoteAdmission(grant)
 			}
 		}, protocol.EpochArgs()...)
