@@ -27,7 +27,7 @@ func main() {
 		operator.Run("story", func() {
 			g := deploy.Start(deploy.Spec{
 				Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story",
-				Settings: map[string]string{"sentinel.write-acks": os.Args[2]},
+				Settings: map[string]string{"sentinel.write-acks": os.Args[2], "node.event-loops": "1", "proxy.event-loops": "2"},
 			}, operator, must)
 			must(g.AwaitWhole(time.Minute))
 			stories[os.Args[1]](g, slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m == g.Master() }))

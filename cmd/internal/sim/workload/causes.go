@@ -41,7 +41,7 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "UNKNOWN":
 		return c.explainsUnknown(o, sameKey)
 	case "NOACKS":
-		return c.waited(o, acksTimeout) && !c.target.Unconfirmed || c.FullDisks.during(o)
+		return c.waited(o, acksTimeout) && (!c.target.Unconfirmed || c.Stalls.during(o)) || c.FullDisks.during(o)
 	case "APPLIED":
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":

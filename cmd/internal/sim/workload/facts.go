@@ -14,7 +14,8 @@ type Facts struct {
 	// LostLinks are the times in which a proxy may have lost its connection to the master, as it does when the master
 	// changes. They excuse an aborted EXEC, an uncounted subscriber, and the loss of a large reply.
 	LostLinks Spans
-	// Stalls are the times in which a node may have been held up within a command. They excuse NOTAPPLIED.
+	// Stalls are the times in which a node may have been held up within a command. They excuse NOTAPPLIED, and NOACKS
+	// for a write that waited only for the disk.
 	Stalls Spans
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
 	// were broken. They excuse the end of a connection that existed then.

@@ -48,7 +48,8 @@ func (n *Node) describeSetup() []string {
 	lines := slices.Clone(n.scripts.Codes())
 	_, changes, _ := groupsetup.Parse([]byte(n.setup.EncodeAll()))
 	for _, c := range changes {
-		if c.Name != "group.source" { // a master passes its source's heartbeats without a record
+		// A master passes its source's heartbeats without a record, and a replica only estimates the end of a pause.
+		if c.Name != "group.source" && c.Name != "group.pause" {
 			lines = append(lines, fmt.Sprint("setup ", c))
 		}
 		if d := conf.Lookup(conf.Node, c.Name); d != nil && c.Kind == groupsetup.Setting {
