@@ -64,7 +64,7 @@ func (g *group) failover(quorum Verdict) Verdict {
 		n := &g.replicas[small]
 		return No.because("the data exceeds the maxmemory of the replica %s (%s), which as the master would refuse writes or evict keys: raise its maxmemory to the master's, or give it replica-priority 0",
 			n.Addr, n.Info["maxmemory_human"])
-	case !g.hasConnectedLeader(g.survivors(lost), seals):
+	case !g.hasConnectedLeader(g.survivors(lost), seals), g.countReplicas(func(n *node) bool { return seals(n) && n.mayLead() && g.isHidden(n) }) > 0:
 		return Unknown.because("%s", g.brokenLink(g.survivors(lost), seals))
 	case voters == g.needed() && !g.placementKnown():
 		return Unknown.because("only if no sentinel shares the master's machine: a failover needs all %d that can vote%s", voters, g.absentees())

@@ -24,6 +24,12 @@ func (g *group) hasConnectedLeader(voters []voter, wanted func(*node) bool) bool
 	})
 }
 
+// isHidden reports whether only voters on a replica's own machine reach it. They could choose it, and nobody could follow.
+func (g *group) isHidden(n *node) bool {
+	others := g.survivors(g.machineOf(n))
+	return len(others) > 0 && !slices.ContainsFunc(others, func(v voter) bool { return !slices.Contains(v.unreachedNodes, n.Addr) })
+}
+
 // brokenLink describes one of the voters that does not reach another, or a node for which wanted returns true.
 // It returns "" if there is none.
 func (g *group) brokenLink(voters []voter, wanted func(*node) bool) string {

@@ -192,6 +192,7 @@ func TestJudge(t *testing.T) {
 		{"… two of four", 5, func(w *world) { w.sentinelInfo[1] = missesS2 }, "yyyn 0", "s1 does not reach the sentinel s2"},
 		{"a follower misses a replica", 3, func(w *world) { w.edit = missNode(w.addr(2), 1) }, "yyyn 0", "s1 does not reach the node m2"},
 		{"both followers do", 3, func(w *world) { w.edit = missNode(w.addr(2), 1, 2) }, "yyun 1", "does not reach the node m2"},
+		{"all but its own machine do", 3, func(w *world) { w.edit = missNode(w.addr(2), 0, 1) }, "yyun 1", "s1 does not reach the node m2"},
 		{"all miss a lost machine", 5, func(w *world) {
 			w.lose(2)
 			w.sentinelInfo[1], w.sentinelInfo[3], w.edit = missesS2, missesS2, missNode(w.addr(2), 0, 1, 3, 4)
