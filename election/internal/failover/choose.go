@@ -106,7 +106,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 
 // firstHolders returns the pair (H, N) with which best begins as the master, or the reason to wait for more replicas.
 func firstHolders(g *group.Group, a *Answers, best sealedNode, sealed []sealedNode, waited time.Duration) (n int, members []string, reason string) {
-	members = holdersBeside(best, slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return g.Zoned() && a.node(n.addr).lateFor == g.Epoch }))
+	members = holdersBeside(best, slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool {
+		return g.Zoned() && a.node(n.addr).lateFor == g.Epoch || n.wasBehind(g)
+	}))
 	n, waits := max(0, g.Settings.WriteAcks-g.Attempt.Fewer), true
 	switch {
 	case g.Attempt.Cause == group.ForForce:

@@ -48,6 +48,15 @@ func sealedGroup(h group.Holders, old []string, answers ...sealedAs) (*group.Gro
 	return g, a
 }
 
+func TestFirstHoldersWithoutWriteAcksWereCurrent(t *testing.T) {
+	g, a := sealedGroup(group.Holders{Version: 3, Members: []string{"b"}}, []string{"a"},
+		sealedAs{addr: "a", epoch: 4, offset: 10}, sealedAs{addr: "b", epoch: 4, offset: 10}, sealedAs{addr: "c", epoch: 4, offset: 1})
+	g.Settings.WriteAcks, g.Attempt.Prefer = 0, "b"
+	if c, reason := choose(g, a, 0); c == nil || c.Addr != "b" || strings.Join(c.Members, ",") != "a" {
+		t.Errorf("got %+v %s", c, reason)
+	}
+}
+
 func TestChoose(t *testing.T) {
 	both := group.Holders{Version: 3, N: 1, Members: []string{"b", "c"}}
 	alone := group.Holders{Version: 3}

@@ -27,7 +27,7 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 		why.Backoff = s.a.backoff.next(s.now)
 	}
 	fit := func(addr string) bool { return s.healthier(addr, f) }
-	to := s.bestSuccessor(f)
+	to := s.bestHolder(func(addr string) bool { return fit(addr) && isRecent(g, f.kind, s.a.node(addr).probe.DataEpoch) })
 	switch {
 	case to == "":
 		obstacle = "no replica with the current data is shown to be healthier"
@@ -69,21 +69,18 @@ func (s *step) healthier(addr string, f *stall) bool {
 		(!f.slow || n.probe.Vitals.Healthy()) && (f.kind != group.Throttled || n.rested())
 }
 
-// bestSuccessor returns the address of the healthier replica with the most data, or "". One with a wrong clock comes last.
-// It must count toward write-acks, unless that is 0 and most proxies cannot connect to the master: the replicas
-// may have stopped counting for the same cause.
-func (s *step) bestSuccessor(f *stall) string {
-	g := s.g
-	anyReplica := f.deserted && !f.slow && !f.clogged && g.Holders.N == 0 && g.Settings.WriteAcks == 0
-	may := slices.DeleteFunc(g.Others(), func(addr string) bool {
-		return !s.healthier(addr, f) || !anyReplica && !g.Holders.Has(s.incarnation(addr)) || !isRecent(g, f.kind, s.a.node(addr).probe.DataEpoch)
+// bestHolder returns the address of the replica with the most data, among those that count toward
+// write-acks and satisfy the fit function. One with a wrong clock comes last. It returns "" if there is none.
+func (s *step) bestHolder(fit func(addr string) bool) string {
+	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
+		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) || s.a.node(addr).probe.DataEpoch > s.g.Epoch
 	})
 	if len(may) == 0 {
 		return ""
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.DataEpoch, p.DataEpoch), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
+		return cmp.Or(compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
 	})
 }
 
@@ -116,13 +113,6 @@ func (s *step) needsMaster(f *stall) string {
 // clients at all.
 func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
 	return g.Holders.N > 0 || g.Settings.WriteAcks == 0 && kind != group.Throttled
-}
-
-// isRecent reports whether a replica with data of that epoch may replace a stalled master. With write-acks 0, a master
-// serves before any replica has connected. If it is unreachable from its start, no replica ever gets its epoch.
-func isRecent(g *group.Group, kind group.StallKind, epoch uint64) bool {
-	olderWillDo := kind == group.Unreachable && g.Holders.N == 0 && g.Settings.WriteAcks == 0
-	return epoch <= g.Epoch && (epoch >= g.Opened.Epoch || epoch > 0 && olderWillDo)
 }
 
 // withoutStalled keeps a stalled master from being chosen as its own successor. If that master has
@@ -163,7 +153,7 @@ func hasAllOfChosen(g *group.Group, n sealedNode) bool {
 // without that master.
 func mayReplace(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) bool {
 	if g.Holders.N == 0 {
-		return mayGoUndrained(g, g.Stall.Kind) && isRecent(g, g.Stall.Kind, next.DataEpoch)
+		return mayGoUndrained(g, g.Stall.Kind) && isRecent(g, g.Stall.Kind, next.DataEpoch) && (next.DataEpoch >= g.Opened.Epoch || g.Holders.Has(next.Incarnation))
 	}
 	var members memberCount
 	for _, n := range rest {

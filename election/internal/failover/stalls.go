@@ -78,7 +78,7 @@ func (s *step) stalls() (replacing bool) {
 	if !m.probe.Vitals.Known {
 		return false
 	}
-	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.streamLost(), s.throttled()},
+	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.neverReached(), s.streamLost(), s.throttled()},
 		func(f *stall) bool { return f == nil })
 	s.a.backoff.observe(g.Backoff, slices.ContainsFunc(found, func(f *stall) bool { return f.slow && !f.unproved }), s.now)
 	for _, f := range found {

@@ -115,10 +115,13 @@ func TestStalls(t *testing.T) {
 			g.Holders.Members = append(g.Holders.Members, addr)
 		}
 	}
-	neverReached := func(p *protocol.ProbeReply, _ time.Duration) { p.Link, p.DataEpoch = protocol.LinkDown, 3 }
-	withoutHolders := func(writeAcks int) func(*group.Group) {
+	inEpoch := func(epoch uint64) func(*protocol.ProbeReply, time.Duration) {
+		return func(p *protocol.ProbeReply, _ time.Duration) { p.Link, p.DataEpoch = protocol.LinkDown, epoch }
+	}
+	unconfirmed := func(writeAcks int, holders ...string) func(*group.Group) {
 		return func(g *group.Group) {
-			g.Settings.WriteAcks, g.Holders.N, g.Holders.Members = writeAcks, 0, nil
+			g.Settings.WriteAcks, g.Holders.N, g.Holders.Members = writeAcks, 0, holders
+			g.Starts = []group.Start{{Epoch: 2}, {Epoch: 3}, {Epoch: 4, RunID: "a"}}
 			for _, addr := range g.Others() {
 				n := g.Nodes[addr]
 				n.Up = false
@@ -132,10 +135,10 @@ func TestStalls(t *testing.T) {
 	for name, c := range map[string]stallStory{
 		"healthy": {},
 
-		"never reached, write-acks 0":            {outages: from(cut, cut), proxies: 3, replica: neverReached, change: withoutHolders(0), want: "seal for b, unreachable, 0s"},
-		"never reached, lowered write-acks":      {outages: from(cut, cut), proxies: 3, replica: neverReached, change: withoutHolders(1), says: "it is not replaced"},
-		"never reached, and only slow":           {outages: from(mute, mute), proxies: 3, replica: neverReached, change: withoutHolders(0), says: "it is not replaced"},
-		"never reached, but by half the proxies": {outages: from(cut), proxies: 2, replica: neverReached, change: withoutHolders(0), says: "it is not replaced"},
+		"never reached, write-acks 0":         {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(0, "b", "c"), want: "seal for b, unreachable, 0s"},
+		"never reached, lowered":              {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(1), says: "it is not replaced"},
+		"never reached, for long":             {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(0), says: "it is not replaced"},
+		"never reached, like its predecessor": {outages: from(cut, cut), proxies: 3, replica: inEpoch(2), change: unconfirmed(0, "b", "c"), want: "0 of []"},
 
 		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
 		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 0s"},

@@ -91,7 +91,7 @@ func closePorts(s *strike) (end func()) {
 
 // limitSize is a wrong MTU or a bad tunnel.
 func limitSize(s *strike) (end func()) {
-	if s.postpones(holderDropsLargePackets) {
+	if s.postpones(holderDropsLargePackets) || s.group.Spec.Floating && s.postpones(unreachableLeader) {
 		return nil
 	}
 	size := oneOf(s.r, 600, 1000, 1400)
