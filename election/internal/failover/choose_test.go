@@ -57,6 +57,17 @@ func TestFirstHoldersWithoutWriteAcksWereCurrent(t *testing.T) {
 	}
 }
 
+func TestEarlierDataReplacesAStalledMasterOnlyOnThePreferredHolder(t *testing.T) {
+	for prefer, want := range map[string]string{"c": "c", "b": "a", "": "a"} {
+		g, a := sealedGroup(group.Holders{Version: 3, Members: []string{"c"}}, []string{"a"},
+			sealedAs{addr: "a", epoch: 4, offset: 20}, sealedAs{addr: "b", epoch: 3, offset: 11}, sealedAs{addr: "c", epoch: 3, offset: 10})
+		g.Settings.WriteAcks, g.Attempt.Prefer, g.Stall = 0, prefer, &group.Stall{Kind: group.Unreachable}
+		if c, reason := choose(g, a, 0); c == nil || c.Addr != want || (c.Loss == "") != (want == "a") {
+			t.Errorf("preferring %q: got %+v %s", prefer, c, reason)
+		}
+	}
+}
+
 func TestChoose(t *testing.T) {
 	both := group.Holders{Version: 3, N: 1, Members: []string{"b", "c"}}
 	alone := group.Holders{Version: 3}

@@ -16,16 +16,12 @@ import (
 // reportWait is how long an idle proxy may take to notice an outage. It must then last for down-after.
 const reportWait = 5 * time.Second
 
-// isRecent reports whether a holder with data of that epoch may replace a stalled master. Going back further than one
-// master would let two unreachable nodes succeed each other for ever.
-func isRecent(g *group.Group, kind group.StallKind, epoch uint64) bool {
-	oldest := g.Opened.Epoch
-	if kind == group.Unreachable && g.Holders.N == 0 && g.Settings.WriteAcks == 0 {
-		for i := len(g.Starts) - 1; i > 0 && g.Starts[i].RunID == g.Opened.RunID; i-- { // it may have succeeded itself
-			oldest = g.Starts[i-1].Epoch
-		}
-	}
-	return epoch >= oldest
+// isRecent reports whether a holder's data lets it replace a stalled master. Earlier data does not against the successor
+// of an unreachable master, or two nodes could replace each other for ever.
+func (s *step) isRecent(addr string, f *stall) bool {
+	g, epoch := s.g, s.a.node(addr).probe.DataEpoch
+	earlierWillDo := f.kind == group.Unreachable && g.Holders.N == 0 && g.Settings.WriteAcks == 0 && !s.a.onTrial
+	return epoch == g.Epoch || earlierWillDo && epoch > 0 && epoch < g.Epoch
 }
 
 func (n sealedNode) wasBehind(g *group.Group) bool {

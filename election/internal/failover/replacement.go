@@ -27,7 +27,7 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 		why.Backoff = s.a.backoff.next(s.now)
 	}
 	fit := func(addr string) bool { return s.healthier(addr, f) }
-	to := s.bestHolder(func(addr string) bool { return fit(addr) && isRecent(g, f.kind, s.a.node(addr).probe.DataEpoch) })
+	to := s.bestHolder(func(addr string) bool { return fit(addr) && s.isRecent(addr, f) })
 	switch {
 	case to == "":
 		obstacle = "no replica with the current data is shown to be healthier"
@@ -73,7 +73,7 @@ func (s *step) healthier(addr string, f *stall) bool {
 // write-acks and satisfy the fit function. One with a wrong clock comes last. It returns "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
 	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
-		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr)) || s.a.node(addr).probe.DataEpoch > s.g.Epoch
+		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr))
 	})
 	if len(may) == 0 {
 		return ""
@@ -132,7 +132,7 @@ func withoutStalled(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 	if g.Stall == nil || best.RunID != stalled.RunID || g.Attempt.Prefer == best.addr {
 		return best, ""
 	}
-	rest := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.addr == best.addr })
+	rest := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool { return n.addr == best.addr || g.Holders.N == 0 && !mayReplace(g, a, nil, n) })
 	switch next, _, reason := pick(g, rest); {
 	case reason == "" && (mayReplace(g, a, rest, next) || stalled.Epoch > g.Opened.Epoch && hasAllOfChosen(g, next)):
 		return next, ""
@@ -153,7 +153,8 @@ func hasAllOfChosen(g *group.Group, n sealedNode) bool {
 // without that master.
 func mayReplace(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) bool {
 	if g.Holders.N == 0 {
-		return mayGoUndrained(g, g.Stall.Kind) && isRecent(g, g.Stall.Kind, next.DataEpoch) && (next.DataEpoch >= g.Opened.Epoch || g.Holders.Has(next.Incarnation))
+		vetted := next.addr == g.Attempt.Prefer && g.Holders.Has(next.Incarnation) // by isRecent
+		return mayGoUndrained(g, g.Stall.Kind) && (next.DataEpoch >= g.Opened.Epoch || vetted && next.DataEpoch > 0)
 	}
 	var members memberCount
 	for _, n := range rest {

@@ -121,7 +121,6 @@ func TestStalls(t *testing.T) {
 	unconfirmed := func(writeAcks int, holders ...string) func(*group.Group) {
 		return func(g *group.Group) {
 			g.Settings.WriteAcks, g.Holders.N, g.Holders.Members = writeAcks, 0, holders
-			g.Starts = []group.Start{{Epoch: 2}, {Epoch: 3}, {Epoch: 4, RunID: "a"}}
 			for _, addr := range g.Others() {
 				n := g.Nodes[addr]
 				n.Up = false
@@ -138,7 +137,7 @@ func TestStalls(t *testing.T) {
 		"never reached, write-acks 0":         {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(0, "b", "c"), want: "seal for b, unreachable, 0s"},
 		"never reached, lowered":              {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(1), says: "it is not replaced"},
 		"never reached, for long":             {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(0), says: "it is not replaced"},
-		"never reached, like its predecessor": {outages: from(cut, cut), proxies: 3, replica: inEpoch(2), change: unconfirmed(0, "b", "c"), want: "0 of []"},
+		"never reached, like its predecessor": {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), onTrial: true, change: unconfirmed(0, "b", "c"), want: "0 of []"},
 
 		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
 		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 0s"},

@@ -55,6 +55,7 @@ func (s *queueSet) awaitsFence(c *client) (waits, handled bool) {
 	case unanswered && !master.login.MayTry(l.engine.clock.now()): // the proxy's login was refused; the client's takes the grant to the master
 		return false, false
 	case unanswered:
+		c.access.fenceUnanswered = false
 		return true, c.replyUnavailable(master)
 	case c.pending == 0:
 		c.ask(master, false, func(reply []byte) {
