@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -213,6 +214,9 @@ func (l *loop) reset(matches func(name string) bool, only string, done func(erro
 		} else if m := l.groups[g.Name]; m != nil {
 			l.listProxies(state, g, m, time.Now())
 			m.proxies.Reset()
+		}
+		if g.Phase == group.Sealing || g.Phase == group.Promoting { // a node that has restarted is not up yet, but may have the best data
+			addrs = slices.DeleteFunc(addrs, func(addr string) bool { return l.reaches(g.Name, addr) })
 		}
 		l.commit(g.Name, &group.Forget{Addrs: addrs}, time.Now(), func(err error) {
 			failed = errors.Join(failed, err)

@@ -245,7 +245,9 @@ func (n *node) masterOf(g *group.Group) bool {
 func (s *step) failed() string {
 	g, m := s.g, s.a.node(s.g.Master.Addr)
 	err := m.refusal(protocol.Promote, g.Epoch, g.Next.Version)
-	switch {
+	switch _, known := g.Nodes[g.Master.Addr]; {
+	case !known:
+		return "the chosen master was forgotten or moved while the choice was being committed"
 	case m.hello != nil && m.hello.RunID != g.Master.RunID:
 		return "the chosen master restarted"
 	case m.down || m.refused >= 2:
