@@ -87,7 +87,7 @@ func starve(s *strike) (end func()) {
 	if oneIn(s.r, 2) {
 		victims = []*deploy.Component{s.chooseComponent()}
 	}
-	if delay > 50*time.Millisecond && s.postpones(starvedHolder) {
+	if delay > 50*time.Millisecond && s.postpones(starvedMachine) {
 		return nil
 	}
 	s.describe("by up to %v", delay)

@@ -19,7 +19,7 @@ var (
 	unreachableLeader       = postpone("unreachable-leader", func(s *strike) bool { return s.style != storm && s.machine == s.group.Leader() })
 	holderDropsLargePackets = postpone("holder-drops-large-packets", lastsAtHolder)
 	holderWithoutClients    = postpone("holder-without-clients", lastsAtHolder)
-	starvedHolder           = postpone("starved-holder", lastsAtHolder)
+	starvedMachine          = postpone("starved-machine", func(s *strike) bool { return lastsAtHolder(s) || s.style == ailment && s.machine == s.group.Master() })
 )
 
 func lastsAtHolder(s *strike) bool { return s.style != storm && s.machine == s.group.Holder() }

@@ -151,7 +151,6 @@ func (c checker) explainsFailure(conn *connection) bool {
 			return o.conn == conn && o.reply == "" && c.explainsWait(o)
 		})
 	}
-	heard = c.CutOffs.reachBack(conn.endpoint, heard) // a cut may have delayed the last message
 	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) ||
 		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))
 }
@@ -165,7 +164,7 @@ func (c checker) lastHeard(conn *connection) instant {
 		}
 	}
 	if n := len(conn.messages); n > 0 {
-		heard = conn.messages[n-1].at
+		heard = c.CutOffs.reachBack(conn.endpoint, conn.messages[n-1].at) // a cut may have delayed it
 	}
 	return heard
 }

@@ -99,3 +99,12 @@ func (l *ledger) lastWritten(db int) (k key, ok bool) {
 	}
 	return key{}, false
 }
+
+// owes reports whether a subscriber lacks an acknowledged message.
+func (l *ledger) owes(conn *connection) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.operations, func(o *operation) bool {
+		return o.key.use == subscriptions && conn.isOwed(o) && !conn.received(o)
+	})
+}

@@ -71,6 +71,10 @@ func (c *connection) isOwed(publish *operation) bool {
 	return publish.applied() && c.hears(publish.key.name) && c.subscription.ended < publish.sent
 }
 
+func (c *connection) received(publish *operation) bool {
+	return slices.ContainsFunc(c.messages, func(m message) bool { return m.text == publish.commands[0][2] })
+}
+
 // checkAgreement checks that two subscribers got concurrent messages in the same order.
 func (c checker) checkAgreement(a, b *connection) error {
 	places := map[string]int{}
@@ -100,7 +104,7 @@ func (c checker) checkCount(o *operation, subscribers []*connection) error {
 	least := 0
 	for _, s := range subscribers {
 		moving := c.LostLinks.touch(s.endpoint, o.sent, o.ended) || c.Standby.touch(s.endpoint, o.sent, o.ended)
-		if s.isOwed(o) && !moving && slices.ContainsFunc(s.messages, func(m message) bool { return m.text == o.commands[0][2] }) {
+		if s.isOwed(o) && !moving && s.received(o) {
 			least++
 		}
 	}

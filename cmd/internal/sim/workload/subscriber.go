@@ -39,6 +39,8 @@ func (c *client) drain() {
 		frame = c.receive(c.w.target.patience())
 		c.note(frame)
 	}
+	for c.socket != nil && c.ledger.owes(c.conn) && c.collect(30*time.Second) { // after a long cut, TCP may still pause the proxy's link
+	}
 	for c.socket != nil && c.collect(time.Second) {
 	}
 	c.conn.drained = c.socket != nil
