@@ -80,7 +80,7 @@ func (s *step) bestHolder(fit func(addr string) bool) string {
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
+		return cmp.Or(cmp.Compare(q.DataEpoch, p.DataEpoch), compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
 	})
 }
 

@@ -76,7 +76,7 @@ func (s *step) streamLost() *stall {
 // passedTrial reports whether the serving master has shown that it does better than its predecessor.
 func (s *step) passedTrial(unfed []string) bool {
 	fed := func(r protocol.Replica) bool { return r.Acked-s.g.Starts[len(s.g.Starts)-1].Offset >= trialBytes }
-	return len(unfed) < 2 && s.inPhase() > trialFor || slices.ContainsFunc(s.heard(), fed)
+	return len(unfed) < 2 && s.inPhase() > trialFor && s.neverReached() == nil || slices.ContainsFunc(s.heard(), fed)
 }
 
 // giveUpChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does. It

@@ -164,7 +164,7 @@ func (c checker) lastHeard(conn *connection) instant {
 		}
 	}
 	if n := len(conn.messages); n > 0 {
-		heard = c.CutOffs.reachBack(conn.endpoint, conn.messages[n-1].at) // a cut may have delayed it
+		heard = max(heard, c.CutOffs.reachBack(conn.endpoint, conn.messages[n-1].at)) // a cut may have delayed it
 	}
 	return heard
 }

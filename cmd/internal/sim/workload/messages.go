@@ -46,6 +46,9 @@ func (c checker) checkSubscriber(conn *connection, published []publication) erro
 		if seen[p.text] {
 			return violation(fmt.Sprintf("%v received %s again at %v", conn, m.text, m.at), p.operation)
 		}
+		if p.applied() && m.at > p.ended.add(promptly) && !slices.Concat(c.Delays, c.Standby).touch(conn.endpoint, p.ended, m.at) {
+			return violation(fmt.Sprintf("%v received %s only at %v, although nothing delayed it", conn, m.text, m.at), p.operation)
+		}
 		if j := slices.IndexFunc(received, p.precedes); j >= 0 {
 			return violation(fmt.Sprintf("%v received %s at %v, after %s", conn, m.text, m.at, received[j].text), p.operation, received[j].operation)
 		}
