@@ -122,6 +122,7 @@ func (qc *queueConn) leaveToSlowScript() {
 	nq.loop.countDedicated(1)
 	nq.pool.dedicated = append(nq.pool.dedicated, mine)
 	qc.nodeQueue, c.current = mine, mine
+	mine.closeAfterGap("") // it has no subscriber yet; without this, a later one would not resume at its cursor
 	mine.followMaster()
 	mine.settleSoon()
 }

@@ -18,7 +18,7 @@ import (
 
 var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"lost-reset": lostReset, "remove-one": removeOne, "remove-two": removeTwo,
-	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor,
+	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 }
 
 func main() {

@@ -151,6 +151,7 @@ func (c checker) explainsFailure(conn *connection) bool {
 			return o.conn == conn && o.reply == "" && c.explainsWait(o)
 		})
 	}
+	heard = c.CutOffs.reachBack(conn.endpoint, heard) // it may have subscribed at a master that was cut off
 	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) ||
 		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))
 }
