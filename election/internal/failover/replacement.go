@@ -70,7 +70,7 @@ func (s *step) healthier(addr string, f *stall) bool {
 }
 
 // bestHolder returns the address of the replica with the most data, among those that count toward
-// write-acks and satisfy the fit function. One with a wrong clock comes last. It returns "" if there is none.
+// write-acks and satisfy the fit function. One with a wrong clock comes last in its epoch. It returns "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
 	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
 		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr))

@@ -19,7 +19,7 @@ import (
 //  3. The successor of an unreachable master is on trial until a replica has acknowledged trialBytes of its stream,
 //     or it has fed its replicas for trialFor. If it fails alike before that, write-acks-policy applies: degrade lowers
 //     write-acks, and strict tries further masters with the pauses of backoff.go. A new leader knows of no trial, and
-//     tries one more master.
+//     tries one more master. With write-acks 0, time does not end the trial while neverReached holds.
 
 const (
 	trialBytes = 16 << 10        // more than a barrier, heartbeats and a few small writes
