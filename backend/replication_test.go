@@ -36,11 +36,7 @@ func TestReplicationChains(t *testing.T) {
 		"disk":  func(t *testing.T) *process { return redis(t, "--repl-diskless-sync", "no") },
 		"swap":  func(t *testing.T) *process { return redis(t, "--repl-diskless-load", "swapdb") },
 	}
-	chains := []string{"node node", "redis node", "node redis", "node swap", "disk node", "node node node", "redis node redis", "node redis node"}
-	if testing.Short() {
-		chains = chains[4:7] // a node still has each place, and each kind of master
-	}
-	for _, chain := range chains {
+	for _, chain := range []string{"node node", "redis node", "node redis", "disk node", "node swap", "node node node", "redis node redis", "node redis node"} {
 		t.Run(chain, func(t *testing.T) {
 			var all []*process
 			for kind := range strings.FieldsSeq(chain) {
