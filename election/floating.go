@@ -19,6 +19,7 @@ import (
 type floatingAddress struct {
 	machines   floating.Machines
 	clients    floating.Clients
+	endpoints  endpointChecks
 	committing bool
 	gate       string // why the leader could not raise the feature level; "" if it did not have to
 }
@@ -41,12 +42,15 @@ func (lc local) Float(name string, r topology.FloatingReport) (reply topology.Fl
 
 func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r topology.FloatingReport, now time.Time) topology.FloatingReply {
 	if f.machines == nil {
-		f.machines, f.clients = floating.Machines{}, floating.Clients{}
+		f.machines, f.clients, f.endpoints = floating.Machines{}, floating.Clients{}, endpointChecks{}
 	}
-	v := f.view(state, g, now)
+	v := f.view(l, state, g, now)
 	f.machines.Hear(r, v.Members, now)
 	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: l.leads(), Listed: f.clients.Update(r, now)}
 	reply.Wake = f.clients.Take(r, now)
+	if reply.HolderFails = v.HolderFails(); r.Machine != l.id && r.Host != "" {
+		reply.Ports = f.endpoints.results(l, r, r.Holds || reply.HolderFails, now)
+	}
 	if reply.Leads {
 		f.move(l, state, g, v)
 		reply.Refusal = cmp.Or(v.Refusal(r.Machine), f.gate)
@@ -54,8 +58,13 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 	return reply
 }
 
-func (f *floatingAddress) view(state *group.State, g *group.Group, now time.Time) floating.View {
-	return floating.View{Floating: g.Floating, Machines: f.machines, Members: state.SentinelIDs(), DownAfter: g.Settings.DownAfter, Now: now}
+func (f *floatingAddress) view(l *loop, state *group.State, g *group.Group, now time.Time) floating.View {
+	v := floating.View{Floating: g.Floating, Machines: f.machines, Members: state.SentinelIDs(), DownAfter: g.Settings.DownAfter, Now: now, Deaf: l.isDeaf(now)}
+	for _, r := range l.reports {
+		served, is := r.Served[g.Name]
+		v.Vouched = v.Vouched || is && served == g.Floating.Generation && now.Sub(r.at) < reportLasts
+	}
+	return v
 }
 
 // move commits the next holder, if there is one. The setting is an operator's request, so it raises the feature level.
@@ -76,12 +85,20 @@ func (f *floatingAddress) move(l *loop, state *group.State, g *group.Group, v fl
 	l.commit(g.Name, c, v.Now, func(error) { f.committing = false })
 }
 
-// describe adds the holder, and on the leader the conditions, to a snapshot that has the group.
-func (f *floatingAddress) describe(snap *api.Snapshot, state *group.State, g *group.Group) {
-	v, described := f.view(state, g, snap.At), snap.Groups[g.Name]
+// describe adds the holder and the conditions to a snapshot that has the group.
+func (f *floatingAddress) describe(l *loop, snap *api.Snapshot, state *group.State, g *group.Group) {
+	v, described := f.view(l, state, g, snap.At), snap.Groups[g.Name]
 	described.AddressHeld = v.IsHeld()
 	snap.Groups[g.Name] = described
-	if snap.Leads {
-		snap.Conditions = append(snap.Conditions, v.Conditions(f.gate).InGroup(g.Name)...)
+	var cs protocol.Conditions
+	if snap.Leads && !v.Deaf {
+		gone := map[string]bool{}
+		for _, p := range described.Proxies {
+			gone[p.Machine] = p.Gone()
+		}
+		cs = v.Conditions(f.gate, gone)
+	} else if why := v.Unserved(); why != "" && g.Floating.Generation > 0 && (snap.Leads || snap.Leader == "") {
+		cs.Noticef(protocol.KindAddressUnserved, "as far as this sentinel hears, %s", why)
 	}
+	snap.Conditions = append(snap.Conditions, cs.InGroup(g.Name)...)
 }

@@ -54,7 +54,7 @@ func (l *loop) handOver(state *group.State, now time.Time) {
 	successor, most := "", mine
 	for _, id := range state.SentinelIDs() {
 		r, known := l.reports[id]
-		if n := reach(state, r); known && !r.Tilt && now.Sub(r.at) < reportFresh && n > most {
+		if n := reach(state, r); known && !r.Tilt && !l.seemsDeaf(id) && now.Sub(r.at) < reportFresh && n > most {
 			successor, most = id, n
 		}
 	}
@@ -65,7 +65,16 @@ func (l *loop) handOver(state *group.State, now time.Time) {
 	if !l.handover.due(successor != "" && !own.Tilt, patience, now) {
 		return
 	}
-	l.log.Warn("Transferring leadership to sentinel " + successor + ", which reaches nodes that this one does not: " + beyond(l.reports[successor], own))
+	l.transfer(successor, "reaches nodes that this one does not: "+beyond(l.reports[successor], own))
+}
+
+// seemsDeaf reports whether a follower would get no reports as the leader.
+func (l *loop) seemsDeaf(id string) bool {
+	return l.reports[id].Deaf || l.peers[id] != nil && l.peers[id].down
+}
+
+func (l *loop) transfer(successor, which string) {
+	l.log.Warn("Transferring leadership to sentinel " + successor + ", which " + which)
 	l.start(func(context.Context) {
 		if err := l.raft.Transfer(successor); err != nil {
 			l.log.Info("Cannot transfer leadership: " + err.Error())
@@ -143,11 +152,11 @@ func (s *Sentinel) resign() {
 	}
 }
 
-// successors returns the IDs of the other voters, those that have reported most recently first. Raft
-// alone would pick by the length of the log, and so might pick a sentinel that has already stopped.
+// successors returns the IDs of the other voters that are not deaf, those that have reported most recently first.
+// Raft alone would pick by the length of the log, and so might pick a sentinel that has already stopped.
 func (l *loop) successors() (ids []string) {
 	for _, m := range l.members.voters {
-		if m.ID != l.id {
+		if m.ID != l.id && !l.reports[m.ID].Deaf {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -68,6 +68,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 		snap.Peers[id] = api.Peer{Down: p.down, Slow: p.late >= slowAfter, Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now)}
 	}
 	l.s.raft.ReportStrangers(&snap.Conditions)
+	l.deafness.report(&snap.Conditions, now)
 	reportDisk(&snap.Conditions, l.s.raft.Disk())
 	state := l.machine.State()
 	for _, name := range groups {
@@ -77,7 +78,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
 			snap.Conditions = append(snap.Conditions, l.proxyConditions(name, proxies)...)
 			snap.Conditions = append(snap.Conditions, failover.SizeAdvice(g, len(state.Sentinels)).InGroup(name)...)
-			m.floating.describe(snap, state, g)
+			m.floating.describe(l, snap, state, g)
 		}
 	}
 	return snap

@@ -73,6 +73,7 @@ type loop struct {
 	removalAskedAt  time.Time // when this sentinel last asked its peers whether it is still a member
 	changingMembers bool      // this leader is executing a membership change
 	handover        handover
+	deafness        deafness
 	waitTimes       waitTimes
 	restored        *restoredLog
 	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
@@ -85,6 +86,7 @@ func newLoop(s *Sentinel) *loop {
 		inbox: make(chan func(), inboxSize), ended: make(chan struct{}),
 		written: localconf.Masters(s.cfg), groups: map[string]*monitored{}, peers: map[string]*peer{}, reports: map[string]report{},
 	}
+	l.deafness.pinged = map[string]time.Time{}
 	l.restored = openRestoredLog(s.cfg.Dir, s.log)
 	l.members.written = membership.Format(s.raftConfig().Members)
 	if s.wrapRaft != nil {
@@ -208,6 +210,7 @@ func (l *loop) turn(now time.Time) {
 	}
 	l.warnIfLeaderless(state, now)
 	l.logNotInForce(now)
+	l.deafness.update(l, now)
 	if !l.leads() {
 		l.report(state, now)
 		l.askWhetherRemoved(state, now)
@@ -312,6 +315,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 	}
 	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
+	m.answers.Deaf, m.answers.Closed = l.isDeaf(now), m.floating.machines.Closed(now)
 	m.answers.Versions = l.versions(g, now)
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {

@@ -43,6 +43,17 @@ func (m *members) has(id string) bool {
 	return membership.Contains(m.voters, id) || membership.Contains(m.joining, id)
 }
 
+// majority reports whether counts is true for a majority of the voters.
+func (m *members) majority(counts func(id string) bool) bool {
+	n := 0
+	for _, voter := range m.voters {
+		if counts(voter.ID) {
+			n++
+		}
+	}
+	return n > len(m.voters)/2
+}
+
 // lastContact returns the time of the last raft contact with a sentinel, or the zero time. The leader knows
 // it directly. A follower learns it from the leader or, during an election, from its vote requests.
 func (l *loop) lastContact(id string, now time.Time) time.Time {

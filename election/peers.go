@@ -167,11 +167,14 @@ func (l *loop) report(state *group.State, now time.Time) {
 func (l *loop) ownReport(state *group.State, now time.Time) report {
 	me := l.self()
 	r := api.Report{ID: me.ID, Addr: me.Addr, RunID: me.RunID, Tilt: l.tilt, Verdicts: map[string]health.Verdict{}, Reached: map[string][]string{}, Level: group.KnownLevel,
-		Version: conf.Version, Proxies: map[string]roster.Report{}}
+		Version: conf.Version, Proxies: map[string]roster.Report{}, Deaf: l.deafness.standsBack, Served: map[string]uint64{}}
 	for name, g := range state.Groups {
 		r.Verdicts[name] = l.verdict(g, now)
 		r.Reached[name] = l.groups[name].reached()
 		r.Proxies[name] = l.groups[name].proxies.Report(l.s.server.LiveProxies(name), l.raft.Term())
+		if f := &l.groups[name].floating; f.machines != nil && f.view(l, state, g, now).HolderServes() {
+			r.Served[name] = g.Floating.Generation
+		}
 	}
 	return report{Report: r}
 }
@@ -214,11 +217,11 @@ func (l *loop) sendReport(p *peer, r report, now time.Time) {
 }
 
 // pingPeers sends PING to each sentinel that is due for one. A follower skips the leader, because its
-// reports to the leader already check liveness.
+// reports to the leader already check liveness. The argument tells the receiver whom it hears.
 func (l *loop) pingPeers(leader string, now time.Time) {
 	for id, p := range l.peers {
 		if !p.waiting && now.Sub(p.pingAt) >= peerPing && (id != leader || l.leads()) {
-			l.ask(p, []string{"PING"}, now, p.heard)
+			l.ask(p, []string{"PING", l.id}, now, p.heard)
 		}
 	}
 }

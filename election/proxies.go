@@ -18,6 +18,9 @@ func (l *loop) listProxies(state *group.State, g *group.Group, m *monitored, now
 			heard = append(heard, r.Proxies[g.Name].Live)
 		}
 	}
+	if l.isDeaf(now) { // a proxy that nobody reports may still be live
+		m.proxies.Pardon()
+	}
 	m.proxies.Lead(state, g, l.term, heard, now)
 	if m.enrolling || !g.Serving() { // on a slow disk, an entry would delay a failover
 		return

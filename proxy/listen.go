@@ -56,8 +56,24 @@ func (p *Proxy) UseAddressAgent(agent floating.Agent) {
 		p.keeper = floating.NewKeeper(floating.Options{
 			Machine: p.source.Member.Machine, HoldTimeout: p.cfg.HoldTimeout, Agent: agent, Clients: p.floating, Grants: p.engine.Grants(), Loops: p.engine,
 			Group: &p.watch, Nodes: &p.nodes, Confirm: p.monitor.Confirm, Tasks: p.tasks, Log: p.log,
+			Routed: p.cfg.FloatingAddressHook != "", SuspectMaster: p.monitor.SuspectMaster,
+			Ports:  slices.DeleteFunc([]uint16{uint16(p.cfg.Port), uint16(p.cfg.TLS.Port)}, func(port uint16) bool { return port == 0 }),
+			HostAt: func(own netip.Addr) string { return hostAt(p.cfg.BindAddrs(), own) },
 		})
 	}
+}
+
+// hostAt returns own if binds include it, or else another of them that other machines may reach, or "".
+func hostAt(binds []conf.BindAddr, own netip.Addr) (other string) {
+	for _, b := range binds {
+		switch host, _ := netip.ParseAddr(b.Host); {
+		case own.IsGlobalUnicast() && (host == own || host.IsUnspecified() && host.Is4() == own.Is4()):
+			return own.String()
+		case !b.Optional && !host.IsUnspecified() && !host.IsLoopback() && b.Host != "localhost":
+			other = b.Host
+		}
+	}
+	return other
 }
 
 // canListen reports whether this machine has the address.

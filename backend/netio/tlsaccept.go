@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/netio/internal/tlsconfig"
+	"holdfast/backend/netio/portcheck"
 	"holdfast/backend/netio/resolver"
 )
 
@@ -39,6 +40,9 @@ func admit(ctx context.Context, conn net.Conn, cfg *tls.Config, log *slog.Logger
 	switch {
 	case first[0] == tlsRecord:
 		err = handshake()
+	case !link && portcheck.IsQuestion(first):
+		portcheck.Answer(conn)
+		return tlsconfig.ErrPlainClient
 	case !link:
 		err = refusePlain(conn, first, expectsTLS)
 	case !policy.AdmitPlain(conn):

@@ -40,6 +40,13 @@ const KindRaftDiskFailed = "raft-disk-failed"
 // KindRaftDiskFull is the Condition.Kind that a sentinel reports when its raft log has no room to grow.
 const KindRaftDiskFull = "raft-disk-full"
 
+// KindLeaderDeaf marks a leading sentinel that lacks the reports of a majority, and so starts no failover.
+const KindLeaderDeaf = "leader-deaf"
+
+// KindAddressUnserved says that clients are not served at the floating address. As a notice, it comes from a sentinel
+// that cannot be sure.
+const KindAddressUnserved = "address-unserved"
+
 // KindPasswordComment is the Condition.Kind that a component reports while it takes a comment for a password.
 const KindPasswordComment = "password-comment"
 

@@ -46,6 +46,22 @@ const (
 	FloatingBatch = 2000
 )
 
+// FloatingPort is a proxy's port for clients, as other machines find it.
+type FloatingPort struct {
+	Number uint16    `json:"number"`
+	State  PortState `json:"state,omitempty"` // 0 if it has not been checked
+}
+
+// PortState is the result of connecting to a port.
+type PortState uint8
+
+// The states, from worst to best.
+const (
+	PortSilent PortState = iota + 1
+	PortDropsLarge
+	PortOpen
+)
+
 // FloatingReport is the argument of HOLDFAST FLOAT, the heartbeat that each proxy with floating-address sends to
 // every sentinel.
 type FloatingReport struct {
@@ -59,6 +75,10 @@ type FloatingReport struct {
 	Leaves        bool     `json:"leaves,omitempty"`    // the proxy stops, and has answered its clients
 	Hardware      []string `json:"hardware,omitempty"`  // the machine's hardware addresses
 	Answering     []string `json:"answering,omitempty"` // other hardware addresses that answer for Address
+
+	Fault string         `json:"fault,omitempty"` // what is wrong with its interface or its event loops, with the remedy
+	Host  string         `json:"host,omitempty"`  // where sentinels can check Ports, if possible in the clients' network
+	Ports []FloatingPort `json:"ports,omitempty"` // with the best state that any sentinel has replied
 
 	Generation uint64 `json:"generation,omitempty"` // the last one in which the proxy has held the address
 	Holds      bool   `json:"holds,omitempty"`      // it still does
@@ -75,4 +95,7 @@ type FloatingReply struct {
 	Refusal string           `json:"refusal,omitempty"` // why the leader would not choose the sender, with the remedy
 	Listed  int              `json:"listed,omitempty"`  // the length of the sender's list
 	Wake    []FloatingClient `json:"wake,omitempty"`    // clients of former holders, for a sender that holds the address
+
+	Ports       []FloatingPort `json:"ports,omitempty"`        // the sender's, as this sentinel finds them
+	HolderFails bool           `json:"holder_fails,omitempty"` // so the sender should test its own way to the master thoroughly
 }

@@ -13,6 +13,8 @@ import (
 // council describes the sentinels, and the group's state and settings as they report them.
 type council struct {
 	leaderless string // why there is no leader; "" if there is one
+	deaf       string // what a leader says that hears no majority, or ""
+	unserved   string // why clients do not seem to be served at the floating address, or ""
 	voters     []voter
 	refusing   int // how many voters refuse the leader's login; CKQUORUM does not name them
 
@@ -46,6 +48,16 @@ func (s *Sentinel) trouble() string {
 	return "no sentinel leads, so a master that fails is not replaced: start the sentinels that are down"
 }
 
+// condition returns the sentinel's name and what it reports of the given kind, or "".
+func (s *Sentinel) condition(kind, group string) string {
+	for _, c := range protocol.ParseConditions(s.Info) {
+		if c.Kind == kind && (c.Group == "" || c.Group == group) {
+			return "sentinel " + s.Addr + ": " + c.Text
+		}
+	}
+	return ""
+}
+
 // lineOf returns the sentinel's numbered line of INFO about a group, or nil.
 func (s *Sentinel) lineOf(prefix, group string) resp.Info {
 	for _, line := range numbered(s.Info, prefix) {
@@ -62,6 +74,7 @@ func readCouncil(f Facts) (c council) {
 		return council{leaderless: "no sentinel answers"}
 	}
 	c.leaderless, c.voters = s.trouble(), readVoters(s, f)
+	c.deaf, c.unserved = s.condition(protocol.KindLeaderDeaf, f.Group), s.condition(protocol.KindAddressUnserved, f.Group)
 	var usable int
 	if _, err := fmt.Sscanf(s.reply(ckquorumReply).Text, "%s %d usable", new(string), &usable); err == nil {
 		c.refusing = max(0, c.usable(nowhere)-usable)
@@ -141,13 +154,10 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 
 // unusable returns why a sentinel that has answered takes no part in a failover, or "".
 func (s *Sentinel) unusable(group string, heard bool) string {
-	reports := func(kind string) bool {
-		return slices.ContainsFunc(protocol.ParseConditions(s.Info), func(c protocol.Condition) bool { return c.Kind == kind })
-	}
 	switch {
-	case reports(protocol.KindRaftDiskFailed):
+	case s.condition(protocol.KindRaftDiskFailed, group) != "":
 		return "cannot write its log"
-	case reports(protocol.KindRaftDiskFull):
+	case s.condition(protocol.KindRaftDiskFull, group) != "":
 		return "has a full disk"
 	case !heard || s.trouble() != "":
 		return "has no contact with a leader"
@@ -180,8 +190,8 @@ func (c *council) absentees() (text string) {
 
 func (c *council) quorum() Verdict {
 	switch usable := c.usable(nowhere); {
-	case c.leaderless != "":
-		return No.because("%s", c.leaderless)
+	case c.leaderless != "" || c.deaf != "":
+		return No.because("%s", cmp.Or(c.leaderless, c.deaf))
 	case usable < c.needed():
 		return No.because("%d of %d sentinels can vote, and a failover needs %d%s", usable, len(c.voters), c.needed(), c.absentees())
 	default:

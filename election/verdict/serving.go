@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"holdfast/backend/protocol"
 )
 
 // stopping lists the kinds of problems during which no write succeeds, whoever reports them.
@@ -11,6 +13,7 @@ var stopping = []string{"no-master", "master-busy", "master-stuck", "replica-rea
 
 // serving tells whether a write succeeds: each proxy must reach the master, the master must accept the write,
 // and enough holders must acknowledge it. A standby needs the same for its source's writes, but refuses the clients'.
+// A floating address needs a holder that can serve.
 func (g *group) serving(findings []Finding) Verdict {
 	t, m := g.Topology, &g.master
 	if !t.Serves() {
@@ -48,6 +51,11 @@ func (g *group) serving(findings []Finding) Verdict {
 	}
 	if confirming := g.holdersAmong(func(n *node) bool { return g.notReplicating(n) == "" }); confirming < t.WriteAcks {
 		return Unknown.because("each write needs %s, and only %d can be shown to confirm it%s", count(t.WriteAcks, "replica"), confirming, g.excuses(g.notReplicating))
+	}
+	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Problem && f.Kind == protocol.KindAddressUnserved }) && g.unserved != "" {
+		return No.because("%s", g.unserved)
+	} else if g.unserved != "" {
+		return Unknown.because("%s", g.unserved)
 	}
 	return Yes.because("%s", through)
 }

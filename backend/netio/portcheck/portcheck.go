@@ -1,5 +1,6 @@
 // Package portcheck finds out whether the data port of a master answers, and if it does not, which other
-// nodes do. Proxies and sentinels use it only when they have seen the master make no progress.
+// nodes do. Proxies and sentinels use it only when they have seen the master make no progress. Sentinels also use it
+// to check the ports of the proxies that may hold a floating address.
 //
 // A successful check shows that the node can execute commands from a new connection. It says nothing
 // about existing connections.
@@ -12,6 +13,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,6 +46,24 @@ func Padding(request []byte) string {
 		return padding
 	}
 	return ""
+}
+
+// IsQuestion reports whether input begins with a check's request, which is nobody's mistake.
+func IsQuestion(input []byte) bool {
+	return slices.ContainsFunc([]string{question, largeQuestion, padding[:64]}, func(q string) bool { return bytes.HasPrefix(input, []byte(q)) })
+}
+
+// Answer replies to a check that has come to a port for TLS without it. The caller closes conn.
+func Answer(conn net.Conn) {
+	_ = conn.SetDeadline(time.Now().Add(Timeout))
+	lines := bufio.NewReader(conn)
+	line, err := lines.ReadSlice('\n')
+	if string(line) != question {
+		line, err = lines.ReadSlice('\n')
+	}
+	if err == nil {
+		_, _ = io.WriteString(conn, "-ERR this port expects TLS"+Padding(line)+"\r\n")
+	}
 }
 
 // Result is the outcome of a check.

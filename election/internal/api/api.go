@@ -75,6 +75,10 @@ type Local interface {
 	WhyLeaderless() string
 	// Float records the heartbeat of a proxy with floating-address, and answers it.
 	Float(name string, r topology.FloatingReport) (topology.FloatingReply, error)
+	// Pinged records a PING whose argument may be the raft ID of the sentinel that has sent it.
+	Pinged(by string)
+	// ReadyToLead returns nil if this sentinel could take over from a leader that hears no majority.
+	ReadyToLead() error
 	// DialPeer opens an authenticated connection to another sentinel of the same raft cluster.
 	DialPeer(ctx context.Context, addr string) (*client.Conn, error)
 	// SimulateFailure replaces the flags of SENTINEL SIMULATE-FAILURE.

@@ -106,6 +106,7 @@ func ping(c *conn, args [][]byte) {
 		c.out = resp.AppendBulkString(c.out, "pong")
 		c.out = resp.AppendBulk(c.out, first(args))
 	case len(args) == 1:
+		c.server.Local.Pinged(string(args[0]))
 		c.out = resp.AppendBulk(c.out, args[0])
 	default:
 		c.out = resp.AppendSimple(c.out, "PONG")

@@ -30,6 +30,8 @@ func (c *conn) lead(args [][]byte) {
 		c.replyStatus(c.server.Leader.Failover(string(args[1]), string(args[2]) == "FORCE"))
 	case what == "TRANSFER" && len(args) == 2:
 		c.replyStatus(c.server.Leader.Transfer(string(args[1])))
+	case what == "READY" && len(args) == 1:
+		c.replyStatus(c.server.Local.ReadyToLead())
 	case what == "RESET" && len(args) == 2:
 		c.leadReset(string(args[1]), "")
 	case what == "RESET" && len(args) == 3:

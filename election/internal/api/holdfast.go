@@ -177,6 +177,9 @@ type Report struct {
 
 	Version string                   `json:"version,omitempty"` // the sender's version of Holdfast; empty up to 0.2.0
 	Proxies map[string]roster.Report `json:"proxies,omitempty"` // by group
+
+	Deaf   bool              `json:"deaf,omitempty"`   // the sender has heard no majority since it gave up the leadership for that reason
+	Served map[string]uint64 `json:"served,omitempty"` // by group, the generation of the floating address whose holder the sender hears serve
 }
 
 // report handles HOLDFAST REPORT, with which a follower sends its view of the nodes to the raft

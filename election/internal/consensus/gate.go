@@ -36,6 +36,7 @@ type gate struct {
 	verifyLeader   func()                  // starts a leadership check without waiting for it
 
 	wasClosed     atomic.Bool
+	standsBack    atomic.Bool // see Node.StandBack
 	confirmations *confirmations
 
 	mu        sync.Mutex
@@ -234,6 +235,9 @@ func (g *gate) heard(id string) time.Time {
 func (g *gate) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !g.mayAskForVotes() {
 		return errReplaced
+	}
+	if g.standsBack.Load() {
+		return errStandsBack
 	}
 	return g.note(id, g.Transport.(raft.WithPreVote).RequestPreVote(id, addr, req, resp))
 }

@@ -80,7 +80,7 @@ const (
 // commit adds an action that proposes c to the raft log, unless an earlier proposal for the group is
 // still in progress, or c repeats a failover too soon.
 func (s *step) commit(c group.Command) {
-	if !s.a.Committing && s.admits(c) {
+	if !s.a.Committing && !(s.a.Deaf && restsOnSilence(s.g, c)) && s.admits(c) {
 		s.a.Committing = true
 		s.plan.Actions = append(s.plan.Actions, Commit{Command: c})
 	}

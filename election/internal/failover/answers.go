@@ -17,6 +17,11 @@ type Answers struct {
 	Committing bool   // a raft proposal is in progress, so Step must not start another
 	Level      int    // newest raft log format version that may be written (see group.Raise)
 	Restored   bool   // the raft log is a copy that may be out of date (see doubtLog)
+	Deaf       bool   // this leader lacks the reports of a majority (deaf.go)
+
+	// Closed lists the machines whose proxies the other sentinels cannot use, by host. Only a group with a floating address
+	// has such checks. They tell which of two machines is at fault, since a witness takes part in them.
+	Closed []string
 
 	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
 

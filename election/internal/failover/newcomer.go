@@ -122,7 +122,7 @@ func (s *step) hasLeft(addr, id string, after time.Time) error {
 		return errOldAddress(addr, "the master is still connected to the process that ran there")
 	case s.now.Sub(n.reachedAt) < freshFor:
 		return errOldAddress(addr, "a process there still answers another sentinel")
-	case !n.lost || !n.failedAt[0].After(after):
+	case s.a.Deaf || !n.lost || !n.failedAt[0].After(after):
 		return errOldAddress(addr, "the sentinels are checking that no copy of it still runs there")
 	}
 	return nil

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -50,7 +51,21 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 		}
 	}
 	m := s.a.node(s.g.Master.Addr).probe
-	return len(unfed) >= 2 && fed.count(h) < h.N && !m.Vitals.Blocked() && m.Script == ""
+	return len(unfed) >= s.several() && fed.count(h) < h.N && !m.Vitals.Blocked() && m.Script == ""
+}
+
+// several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it.
+func (s *step) several() int {
+	if s.isClosed(s.g.Master.Addr) {
+		return 1
+	}
+	return 2
+}
+
+// isClosed reports whether the machine of the node at addr is in Answers.Closed.
+func (s *step) isClosed(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return slices.Contains(s.a.Closed, host)
 }
 
 // streamLost detects a serving master that starves its replicas. That is only a suspicion until they would count as gone.
@@ -66,7 +81,7 @@ func (s *step) streamLost() *stall {
 	}
 	gone := slices.DeleteFunc(slices.Clone(unfed), func(addr string) bool { return !s.away(addr) })
 	f := &stall{kind: group.Unreachable, clogged: true, slow: s.a.onTrial && g.Settings.Strict, reached: g.Others(), reason: s.unfedText(unfed),
-		unproved: len(gone) < 2 || s.now.Sub(*since) < g.Settings.DownAfter}
+		unproved: len(gone) < s.several() || s.now.Sub(*since) < g.Settings.DownAfter}
 	if s.a.onTrial && !g.Settings.Strict {
 		f.obstacle = "the previous master failed alike"
 	}

@@ -1,9 +1,10 @@
 package floating
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
-	"time"
+	"strings"
 
 	"holdfast/election/internal/group"
 	"holdfast/election/topology"
@@ -14,14 +15,13 @@ import (
 //
 //  1. The group's address is the committed one while a machine still has that setting. Otherwise it is the one that a
 //     majority of the machines has.
-//  2. A successor has that address and is able to take it, and no stranger answers for the address. Those that reach the
-//     master come first.
+//  2. A successor has that address and is able to take it, and no stranger answers for the address. Only the best
+//     count: those that pass (fitness.go), and among them those that have not lately failed as the holder.
 //  3. The address moves if the holder stops, or has another setting now.
 //  4. It moves if the holder was silent for down-after-milliseconds, all of which the successor was heard. Silence of
-//     both says more about this sentinel than about the holder.
-//  5. It moves if for unfitLimit the holder could not serve, and the successor could.
-
-const unfitLimit = 3 * time.Second
+//     both says more about this sentinel than about the holder. So does silence at a deaf leader, or while another
+//     sentinel hears the holder serve.
+//  5. It moves if for some time the holder has failed, and the successor has passed.
 
 // Choose returns the command that moves the address, or nil if it stays.
 func (v View) Choose() *group.Float {
@@ -53,23 +53,32 @@ func (v View) whyMove(to machine) string {
 		return "the holder stops"
 	case live && holder.Address != v.Address:
 		return "the holder has another floating-address"
-	case min(age(holder.heard), to.heard.Sub(to.heardSince)) >= v.silenceLimit():
+	case min(age(holder.heard), to.heard.Sub(to.heardSince)) >= v.silenceLimit() && !v.Deaf && !v.Vouched:
 		return "the holder is silent"
-	case live && !holder.isFit() && to.isFit() && min(age(holder.fitSince), age(to.fitSince)) >= unfitLimit:
-		return "the holder cannot serve"
+	case live && v.outdoes(to, holder):
+		why, _, _ := strings.Cut(cmp.Or(holder.failure(v.Now), "it cannot take the address"), ": ") // without the remedy
+		return "the holder cannot serve: " + why
 	}
 	return ""
 }
 
-// successors returns the machines that may get the address, the best first.
+// successors returns the machines that may get the address.
 func (v View) successors() []machine {
 	addr := v.groupAddress()
 	if v.stranger(addr) != "" {
 		return nil
 	}
 	able := slices.DeleteFunc(v.live(), func(m machine) bool { return m.Address != addr || !m.Able })
-	fit := slices.DeleteFunc(slices.Clone(able), func(m machine) bool { return !m.isFit() })
-	return append(fit, slices.DeleteFunc(able, machine.isFit)...)
+	for _, worse := range []func(machine) bool{
+		func(m machine) bool { return !m.sound.passes },
+		func(m machine) bool { return !m.fit.passes },
+		func(m machine) bool { return m.onProbation },
+	} {
+		if better := slices.DeleteFunc(slices.Clone(able), worse); len(better) > 0 {
+			able = better
+		}
+	}
+	return able
 }
 
 // groupAddress applies rule 1. The result is invalid if the group has no address.

@@ -3,6 +3,7 @@ package floating
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,28 +30,53 @@ func (v View) Refusal(id string) string {
 	return ""
 }
 
-// Conditions returns what keeps machines from holding the address. gate is why the group cannot reach the necessary
-// feature level, or "". They are problems only if most machines have the setting and none holds the address, so that
-// the setting can be added and removed one machine at a time.
-func (v View) Conditions(gate string) (cs protocol.Conditions) {
+// Conditions returns what keeps machines from serving at the address. gate is why the group cannot reach the necessary
+// feature level, or "". proxies says by raft ID whether a machine's proxy is gone; a witness has no entry.
+//
+// A machine with another setting, or none, is no problem, so that the setting can change one machine at a time.
+func (v View) Conditions(gate string, proxies map[string]bool) (cs protocol.Conditions) {
 	const kind = "floating-address"
-	live, add := v.live(), cs.Noticef
-	missed := !v.IsHeld() && len(live) > len(v.Members)/2 && gate == ""
-	if missed {
-		add = cs.Problemf
+	if why := v.Unserved(); why != "" && gate == "" {
+		cs.Problemf(protocol.KindAddressUnserved, "%s", why)
 	}
-	for _, m := range live {
-		if why := cmp.Or(m.Obstacle, v.Refusal(m.Machine), gate); why != "" {
-			add(kind, "the machine %s cannot take the floating address %s: %s", m.Machine, m.Address, why)
-		}
-	}
-	if missed && cs == nil {
-		add(kind, "no machine holds the floating address yet: if this lasts, see the proxies' logs")
-	}
+	spares, ready := 0, 0 // the other machines with the holder's setting, and those of them that could take over
 	for _, id := range v.Members {
-		if v.IsHeld() && v.Now.Sub(v.Machines[id].heard) > startGrace {
-			cs.Noticef(kind, "the machine %s cannot take the floating address %s: start its proxy, with the same floating-address", id, v.Address)
+		m, addr, why := v.Machines[id], v.Address, ""
+		gone, hasProxy := proxies[id]
+		silent := v.Now.Sub(m.heard) > startGrace
+		if !silent {
+			addr, why = m.Address, cmp.Or(m.Obstacle, v.Refusal(id), gate, m.failure(v.Now))
+		} else if v.IsHeld() && hasProxy && id != v.Holder {
+			why = "start its proxy, with the same floating-address"
 		}
+		if why != "" {
+			cs.Noticef(kind, "the machine %s cannot take the floating address %s: %s", id, addr, why)
+		}
+		if id != v.Holder && m.Address == v.Address && (!silent || gone) {
+			if spares++; why == "" {
+				ready++
+			}
+		}
+	}
+	if cs.Err() == nil && v.IsHeld() && spares > 0 && ready == 0 {
+		cs.Problemf(kind, "only its holder %s can take the floating address %s, so the loss of that machine would stop the clients: repair the others", v.Holder, v.Address)
 	}
 	return cs
+}
+
+// Unserved returns why clients are not served at the address, or "". It is also "" while too few machines have the
+// setting for the group to have an address.
+func (v View) Unserved() string {
+	live, holder := v.live(), v.Machines[v.Holder]
+	why := holder.failure(v.Now)
+	if !slices.ContainsFunc(live, func(m machine) bool { return m.Obstacle == "" }) { // such as a hook that fails everywhere
+		why = cmp.Or(holder.Obstacle, why)
+	}
+	switch {
+	case v.IsHeld() && holder.isLive(v.Now) && why != "":
+		return fmt.Sprintf("the machine %s holds the floating address %s, and cannot serve: %s", v.Holder, v.Address, why)
+	case !v.IsHeld() && (len(live) > len(v.Members)/2 || v.groupAddress().IsValid()):
+		return "no machine holds the floating address: if this lasts, see the notices and the proxies' logs"
+	}
+	return ""
 }

@@ -18,11 +18,8 @@ type machine struct {
 	topology.FloatingReport
 	heard      time.Time
 	heardSince time.Time // without interruption
-	fitSince   time.Time // since when isFit has had its present result, without interruption
+	fitness
 }
-
-// isFit reports whether clients would be served at this machine.
-func (m machine) isFit() bool { return m.Able && m.ReachesMaster }
 
 func (m machine) isLive(now time.Time) bool { return now.Sub(m.heard) <= maxGap }
 
@@ -34,13 +31,10 @@ func (ms Machines) Hear(r topology.FloatingReport, members []string, now time.Ti
 	if r.Hardware == nil { // a restarted proxy must not make its machine a stranger
 		r.Hardware = before.Hardware
 	}
-	m := machine{r, now, now, now}
-	if before.isLive(now) {
-		if m.heardSince = before.heardSince; m.isFit() == before.isFit() {
-			m.fitSince = before.fitSince
-		}
+	if !before.isLive(now) {
+		before.heardSince, before.fitness = now, fitness{onProbation: before.onProbation}
 	}
-	ms[r.Machine] = m
+	ms[r.Machine] = machine{r, now, before.heardSince, before.judge(r, ms, now)}
 	maps.DeleteFunc(ms, func(id string, m machine) bool {
 		return !slices.Contains(members, id) && now.Sub(m.heard) > time.Minute
 	})
@@ -53,6 +47,10 @@ type View struct {
 	Members           []string // raft IDs, sorted
 	DownAfter         time.Duration
 	Now               time.Time
+
+	// Only the leader knows these.
+	Deaf    bool // it lacks the reports of a majority of the sentinels
+	Vouched bool // another sentinel reports that the holder serves
 }
 
 // live returns the machines whose proxies report, in the order of the members.
@@ -71,5 +69,5 @@ func (v View) silenceLimit() time.Duration { return max(v.DownAfter, 2*maxGap) }
 // IsHeld reports whether the committed holder has the address.
 func (v View) IsHeld() bool {
 	m := v.Machines[v.Holder]
-	return m.Holds && m.Generation == v.Generation && v.Now.Sub(m.heard) < v.silenceLimit()
+	return v.Vouched && !m.isLive(v.Now) || m.Holds && m.Generation == v.Generation && v.Now.Sub(m.heard) < v.silenceLimit()
 }

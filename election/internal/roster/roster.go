@@ -106,6 +106,9 @@ func (r *Roster) Lead(state *group.State, g *group.Group, term uint64, heard []L
 	r.held, r.missing = Bounded(next), missing
 }
 
+// Pardon makes the leader disregard how long proxies have been missing so far.
+func (r *Roster) Pardon() { clear(r.missing) }
+
 // Reset makes the leader forget the proxies that are not live.
 func (r *Roster) Reset() { r.held = r.live }
 

@@ -177,7 +177,7 @@ func (w *redisWatcher) listen(ctx context.Context) {
 }
 
 func (w *redisWatcher) subscribe(ctx context.Context) error {
-	conn, err := w.source.dialSentinel(ctx, w.addr, eventSilence)
+	conn, err := w.source.dialSentinel(ctx, w.addr, dial.Options{Timeout: eventSilence})
 	if err != nil {
 		return err
 	}

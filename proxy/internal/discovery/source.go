@@ -220,10 +220,11 @@ func (s *Source) watchSentinel(ctx context.Context, addr string) {
 }
 
 // dialSentinel connects to a sentinel and logs in. The timeout applies to each later reply.
-func (s *Source) dialSentinel(ctx context.Context, addr string, timeout time.Duration) (*dial.Conn, error) {
+func (s *Source) dialSentinel(ctx context.Context, addr string, o dial.Options) (*dial.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, sentinelSilence)
 	defer cancel()
-	return dial.Dial(ctx, addr, dial.Options{User: s.UserFor(s.cfg.SentinelUser), Password: s.cfg.SentinelPass, Timeout: timeout, TLS: s.tls})
+	o.User, o.Password, o.TLS = s.UserFor(s.cfg.SentinelUser), s.cfg.SentinelPass, s.tls
+	return dial.Dial(ctx, addr, o)
 }
 
 // ownAddr returns the address by which an operator can find this proxy; nobody dials it. local is the IP address from
@@ -242,7 +243,7 @@ func ownAddr(cfg *conf.ProxyConfig, local string) string {
 // followTopology connects to a sentinel and takes every topology that it reports. A sentinel that does
 // not know HOLDFAST WATCH is followed as a Redis Sentinel.
 func (s *Source) followTopology(ctx context.Context, addr string) error {
-	c, err := s.dialSentinel(ctx, addr, sentinelSilence)
+	c, err := s.dialSentinel(ctx, addr, dial.Options{Timeout: sentinelSilence})
 	if err != nil {
 		return err
 	}

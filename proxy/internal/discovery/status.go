@@ -133,7 +133,7 @@ func (s *Source) Sentinels() []string { return s.sentinels.addrs() }
 
 // DialSentinel connects to a sentinel for short queries, and logs in.
 func (s *Source) DialSentinel(ctx context.Context, addr string) (*dial.Conn, error) {
-	return s.dialSentinel(ctx, addr, failoversTimeout)
+	return s.dialSentinel(ctx, addr, dial.Options{Timeout: failoversTimeout, SmallPackets: true})
 }
 
 // failoverCache caches the failover history from the sentinels.

@@ -3,6 +3,7 @@ package engine
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/netio"
+	"holdfast/backend/netio/portcheck"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/rehearsal"
 	"holdfast/proxy/internal/usage"
@@ -73,7 +74,9 @@ func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
 // of bytes consumed.
 func (c *client) Data(conn *netio.Conn, in []byte) int {
 	c.lastActive = c.loop.engine.clock.coarse()
-	c.loop.engine.lastActivity.note(c.lastActive)
+	if c.totals.Commands > 0 || !portcheck.IsQuestion(in) { // the sentinels' checks leave a proxy idle
+		c.loop.engine.lastActivity.note(c.lastActive)
+	}
 	c.loop.memory.spend(min(len(in), readSize))
 	if nq := c.current; nq != nil && nq.fifo.bytes() > maxBacklog && nq.ready() {
 		c.stall(len(in))
@@ -87,7 +90,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 	for off < len(in) && !c.leaving {
 		args, n, err := c.requests.Next(in[off:])
 		if err != nil {
-			if handleParseError(c, err, len(in)-off) {
+			if handleParseError(c, err, in[off:]) {
 				continue
 			}
 			break

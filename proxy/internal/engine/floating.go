@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -64,4 +65,27 @@ func quiesce(c *client) int {
 func unacknowledged(c *client) int {
 	inKernel, _ := unix.IoctlGetInt(c.conn.Fd(), unix.SIOCOUTQ) // it fails only if the connection has ended
 	return c.conn.Unsent() + inKernel
+}
+
+// InspectLinks implements floating.Loops.
+func (eng *Engine) InspectLinks() (unconnected, retransmitting bool) {
+	var waits, repeats atomic.Bool
+	eng.sumLoops(func(l *loop) int {
+		for nq := range l.waitingForMaster {
+			if nq.conn == nil && nq.attempts.failures > 0 {
+				waits.Store(true)
+			} else if nq.ready() && keepsRetransmitting(nq.conn) {
+				repeats.Store(true)
+			}
+		}
+		return 0
+	})
+	return waits.Load(), repeats.Load()
+}
+
+// keepsRetransmitting reports whether the network loses what is sent on qc. A master that does not read causes no
+// retransmissions, and a single one may be chance.
+func keepsRetransmitting(qc *queueConn) bool {
+	info, err := unix.GetsockoptTCPInfo(qc.nc.Fd(), unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && info.Retransmits > 1
 }

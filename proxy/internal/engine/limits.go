@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"holdfast/backend/netio/portcheck"
 	"holdfast/conf"
 )
 
@@ -18,10 +19,12 @@ const maxBacklog = 4 << 20
 
 // protocolError reports malformed input and closes the connection, because the start of the next request
 // cannot be found.
-func (c *client) protocolError(err error) {
+func (c *client) protocolError(err error, input []byte) {
 	c.leaving = true
-	c.loop.stats.ProtocolErrors++
-	c.reply(appendError("ERR " + err.Error()))
+	if !portcheck.IsQuestion(input) {
+		c.loop.stats.ProtocolErrors++
+	}
+	c.reply(appendError("ERR " + err.Error() + portcheck.Padding(input)))
 	c.closeWhenAnswered()
 }
 

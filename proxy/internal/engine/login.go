@@ -63,9 +63,10 @@ const bufferBeforeLogin = 1 << 20
 
 // handleParseError handles an error of the request parser. If the request only exceeds the size limits
 // that apply before login, the limits are lifted once it is known that the client needs no password.
-// Any other error closes the client. waiting is the number of unconsumed input bytes. The result
+// Any other error closes the client. input is what has not been consumed. The result
 // reports whether the request should be parsed again now.
-func handleParseError(c *client, err error, waiting int) (again bool) {
+func handleParseError(c *client, err error, input []byte) (again bool) {
+	waiting := len(input)
 	if violation, _ := err.(resp.ProtocolError); violation.BeforeLogin() {
 		if c.awaitsAnswer { // wait: the reply may be to an AUTH, which lifts the size limits for clients that have not logged in
 			c.stall(waiting)
@@ -80,7 +81,7 @@ func handleParseError(c *client, err error, waiting int) (again bool) {
 			return true
 		}
 	}
-	c.protocolError(err)
+	c.protocolError(err, input)
 	return false
 }
 

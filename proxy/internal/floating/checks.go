@@ -4,13 +4,11 @@ import (
 	"context"
 	"time"
 
+	"holdfast/backend/netio/pace"
 	"holdfast/proxy/internal/tasks"
 )
 
-const (
-	machineCheckEvery = 2 * time.Second
-	masterCheckEvery  = 500 * time.Millisecond
-)
+const machineCheckEvery = 2 * time.Second
 
 // checkMachine keeps asking the agent whether this machine could take the address. A takeover has no time for that.
 func (k *Keeper) checkMachine(ctx context.Context) {
@@ -42,30 +40,14 @@ func (k *Keeper) checkMachine(ctx context.Context) {
 
 const cannotTake = "This machine cannot take the floating address: "
 
-// checkMaster keeps finding out whether the proxy reaches its master. The monitor's polls are too rare for that while
-// all clients wait.
-func (k *Keeper) checkMaster(ctx context.Context) {
-	master := k.Nodes.To("", k.Nodes.Own)
-	defer func() { master.Close() }()
-	for sleep(ctx, masterCheckEvery) {
-		t := k.Group.Current()
-		reaches := t != nil && t.Serves()
-		if reaches {
-			if master.Addr != t.Master.Addr {
-				master.Close()
-				master = k.Nodes.To(t.Master.Addr, k.Nodes.Own)
-			}
-			limited, cancel := context.WithTimeout(ctx, callTimeout)
-			_, err := master.Do(limited, "PING")
-			cancel()
-			reaches = err == nil
-		}
+// confirmTenure has the master prove that it confirms writes, while the holder hears no leader.
+func (k *Keeper) confirmTenure(ctx context.Context) {
+	for sleep(ctx, pace.Until(renewEvery)) {
 		asked := time.Now()
 		k.mu.Lock()
-		k.state.ReachesMaster = reaches
 		needsProof := k.state.Holds && !k.tenure.HasLeader(asked)
 		k.mu.Unlock()
-		if reaches && needsProof && k.Confirm(ctx) == nil {
+		if needsProof && k.Group.Current().Serves() && k.Confirm(ctx) == nil {
 			k.update(func() { k.tenure.Confirm(asked) })
 		}
 	}

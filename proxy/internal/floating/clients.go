@@ -24,6 +24,7 @@ type Conn interface {
 // which stands for a proxy without that address.
 type Clients struct {
 	address netip.Addr
+	entered sync.Map // by port, when a client of another machine last connected
 
 	mu        sync.Mutex
 	listed    map[topology.FloatingClient]int // a count, because a client's port may be in use again before Remove is called
@@ -54,7 +55,18 @@ func (cs *Clients) Has(conn Conn) bool {
 }
 
 // Add lists a connection, if it was made to the floating address.
-func (cs *Clients) Add(conn Conn) { cs.countConn(conn, +1) }
+func (cs *Clients) Add(conn Conn) {
+	if cs.Has(conn) && addrPort(conn.RemoteAddr()).Addr() != cs.address {
+		cs.entered.Store(addrPort(conn.LocalAddr()).Port(), time.Now())
+	}
+	cs.countConn(conn, +1)
+}
+
+func (cs *Clients) lastEntry(port uint16) time.Time {
+	v, _ := cs.entered.Load(port)
+	at, _ := v.(time.Time)
+	return at
+}
 
 // Remove undoes Add.
 func (cs *Clients) Remove(conn Conn) { cs.countConn(conn, -1) }

@@ -99,6 +99,9 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 		h.Clients.follow(&h.feed)
 	}
 	r.GroupID, r.List = t.GroupID, h.list
+	for _, port := range h.Ports {
+		r.Ports = append(r.Ports, h.outside.port(port, time.Since(h.Clients.lastEntry(port)) < callTimeout))
+	}
 	more = h.Clients.take(&h.feed, &r)
 	h.listed += len(r.Opened) - len(r.Closed)
 	report, _ := json.Marshal(r) // no field can fail to marshal
@@ -115,6 +118,7 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	reply.Floating = reply.In(cmp.Or(reply.Epoch, t.Epoch)) // a sentinel of 0.3.0 names no epoch
+	h.outside.hear(reply, time.Now())
 	h.hear(reply, asked)
 	if len(reply.Wake) > 0 {
 		h.Tasks.Go(func(ctx context.Context) { h.wake(ctx, reply.Wake) }) // a slow agent must not silence the heartbeat

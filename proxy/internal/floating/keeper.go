@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/netio/pace"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/tasks"
@@ -45,6 +46,9 @@ type Loops interface {
 	QuiesceFloating()
 	// CloseFloating closes those clients.
 	CloseFloating()
+	// InspectLinks waits for every loop. It reports whether requests wait for a connection to the master, and whether the
+	// kernel keeps retransmitting any.
+	InspectLinks() (unconnected, retransmitting bool)
 }
 
 // Options holds what a Keeper needs of its proxy.
@@ -60,6 +64,11 @@ type Options struct {
 	Confirm     func(context.Context) error // has the master prove that it confirms writes
 	Tasks       *tasks.Group
 	Log         *slog.Logger
+
+	Routed        bool                        // a hook moves the address
+	Ports         []uint16                    // for clients
+	HostAt        func(own netip.Addr) string // returns own if the proxy listens there, or else another address, or ""
+	SuspectMaster func()                      // has the master's port tested, and an outage reported
 }
 
 // Keeper holds the floating address while the group wants this proxy to. A proxy that ends without Leave leaves the
@@ -70,6 +79,7 @@ type Keeper struct {
 	due     chan struct{}     // makes run decide again
 	acting  sync.Mutex        // held from a decision until it is carried out
 	held    topology.Floating // what the proxy last held the address by; guarded by acting
+	outside outsideView
 
 	mu            sync.Mutex
 	tenure        topology.Tenure
@@ -88,8 +98,9 @@ func NewKeeper(o Options) *Keeper {
 	o.Grants.await()
 	return &Keeper{
 		Options: o, address: addr, due: make(chan struct{}, 1), heartbeats: map[string]chan struct{}{},
-		tenure: topology.Tenure{Machine: o.Machine, Address: addr, Patience: max(o.HoldTimeout, minPatience)},
-		state:  topology.FloatingReport{Machine: o.Machine, Address: addr},
+		tenure:  topology.Tenure{Machine: o.Machine, Address: addr, Patience: max(o.HoldTimeout, minPatience)},
+		outside: outsideView{found: map[topology.FloatingPort]time.Time{}},
+		state:   topology.FloatingReport{Machine: o.Machine, Address: addr},
 	}
 }
 
@@ -98,7 +109,8 @@ func (k *Keeper) Start() {
 	k.tenure.Confirm(time.Now())
 	k.Tasks.Go(k.run)
 	k.Tasks.Go(k.checkMachine)
-	k.Tasks.Go(k.checkMaster)
+	k.Tasks.Go(k.checkFitness)
+	k.Tasks.Go(k.confirmTenure)
 }
 
 func (k *Keeper) run(ctx context.Context) {
@@ -112,7 +124,7 @@ func (k *Keeper) run(ctx context.Context) {
 		case <-changed:
 			k.update(func() {}) // the leader's reply confirms a new holder
 		case <-k.due:
-		case <-time.After(renewEvery):
+		case <-time.After(pace.Until(renewEvery)):
 		case <-ctx.Done():
 			return
 		}

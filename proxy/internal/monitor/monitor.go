@@ -52,6 +52,7 @@ type Monitor struct {
 
 	pollers atomic.Pointer[[]*poller] // by shard index; only Follow replaces the slice
 	exposed atomic.Bool               // only WatchExposure sets it
+	suspect chan struct{}             // see SuspectMaster
 
 	mu      sync.Mutex
 	polls   map[string]Poll   // the latest result, by address
@@ -78,7 +79,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger, group *topology.Watch, nodes *
 	m := &Monitor{
 		Totals: Totals{group: group, nodes: nodeconn.Pool{Dial: nodes.Dial}, silent: map[string]bool{}},
 		cfg:    cfg, log: log, source: nodes.Source, group: group, nodes: nodes, tasks: owner,
-		polls: map[string]Poll{}, watched: map[string]string{},
+		polls: map[string]Poll{}, watched: map[string]string{}, suspect: make(chan struct{}, 1),
 	}
 	m.pollers.Store(new([]*poller))
 	return m

@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/netio/portcheck"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
+	"holdfast/proxy/internal/tasks"
 )
 
 // The sentinels cannot detect that a master is unreachable only from the proxies. So when requests to
@@ -40,20 +41,25 @@ func (m *Monitor) watchReach(ctx context.Context) {
 	r := masterReach{m: m, name: fmt.Sprintf("%s:%d id %s", host, m.cfg.Port, m.source.Member.ID)}
 	defer r.reports.Wait()
 	for {
-		period := reachInterval
+		period, suspected := reachInterval, false
 		if m.isIdle() {
 			period = idleReachInterval
 		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.suspect:
+			suspected = true
 		case <-time.After(pace.Until(period)):
 		}
-		if t := m.group.Current(); t != nil && t.Serves() && (m.groupTrouble(t) != nil || !m.isIdle() && m.loops.IsStalled()) {
+		if t := m.group.Current(); t != nil && t.Serves() && (suspected || m.groupTrouble(t) != nil || !m.isIdle() && m.loops.IsStalled()) {
 			r.followOutage(ctx, t)
 		}
 	}
 }
+
+// SuspectMaster has the master's data port tested, although no request waits for it. It does not block.
+func (m *Monitor) SuspectMaster() { tasks.TrySend(m.suspect, struct{}{}) }
 
 // followOutage probes the master of the topology t until it answers or is replaced, and reports each
 // failed probe to the sentinels.

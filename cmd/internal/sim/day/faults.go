@@ -87,9 +87,6 @@ func starve(s *strike) (end func()) {
 	if oneIn(s.r, 2) {
 		victims = []*deploy.Component{s.chooseComponent()}
 	}
-	if delay > 50*time.Millisecond && s.postpones(starvedMachine) {
-		return nil
-	}
 	s.describe("by up to %v", delay)
 	s.erratic = true
 	return each(victims, func(c *deploy.Component) func() { return c.Process().Starve(delay) })

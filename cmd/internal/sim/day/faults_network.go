@@ -1,10 +1,8 @@
 package main
 
 import (
-	"slices"
 	"time"
 
-	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 )
 
@@ -67,11 +65,16 @@ func cutLink(s *strike) (end func()) {
 	return s.impair([]*kernel.Machine{s.farEnd.Machine}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{})
 }
 
+// cutClients cuts a machine off from the clients' network, in which the other machines reach its proxy too. The group has
+// a network of its own. The interface loses its link only if the fault is in its own cable.
 func cutClients(s *strike) (end func()) {
-	if s.postpones(holderWithoutClients) {
-		return nil
+	ends := []func(){s.impair([]*kernel.Machine{s.day.application, s.day.operator}, bothWays, kernel.Impairment{})}
+	ends = append(ends, s.impair(s.peers(), bothWays, kernel.Impairment{Ports: servers(s.group)[0].Proxy.Ports}))
+	if oneIn(s.r, 2) {
+		s.describe("without a link")
+		ends = append(ends, s.machine.Unplug())
 	}
-	return s.impair([]*kernel.Machine{s.day.application, s.day.operator}, bothWays, kernel.Impairment{})
+	return each(ends, func(end func()) func() { return end })
 }
 
 // closePorts is a firewall that drops what arrives for one port, for a component or for all. Outgoing connections work.
@@ -81,19 +84,12 @@ func closePorts(s *strike) (end func()) {
 		all = append(all, c.Ports...)
 	}
 	ports := oneOf(s.r, all, oneOf(s.r, components(s.machine)...).Ports, []uint16{oneOf(s.r, all...)})
-	closes := func(c *deploy.Component) bool { return c != nil && slices.Contains(ports, c.Ports[0]) }
-	if closes(s.machine.Sentinel) && s.postpones(unreachableLeader) || closes(s.machine.Proxy) && s.postpones(holderWithoutClients) {
-		return nil
-	}
 	s.describe("%v", ports)
 	return s.impair(s.chooseNetwork(), inward, kernel.Impairment{Ports: ports})
 }
 
 // limitSize is a wrong MTU or a bad tunnel.
 func limitSize(s *strike) (end func()) {
-	if s.postpones(holderDropsLargePackets) || s.group.Spec.Floating && s.postpones(unreachableLeader) {
-		return nil
-	}
 	size := oneOf(s.r, 600, 1000, 1400)
 	s.describe("%d bytes", size)
 	if others := except(servers(s.group), s.machine); len(others) == 1 { // a witness exchanges no large packets

@@ -14,20 +14,6 @@ type postponedDraw struct {
 	on      bool
 }
 
-// These concern only progress and status. Storms draw the same faults, so the data is checked under them.
-var (
-	unreachableLeader       = postpone("unreachable-leader", func(s *strike) bool { return s.style != storm && s.machine == s.group.Leader() })
-	holderDropsLargePackets = postpone("holder-drops-large-packets", lastsAtHolder)
-	holderWithoutClients    = postpone("holder-without-clients", lastsAtHolder)
-	starvedMachine          = postpone("starved-machine", func(s *strike) bool { return lastsAtHolder(s) || ailsMaster(s) })
-)
-
-func lastsAtHolder(s *strike) bool { return s.style != storm && s.machine == s.group.Holder() }
-
-func ailsMaster(s *strike) bool {
-	return s.style == ailment && s.machine == s.group.Master() && s.hitsNode(stalls)
-}
-
 var postponed []*postponedDraw
 
 func postpone(name string, applies func(*strike) bool) *postponedDraw {

@@ -35,6 +35,14 @@ func (a agent) Check(ctx context.Context, addr netip.Addr) (own, answering []str
 	return []string{hardwareAddr(a.machine)}, answering, nil
 }
 
+// Link returns the machine's own address, unless its cable is out.
+func (a agent) Link(netip.Addr, bool) (netip.Addr, error) {
+	if !a.machine.HasLink() {
+		return netip.Addr{}, fmt.Errorf("the interface of %s has no link", a.machine.Name)
+	}
+	return a.machine.Addr, nil
+}
+
 func hardwareAddr(m *kernel.Machine) string {
 	ip := m.Addr.As4()
 	return fmt.Sprintf("02:00:%02x:%02x:%02x:%02x", ip[0], ip[1], ip[2], ip[3])

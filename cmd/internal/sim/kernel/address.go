@@ -27,6 +27,15 @@ func (m *Machine) HasAddress(a netip.Addr) bool {
 	return a == m.Addr || a.IsLoopback() || time.Now().Before(m.floating[a])
 }
 
+// Unplug makes HasLink false until end is called. An Impairment has to drop the packets.
+func (m *Machine) Unplug() (end func()) {
+	m.unplugged++
+	return func() { m.unplugged-- }
+}
+
+// HasLink reports whether the interface for further addresses has a link.
+func (m *Machine) HasLink() bool { return m.unplugged == 0 }
+
 // Announce is a gratuitous ARP: the machines that hear it send to m from now on.
 func (m *Machine) Announce(a netip.Addr) {
 	for _, other := range machines {

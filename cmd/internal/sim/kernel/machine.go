@@ -15,6 +15,7 @@ type Machine struct {
 
 	booted    time.Time // zero while the machine is off
 	freezes   int
+	unplugged int
 	processes []*Process
 	disk      disk
 
