@@ -12,7 +12,6 @@ import (
 
 	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/child"
-	"holdfast/conf"
 )
 
 func addressAgentCommand() *cobra.Command {
@@ -30,11 +29,8 @@ func addressAgentCommand() *cobra.Command {
 			if err = errors.Join(invalid, err, socket.Close()); err != nil {
 				return err
 			}
-			log, closer, err := openLog(&conf.Common{}, func() byte { return 'A' }, func() string { return "notice" })
-			if err != nil {
-				return err
-			}
-			defer closer.Close()
+			log, queue := plainLog(os.Stdout, 'A')
+			defer queue.Flush()
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE) // the hook would inherit signal.Ignore
 			addressagent.Run(cmd.Context(), ln, addr, args[1], log)
 			return nil

@@ -116,11 +116,11 @@ func runComponent[C conf.Config](ctx context.Context, args []string, assemble as
 	}
 	cfg = common(settings)
 	var running atomic.Pointer[component]
-	log, closer, err := openLog(cfg, letterOf(&running), func() string { return common(settings).LogLevel })
+	log, queue, err := openLog(cfg, letterOf(&running), func() string { return common(settings).LogLevel })
 	if err != nil {
 		return err
 	}
-	defer closer.Close()
+	defer queue.Flush()
 	slog.SetDefault(log)
 	removePid, err := writePid(cfg.PidFile)
 	if err != nil {

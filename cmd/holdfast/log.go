@@ -9,10 +9,10 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"holdfast/cmd/internal/journal"
+	"holdfast/cmd/internal/logqueue"
 	"holdfast/conf"
 )
 
@@ -21,21 +21,39 @@ const levelVerbose = slog.Level(-2)
 
 // openLog creates the logger that cfg describes. role returns the process's current role letter in Redis's
 // log format (M, S, X …). level is called for every line, so CONFIG SET loglevel applies immediately.
-func openLog(cfg *conf.Common, role func() byte, level func() string) (*slog.Logger, io.Closer, error) {
-	var out io.Writer = os.Stdout
-	var closer io.Closer = io.NopCloser(nil)
+// The caller must flush the queue before the process exits.
+func openLog(cfg *conf.Common, role func() byte, level func() string) (*slog.Logger, *logqueue.Queue, error) {
+	var sink io.Writer = os.Stdout
 	if cfg.LogFile != "" {
 		f, err := openLogFile(cfg.LogFile)
 		if err != nil {
 			return nil, nil, fmt.Errorf("cannot open the logfile: %w", err)
 		}
-		out, closer = f, f
+		sink = f
 	}
-	if cfg.LogFormat == "json" {
-		h := slog.NewJSONHandler(jsonLines{out}, &slog.HandlerOptions{Level: levelFunc(level)})
-		return slog.New(h).With("pid", os.Getpid()), closer, nil
+	queue := logqueue.New(sink, newLogger(sink, cfg.LogFormat, role, level))
+	return newLogger(queue, cfg.LogFormat, role, level), queue, nil
+}
+
+// plainLog is openLog for a process that has no directives for its log.
+func plainLog(sink io.Writer, letter byte) (*slog.Logger, *logqueue.Queue) {
+	role, level := func() byte { return letter }, func() string { return "notice" }
+	queue := logqueue.New(sink, newLogger(sink, "", role, level))
+	return newLogger(queue, "", role, level), queue
+}
+
+func newLogger(out io.Writer, format string, role func() byte, level levelFunc) *slog.Logger {
+	if format == "json" {
+		return slog.New(slog.NewJSONHandler(jsonLines{out}, &slog.HandlerOptions{Level: level})).With("pid", os.Getpid())
 	}
-	return slog.New(&redisHandler{out: out, mu: new(sync.Mutex), role: role, level: levelFunc(level)}), closer, nil
+	return slog.New(&redisHandler{out: out, role: role, level: level})
+}
+
+// printFatal prints the error that ends a server. It gives up if standard error hangs, so that the server still exits.
+func printFatal(text string) {
+	_, queue := plainLog(os.Stderr, 'H')
+	fmt.Fprintln(queue.At(slog.LevelError), "holdfast:", text)
+	queue.Flush()
 }
 
 // jsonLines gives each line of a slog.JSONHandler the priority that it names, which precedes any free text.
@@ -74,8 +92,7 @@ func (f levelFunc) Level() slog.Level {
 //
 // Attributes follow the message as name=value.
 type redisHandler struct {
-	mu    *sync.Mutex // serializes writes to out; shared by all handlers of one log
-	out   io.Writer
+	out   io.Writer // must be safe for concurrent use
 	role  func() byte
 	level slog.Leveler
 	group string // prefix of attribute names, such as "a.b."
@@ -99,8 +116,6 @@ func (h *redisHandler) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	b = append(b, '\n')
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	_, err := journal.At(h.out, r.Level).Write(b)
 	return err
 }

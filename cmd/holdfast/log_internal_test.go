@@ -1,18 +1,25 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"regexp"
-	"sync"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"holdfast/conf"
 )
 
 func TestLinesAreRedisLines(t *testing.T) {
 	var out bytes.Buffer
 	role, level := byte('S'), "notice"
-	log := slog.New(&redisHandler{out: &out, mu: new(sync.Mutex),
+	log := slog.New(&redisHandler{out: &out,
 		role: func() byte { return role }, level: levelFunc(func() string { return level })})
 	for _, tc := range []struct {
 		name string
@@ -39,6 +46,28 @@ func TestLinesAreRedisLines(t *testing.T) {
 		}
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("%s: %q, want a match of %s", tc.name, out.String(), want)
+		}
+	}
+}
+
+func TestFullLogDropsLinesAndSaysSo(t *testing.T) {
+	for format, want := range map[string]string{"": ` # The log .* dropped=\d+$`, "json": `"level":"WARN".*"dropped":\d+}$`} {
+		path := filepath.Join(t.TempDir(), "pipe")
+		made := syscall.Mkfifo(path, 0o600)
+		pipe, opened := os.OpenFile(path, os.O_RDWR, 0)
+		log, _, err := openLog(&conf.Common{LogFile: path, LogFormat: format}, func() byte { return 'P' }, func() string { return "notice" })
+		if err = errors.Join(made, opened, err); err != nil {
+			t.Fatal(err)
+		}
+		defer pipe.Close()
+		defer time.AfterFunc(20*time.Second, func() { pipe.Close() }).Stop()
+		for range 100 {
+			log.Info(strings.Repeat("x", 32<<10))
+		}
+		for lines, report := bufio.NewScanner(pipe), regexp.MustCompile(want); !report.Match(lines.Bytes()); {
+			if !lines.Scan() {
+				t.Fatalf("no line matches %s: %v", want, lines.Err())
+			}
 		}
 	}
 }

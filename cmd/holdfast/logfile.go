@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"holdfast/cmd/internal/journal"
 	"holdfast/conf"
@@ -21,15 +22,30 @@ type logFile struct {
 	opened os.FileInfo // identity of the open file, compared with the file at path to detect rotation
 }
 
+// openWait is how long a start waits for the logfile. After that only Write waits for it.
+const openWait = time.Second
+
+// openLogFile opens a file that stays open until the process exits.
 func openLogFile(name string) (*logFile, error) {
 	path, err := filepath.Abs(name)
 	if err != nil {
 		return nil, err
 	}
 	l := &logFile{path: path}
-	if err = l.open(); conf.Unwritable(err) {
-		fmt.Fprintf(journal.At(os.Stderr, slog.LevelWarn), "Logging to standard error until the logfile can be opened: %v\n", err)
-		return l, nil
+	result := make(chan error, 1)
+	l.mu.Lock()
+	go func() {
+		defer l.mu.Unlock()
+		err := l.open()
+		if conf.Unwritable(err) {
+			fmt.Fprintf(journal.At(os.Stderr, slog.LevelWarn), "Logging to standard error until the logfile can be opened: %v\n", err)
+			err = nil
+		}
+		result <- err
+	}()
+	select {
+	case err = <-result:
+	case <-time.After(openWait):
 	}
 	return l, err
 }
@@ -64,14 +80,4 @@ func (l *logFile) Write(line []byte) (int, error) {
 		return os.Stderr.Write(line)
 	}
 	return l.file.Write(line)
-}
-
-// Close implements io.Closer.
-func (l *logFile) Close() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.file == nil {
-		return nil
-	}
-	return l.file.Close()
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/journal"
@@ -49,7 +50,7 @@ func execute(ctx context.Context, args []string) int {
 	root.SetArgs(args)
 	root.SetErr(journal.At(os.Stderr, slog.LevelWarn))
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return checkIdleFlags(cmd, args) }
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	var status exitStatus
 	switch {
 	case err == nil:
@@ -58,7 +59,12 @@ func execute(ctx context.Context, args []string) int {
 		return int(status)
 	}
 	text := regexp.MustCompile(`hf1_[\w-]{20,}`).ReplaceAllString(err.Error(), "hf1_…") // a token in the place of a file or a name
-	fmt.Fprintln(journal.At(os.Stderr, slog.LevelError), "holdfast:", conf.HideURLPasswords(text))
+	switch text = conf.HideURLPasswords(text); cmd.Name() {
+	case "node", "sentinel", "proxy", "serve", "up", addressagent.Command:
+		printFatal(text)
+	default: // a tool waits for its reader, which may be a pager
+		fmt.Fprintln(journal.At(os.Stderr, slog.LevelError), "holdfast:", text)
+	}
 	return 1
 }
 

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
 	"slices"
@@ -13,15 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/internal/journal"
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
-	"holdfast/conf"
 )
 
 // exitForGood prints err, and returns the exit status that tells a supervisor not to restart the program.
 func exitForGood(err error) error {
-	fmt.Fprintln(journal.At(os.Stderr, slog.LevelError), "holdfast:", err)
+	printFatal(err.Error())
 	return exitStatus(serve.ExitForGood)
 }
 
@@ -88,15 +84,12 @@ func runServe(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	log, closer, err := openLog(&conf.Common{}, func() byte { return 'H' }, func() string { return "notice" })
-	if err != nil {
-		return err
-	}
-	defer closer.Close()
+	log, queue := plainLog(os.Stdout, 'H')
+	defer queue.Flush()
 	signal.Ignore(syscall.SIGPIPE) // the machine must outlive the reader of its log
 	ctx, cancel := untilGoRunExits(ctx, program)
 	defer cancel()
-	if err = serve.Run(ctx, args, program, os.Stdout, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) {
+	if err = serve.Run(ctx, args, program, os.Stdout, queue, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) {
 		return exitForGood(err)
 	}
 	return err

@@ -66,7 +66,9 @@ func runUp(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	group, err := up.New(opts, program, os.Stdout)
+	_, queue := plainLog(os.Stdout, 'H')
+	defer queue.Flush()
+	group, err := up.New(opts, program, queue)
 	if err != nil {
 		return err
 	}

@@ -27,9 +27,17 @@ func receives(w io.Writer) bool {
 	return stream == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
+// Relay is a writer that passes lines on later, and so must be told their level.
+type Relay interface {
+	At(level slog.Level) io.Writer
+}
+
 // At returns a writer whose lines have the given level in the journal, or w itself if it leads elsewhere.
 // Each write must consist of whole lines.
 func At(w io.Writer, level slog.Level) io.Writer {
+	if r, ok := w.(Relay); ok {
+		return r.At(level)
+	}
 	if !receives(w) {
 		return w
 	}

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -39,7 +40,7 @@ func (o *options) checkFloating() error {
 }
 
 // agentEnv lists the variables that the address agent and its hook inherit. Any other might be a credential.
-var agentEnv = []string{"PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR"}
+var agentEnv = []string{"PATH", "HOME", "USER", "LANG", "TZ", "TMPDIR", "JOURNAL_STREAM"}
 
 // agent is the address agent as a child of the supervisor.
 type agent struct {
@@ -48,7 +49,7 @@ type agent struct {
 }
 
 // startAgent runs the command, and restarts it until the agent is stopped.
-func startAgent(command func() *exec.Cmd, out *os.File) (*agent, error) {
+func startAgent(command func() *exec.Cmd, out io.Writer) (*agent, error) {
 	name, socket, err := addressagent.Listen()
 	if err != nil {
 		return nil, fmt.Errorf("opening the socket of the address agent: %w", err)

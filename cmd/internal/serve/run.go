@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -34,7 +35,8 @@ type machine struct {
 	plan    plan     // as of the start; a reload cannot change the directory or the identity
 	args    []string // the command line, which a reload parses again
 	program string
-	out     *os.File
+	sink    *os.File  // the components' output; a write to it may hang
+	out     io.Writer // for the supervisor's messages
 	log     *slog.Logger
 
 	lock     *os.File // inherited by every component
@@ -60,17 +62,17 @@ const ExitForGood = 3
 
 // Run runs this machine's components until ctx is done, the machine is removed from its group, or its
 // earlier group claims it. args are the arguments of `holdfast serve`, and program is the path of the
-// executable. The components log to out.
-func Run(ctx context.Context, args []string, program string, out *os.File, log *slog.Logger) error {
+// executable. The components log to sink, and the supervisor to out and log.
+func Run(ctx context.Context, args []string, program string, sink *os.File, out io.Writer, log *slog.Logger) error {
 	for {
-		if err := runOnce(ctx, args, program, out, log); !errors.Is(err, errStartAgain) {
+		if err := runOnce(ctx, args, program, sink, out, log); !errors.Is(err, errStartAgain) {
 			return err
 		}
 	}
 }
 
-func runOnce(ctx context.Context, args []string, program string, out *os.File, log *slog.Logger) error {
-	m := &machine{args: args, program: program, out: out, log: log, services: map[conf.Part]*supervise.Service{}}
+func runOnce(ctx context.Context, args []string, program string, sink *os.File, out io.Writer, log *slog.Logger) error {
+	m := &machine{args: args, program: program, sink: sink, out: out, log: log, services: map[conf.Part]*supervise.Service{}}
 	for _, kind := range kinds {
 		m.services[kind] = supervise.NewService(kind.String(), kind, out)
 	}
@@ -241,7 +243,7 @@ func (m *machine) loggedIn(ctx context.Context) context.Context {
 
 func (m *machine) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(m.program, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.out, m.out
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = m.lock, m.sink, m.sink
 	return cmd
 }
 

@@ -125,4 +125,4 @@ func (c *Component) tellSupervisor(status int) {
 
 func (c *Component) file() string { return filepath.Join(Dir, c.Name, c.Name+".toml") }
 
-func (c *Component) log() *slog.Logger { return kernel.Log(c.machine.Name + " " + c.Name) }
+func (c *Component) log() *slog.Logger { return c.machine.log(c.Name) }

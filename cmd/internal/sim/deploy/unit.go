@@ -15,7 +15,6 @@ import (
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/serve"
-	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/conf"
 )
 
@@ -61,7 +60,7 @@ func (m *Machine) runUnit(ctx context.Context) error {
 	}
 	program := "/" + m.Name + "/holdfast"
 	any(child.Inheriting).(installer).Install(program, m.spawn)
-	return serve.Run(ctx, m.serveArgs(), program, out, kernel.Log(m.Name+" serve"))
+	return serve.Run(ctx, m.serveArgs(), program, out, out, m.log("serve"))
 }
 
 func (m *Machine) spawn(args []string, exited func(status int)) (signal func(syscall.Signal)) {

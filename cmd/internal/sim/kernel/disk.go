@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"path"
@@ -57,6 +58,16 @@ func (m *Machine) RemoveAll(name string) {
 func (m *Machine) SlowDisk(delay time.Duration) (end func()) {
 	m.disk.delay += delay
 	return func() { m.disk.delay -= delay }
+}
+
+// LogSink returns a writer that discards its lines. SlowDisk delays each of them like a sync.
+func (m *Machine) LogSink() io.Writer { return logSink{&m.disk} }
+
+type logSink struct{ disk *disk }
+
+func (s logSink) Write(line []byte) (int, error) {
+	time.Sleep(s.disk.delay)
+	return len(line), nil
 }
 
 // resolve translates the directory and the path in the arguments i and i+1 into those of the host.
