@@ -40,7 +40,7 @@ type Origin struct {
 }
 
 // origins records why each directive has its value. It has its own lock, because INFO must not wait for a
-// rewrite of the file.
+// change to be applied.
 type origins struct {
 	generated bool                     // `holdfast serve` writes the file
 	logged    atomic.Pointer[[]string] // see LogNew
@@ -131,10 +131,10 @@ func (s *Settings[C]) NoteCommand(pairs ...Pair) {
 	}
 }
 
-// noteSaved records that the file now has the value that a command gave d. The caller holds s.mu.
-func (s *Settings[C]) noteSaved(d *Directive) {
+// noteSaved records that the file now has the value that a command gave d in saved. The caller holds s.mu.
+func (s *Settings[C]) noteSaved(d *Directive, saved *snapshot[C]) {
 	o, commanded := s.origins.of(d, "")
-	switch text := s.now.Load().text(d); {
+	switch text := saved.text(d); {
 	case !commanded || text == o.Text:
 		return
 	case s.origins.generated && (o.Source == FromServe || o.isOperators()): // serve writes its value again
@@ -189,13 +189,15 @@ func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) erro
 	if err := apply(pairs...); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if len(edits) > 0 {
+		s.rewriting.Lock()
+		defer s.rewriting.Unlock()
 		if err := Rewrite(s.File(), s.part, edits...); err != nil {
 			return errors.New("the saved value would return at a restart: " + err.Error())
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for d, o := range next {
 		s.noteRead(d, o, false)
 	}

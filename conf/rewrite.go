@@ -66,22 +66,24 @@ func (s *Settings[C]) rewrite(which []*Directive, all bool) error {
 	if s.file == "" || s.file == Stdin {
 		return ErrNoFile
 	}
-	// The lock excludes Set and other rewrites, which would overwrite each other's changes.
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
 	original, err := ReadText(s.File())
 	if err != nil {
 		return fmt.Errorf("rewriting %s: %w", s.file, err)
 	}
-	text, err := s.rewritten(original, which, all)
+	saved := s.now.Load()
+	text, err := s.rewritten(original, saved, which, all)
 	if err == nil && text != original {
 		err = WriteText(s.File(), text)
 	}
 	if err != nil {
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, d := range which {
-		s.noteSaved(d)
+		s.noteSaved(d, saved)
 	}
 	return nil
 }
@@ -91,13 +93,13 @@ func (s *Settings[C]) AfterRewrite() (*C, error) {
 	if s.file == "" || s.file == Stdin {
 		return nil, ErrNoFile
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
 	original, err := ReadText(s.File())
 	if err != nil {
 		return nil, err
 	}
-	text, err := s.rewritten(original, Directives(s.part), false)
+	text, err := s.rewritten(original, s.now.Load(), Directives(s.part), false)
 	if err != nil {
 		return nil, err
 	}
@@ -105,15 +107,18 @@ func (s *Settings[C]) AfterRewrite() (*C, error) {
 }
 
 // rewritten returns the original text of the file, edited so that the given directives have their
-// current values.
-func (s *Settings[C]) rewritten(original string, which []*Directive, all bool) (string, error) {
-	was, now := s.read(original, nil), s.now.Load()
+// values in now.
+func (s *Settings[C]) rewritten(original string, now *snapshot[C], which []*Directive, all bool) (string, error) {
+	s.mu.Lock()
+	unapplied := s.unapplied
+	s.mu.Unlock()
+	was := s.read(original, nil)
 	var changes []Change
 	for _, d := range which {
 		if isMonitorKey(d) || derived[d.Name] {
 			continue
 		}
-		if !d.Settable() && d.Type != Lines && d.Name != "replicaof" && slices.Contains(s.unapplied, d.Name) {
+		if !d.Settable() && d.Type != Lines && d.Name != "replicaof" && slices.Contains(unapplied, d.Name) {
 			continue // the running value would undo an edit that waits for a restart
 		}
 		before, text := was.text(d), now.text(d)

@@ -35,7 +35,7 @@ func (s *Settings[C]) RewriteFile(file string, changes ...Change) error {
 	defer s.mu.Unlock()
 	for _, c := range changes {
 		if saved := Lookup(s.part, c.Key); saved != nil && !isMonitorKey(saved) {
-			s.noteSaved(saved)
+			s.noteSaved(saved, s.now.Load())
 		}
 	}
 	return nil

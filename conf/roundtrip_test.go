@@ -37,7 +37,7 @@ func TestEveryAcceptedValueSurvivesARewrite(t *testing.T) {
 					accepted, tried[d.Name] = append(accepted, d), true
 				}
 			}
-			text, err := s.rewritten("", accepted, false)
+			text, err := s.rewritten("", s.now.Load(), accepted, false)
 			if err != nil {
 				t.Errorf("%s, %q: %v", file, value, err)
 				continue
