@@ -64,3 +64,18 @@ func (s *Source) keepLearned(ctx context.Context, stored learned) {
 		warned = err != nil
 	}
 }
+
+// reportSentinels calls OnSentinels in the background, because that writes a file. Of the lists that arrive during a
+// call, only the latest is reported.
+func (s *Source) reportSentinels(addrs []string) {
+	if s.OnSentinels == nil || s.unreported.Swap(&addrs) != nil {
+		return
+	}
+	s.watchers.Go(func() {
+		for done := false; !done; {
+			latest := s.unreported.Load()
+			s.OnSentinels(*latest)
+			done = s.unreported.CompareAndSwap(latest, nil)
+		}
+	})
+}

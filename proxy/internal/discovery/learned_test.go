@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/conf"
 	"holdfast/election/topology"
@@ -51,4 +52,19 @@ func TestMemberID(t *testing.T) {
 	if first := MachineMember("a", "x").ID; first != MachineMember("a", "y").ID || first == MachineMember("b", "x").ID {
 		t.Error("the ID of a machine's proxy does not follow from the machine alone")
 	}
+}
+
+func TestDiscoveryDoesNotWaitForOnSentinels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		saved := make(chan string)
+		s := &Source{OnSentinels: func(addrs []string) { saved <- addrs[0] }}
+		for _, addr := range []string{"first:1", "outdated:1", "last:1"} {
+			s.reportSentinels([]string{addr})
+			synctest.Wait()
+		}
+		if got := <-saved + " " + <-saved; got != "first:1 last:1" {
+			t.Errorf("saved %s", got)
+		}
+		s.watchers.Wait()
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	dial "holdfast/backend/client"
@@ -43,20 +44,21 @@ type Source struct {
 	// Contact tells whether the topology can be trusted. It is nil unless reads are fresh or strong, behind sentinels.
 	Contact *contact.Tracker
 
-	cfg       *conf.ProxyConfig
-	tls       *tls.Config // nil for plain TCP
-	log       *slog.Logger
-	addresses address.Map
-	watch     *topology.Watch
-	fixed     *topology.Topology // the master and replicas as configured; nil without a fixed master
-	group     *groupChoice       // decides which group to serve, and publishes its topology to the watch field
-	cluster   *clusterWatch      // nil unless the back end is a cluster
-	sentinels sentinelSet
-	strangers protocol.Strangers // addresses at which a member of a different group answered
-	history   failoverCache
-	disowned  evidence // that Redis Sentinels have left the proxy stranded
-	roles     *roleChecks
-	watchers  sync.WaitGroup // one goroutine per sentinel, and keepLearned
+	cfg        *conf.ProxyConfig
+	tls        *tls.Config // nil for plain TCP
+	log        *slog.Logger
+	addresses  address.Map
+	watch      *topology.Watch
+	fixed      *topology.Topology // the master and replicas as configured; nil without a fixed master
+	group      *groupChoice       // decides which group to serve, and publishes its topology to the watch field
+	cluster    *clusterWatch      // nil unless the back end is a cluster
+	sentinels  sentinelSet
+	strangers  protocol.Strangers // addresses at which a member of a different group answered
+	history    failoverCache
+	disowned   evidence // that Redis Sentinels have left the proxy stranded
+	roles      *roleChecks
+	watchers   sync.WaitGroup           // one goroutine per sentinel, keepLearned, and that of reportSentinels
+	unreported atomic.Pointer[[]string] // the latest list for OnSentinels, until that has returned
 
 	mu         sync.Mutex
 	failures   map[string]string // last connection error by address; "" if connected
@@ -186,9 +188,7 @@ func (s *Source) learnSentinels(ctx context.Context, from string, names []string
 	}
 	if now := s.sentinels.replacement(); now != nil {
 		s.log.Info("the sentinels have changed; the proxy now uses the listed addresses", "sentinels", strings.Join(now, " "))
-		if s.OnSentinels != nil {
-			s.OnSentinels(now)
-		}
+		s.reportSentinels(now)
 	}
 }
 
