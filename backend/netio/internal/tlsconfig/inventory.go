@@ -34,7 +34,7 @@ func (v *Inventory) Server(settings func() *conf.TLS, link bool) (*tls.Config, e
 	} else {
 		v.ports = append(v.ports, r)
 	}
-	cfg := r.cfg.Clone()
+	cfg := r.cfg.Load().Clone()
 	cfg.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return g.complete(r.current()) }
 	return cfg, nil
 }

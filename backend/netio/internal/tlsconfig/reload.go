@@ -23,16 +23,21 @@ import (
 // CheckInterval is the minimum time between two checks for changed files.
 const CheckInterval = time.Second
 
+// checkWait is how long after the start of a check connections wait for it. If the disk hangs, they then use the
+// loaded certificates.
+const checkWait = 200 * time.Millisecond
+
 // reloader caches a TLS configuration and rebuilds it when the directives or their files change.
 type reloader struct {
 	settings func() *conf.TLS
 	build    builder
 	loaded   atomic.Pointer[Certificates] // those of cfg
+	cfg      atomic.Pointer[tls.Config]
+	state    string // fingerprint of the TLS settings and files (see stateOf) at the last attempt to build cfg; owned by check
 
 	mu        sync.Mutex
-	cfg       *tls.Config
-	state     string // fingerprint of the TLS settings and files (see stateOf) at the last attempt to build cfg
-	nextCheck time.Time
+	checking  chan struct{} // closed when the running check ends; nil if none runs
+	checkedAt time.Time     // when the last check began
 }
 
 // builder returns a configuration, and the certificates that it depends on.
@@ -41,7 +46,7 @@ type builder func(*conf.TLS) (*tls.Config, Certificates, error)
 func newReloader(settings func() *conf.TLS, build builder) (*reloader, error) {
 	r := &reloader{settings: settings, build: build, state: stateOf(settings())}
 	cfg, loaded, err := build(settings())
-	r.cfg = cfg
+	r.cfg.Store(cfg)
 	r.loaded.Store(&loaded)
 	return r, err
 }
@@ -49,16 +54,33 @@ func newReloader(settings func() *conf.TLS, build builder) (*reloader, error) {
 // current returns the configuration for a new connection.
 func (r *reloader) current() *tls.Config {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	if now.Before(r.nextCheck) {
-		return r.cfg
+	if r.checking == nil && time.Since(r.checkedAt) >= CheckInterval {
+		r.checking, r.checkedAt = make(chan struct{}), time.Now()
+		go r.check()
 	}
-	r.nextCheck = now.Add(CheckInterval)
+	checking, wait := r.checking, checkWait-time.Since(r.checkedAt)
+	r.mu.Unlock()
+	if checking != nil {
+		select {
+		case <-checking:
+		case <-time.After(wait):
+		}
+	}
+	return r.cfg.Load()
+}
+
+// check rebuilds the configuration if its files have changed. Only one check runs at a time.
+func (r *reloader) check() {
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		close(r.checking)
+		r.checking = nil
+	}()
 	t := r.settings()
 	state := stateOf(t)
 	if state == r.state {
-		return r.cfg
+		return
 	}
 	r.state = state
 	cfg, loaded, err := r.build(t)
@@ -69,11 +91,10 @@ func (r *reloader) current() *tls.Config {
 			loaded[i].stale = err
 		}
 		slog.Warn("Cannot load the changed TLS certificates, keeping the previous ones: " + err.Error())
-		return r.cfg
+		return
 	}
 	slog.Info("Reloaded the TLS certificates for new connections", "cert", t.CertFile)
-	r.cfg = cfg
-	return cfg
+	r.cfg.Store(cfg)
 }
 
 // stateOf returns a fingerprint of the directives, the files that they name, and the files in the CA directory.

@@ -80,7 +80,7 @@ func (v *Inventory) client(settings func() *conf.TLS, anyUsage bool) (*tls.Confi
 		return nil, err
 	}
 	v.links = append(v.links, r)
-	cfg := r.cfg.Clone()
+	cfg := r.cfg.Load().Clone()
 	cfg.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		if all := r.current().Certificates; len(all) > 0 && asked.SupportsCertificate(&all[0]) == nil {
 			return &all[0], nil
