@@ -145,12 +145,12 @@ func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 		return t.gate.AppendEntries(id, addr, req, resp)
 	}
 	t.gatherInto(req)
-	own, asked := t.store.writer.flush(), t.questionsSoFar()
+	own, asked, began := t.store.writer.flush(), t.questionsSoFar(), time.Now()
 	if err := t.gate.AppendEntries(id, addr, req, resp); err != nil || !resp.Success {
 		return err
 	}
 	t.notices.stored(id, addr, req)
-	done := t.watch()
+	done := t.watch(t.patience(time.Since(began)))
 	err := own.wait(t.ctx)
 	done()
 	if err != nil || asked == t.questionsSoFar() {

@@ -15,7 +15,7 @@ import (
 // gate is a raft transport that suppresses the leader's heartbeats while the leader's disk is failing,
 // so that the followers elect a leader that can write. The disk counts as failing if a write has
 // failed or taken longer than rpcTimeout. It also counts as failing if it still lacks entries
-// gate.limit after a majority of the members stored them. Heartbeats resume when the disk recovers.
+// gate.patience after a majority of the members stored them. Heartbeats resume when the disk recovers.
 // They are not suppressed if all members' disks are equally slow.
 //
 // The gate also sends the heartbeats to all members together, in a few batches per election timeout.
@@ -32,7 +32,7 @@ type gate struct {
 	log     *slog.Logger
 
 	mayAskForVotes func() bool
-	diskFails      func(outrunBy int) bool // reports whether the local disk is failing; outrunBy counts the followers whose replies have waited for that disk longer than limit
+	diskFails      func(outrunBy int) bool // reports whether the local disk is failing; outrunBy counts the followers whose replies have waited for that disk too long
 	verifyLeader   func()                  // starts a leadership check without waiting for it
 
 	wasClosed     atomic.Bool
@@ -41,7 +41,7 @@ type gate struct {
 
 	mu        sync.Mutex
 	waiting   map[*time.Timer]struct{} // one timer for each follower's reply that is waiting for the local disk
-	stalled   int                      // number of replies that have waited for the local disk longer than limit
+	stalled   int                      // number of replies that have waited for the local disk too long
 	sentAt    time.Time                // time of the last regular batch of heartbeats
 	asked     uint64                   // number of leadership checks started
 	questions int                      // number of leadership checks in progress
@@ -125,15 +125,21 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return len(req.Entries) == 0 && req.PrevLogEntry == 0
 }
 
+// patience returns how long the leader's disk may lag behind a follower that has stored entries in the given time.
+// It is short beside fast followers, because a failover may be waiting. Slow disks vary more, and elect slowly.
+func (g *gate) patience(follower time.Duration) time.Duration {
+	return min(g.limit, 3*max(g.timeout, DefaultTimeout)+4*follower)
+}
+
 // watch starts timing how long the leader's disk takes to store entries that a follower has already
-// stored. The caller calls done when the wait ends. A wait that exceeds g.limit is counted in
+// stored. The caller calls done when the wait ends. A wait that exceeds patience is counted in
 // g.stalled.
-func (g *gate) watch() (done func()) {
+func (g *gate) watch(patience time.Duration) (done func()) {
 	over := false
 	var t *time.Timer
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t = time.AfterFunc(g.limit, func() {
+	t = time.AfterFunc(patience, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if _, waits := g.waiting[t]; waits {

@@ -119,7 +119,7 @@ func (n *Node) open(m Machine) error {
 
 // diskFails reports whether this sentinel should give up the leadership because its own disk is
 // failing or slow. outrunBy counts the followers that are far ahead of this disk: each stored an entry
-// more than n.gate.limit ago that this sentinel has still not stored.
+// more than gate.patience ago that this sentinel has still not stored.
 func (n *Node) diskFails(outrunBy int) bool {
 	d := n.Disk()
 	return d.Err != nil || d.Running > max(rpcTimeout, n.gate.limit) || outrunBy > 0 && outrunBy > len(n.Members())/2
