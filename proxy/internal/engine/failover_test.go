@@ -447,3 +447,24 @@ func TestReadIsNotSentAgainPastItsClientsOwnWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestSwitchoverDoesNotWaitForAnUnreachableMaster(t *testing.T) {
+	testkit.Slow(t)
+	g := startGroup(t)
+	c := connect(t, g.addr)
+	c.want("OK", "SET", "k", "1")
+	g.a.mu.Lock() // the node answers nothing
+	defer g.a.mu.Unlock()
+	c.Send("SET", "k", "2")
+	if err := c.Flush(c.ctx); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the outage is known", func() bool { return g.p.monitor.Unreachable(1) })
+	g.s.say(1, topology.Switching, g.a, g.b)
+	g.awaitView(t, "switching known", noMaster)
+	began := time.Now()
+	g.promote()
+	if c.receive(); time.Since(began) >= plannedGrace {
+		t.Errorf("the proxy has waited %v for the old master", time.Since(began))
+	}
+}

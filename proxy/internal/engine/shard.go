@@ -68,7 +68,8 @@ func (sh *shard) setTopology(t *topology.Topology) {
 		return
 	}
 	if t.Phase == topology.Switching {
-		sh.planned = true
+		// The sentinels also switch away from a master whose event loops hang. Its last replies will not come.
+		sh.planned = !sh.loop.engine.monitor.Unreachable(t.Epoch) || sh.loop.nodeAt(t.Master.Addr).executesLong
 	} else if old := sh.topology; old != nil && old.Phase == topology.Stable && (t.Phase != old.Phase || !discovery.SameMaster(t, old)) {
 		sh.planned = false
 		sh.swapped = sh.hasPlainMaster() && sh.loop.cluster == nil && t.Phase == topology.Stable && old.Master.Up &&

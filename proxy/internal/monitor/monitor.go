@@ -53,6 +53,7 @@ type Monitor struct {
 	pollers atomic.Pointer[[]*poller] // by shard index; only Follow replaces the slice
 	exposed atomic.Bool               // only WatchExposure sets it
 	suspect chan struct{}             // see SuspectMaster
+	outage  atomic.Uint64             // the epoch whose master has failed the latest test of its port, or 0; only watchReach sets it
 
 	mu      sync.Mutex
 	polls   map[string]Poll   // the latest result, by address

@@ -55,11 +55,17 @@ func (m *Monitor) watchReach(ctx context.Context) {
 		if t := m.group.Current(); t != nil && t.Serves() && (suspected || m.groupTrouble(t) != nil || !m.isIdle() && m.loops.IsStalled()) {
 			r.followOutage(ctx, t)
 		}
+		if t := m.group.Current(); t != nil && t.Serves() {
+			m.outage.Store(0)
+		}
 	}
 }
 
 // SuspectMaster has the master's data port tested, although no request waits for it. It does not block.
 func (m *Monitor) SuspectMaster() { tasks.TrySend(m.suspect, struct{}{}) }
+
+// Unreachable reports whether the master of an epoch has failed this proxy's latest test of its data port.
+func (m *Monitor) Unreachable(epoch uint64) bool { return epoch > 0 && m.outage.Load() == epoch }
 
 // followOutage probes the master of the topology t until it answers or is replaced, and reports each
 // failed probe to the sentinels.
@@ -77,6 +83,7 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
 		if found.Answers || ctx.Err() != nil {
 			return
 		}
+		m.outage.Store(t.Epoch)
 		for _, addr := range m.source.Connected() {
 			o := protocol.Outage{Witness: r.name, Via: addr, RunID: t.Master.RunID, Epoch: t.Epoch,
 				For: time.Since(began), Connects: found.Connects, DropsLarge: found.DropsLarge, Reached: m.source.Announced(found.Reached...)}
