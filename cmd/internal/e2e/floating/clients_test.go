@@ -23,6 +23,8 @@ type application struct {
 
 	active, idle []*session
 	hurries      atomic.Bool  // the writers make no pauses
+	tolerates    atomic.Bool  // the clients keep their connections after error replies
+	refusals     atomic.Int64 // the error replies that they have tolerated
 	twice        atomic.Int64 // writes that were applied without an answer, and repeated
 	jobs         sync.Map     // those that the worker has received
 	pushed       int
@@ -88,8 +90,13 @@ func (a *application) connect(name string, step func(c *client.Conn, first bool)
 		}
 		c := client.New(conn, client.Options{Timeout: time.Hour})
 		defer c.Close()
-		for _, err = c.Do(ctx, "AUTH", password); err == nil && step(c, s.results.Load() == 0) == nil; {
-			s.results.Add(1)
+		for _, err = c.Do(ctx, "AUTH", password); err == nil; {
+			if err = step(c, s.results.Load() == 0); err == nil {
+				s.results.Add(1)
+			} else if a.tolerates.Load() && c.Broken() == nil && poll.Sleep(ctx, 20*time.Millisecond) {
+				a.refusals.Add(1)
+				err = nil
+			}
 		}
 	}
 	var running sync.WaitGroup

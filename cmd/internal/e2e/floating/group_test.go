@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -40,6 +42,8 @@ type machine struct {
 	*host
 	wrapper, flags []string
 	process        *child.Process
+	disk           *harness.SmallDisk // nil if its files are in memory
+	isWitness      bool               // it runs only a sentinel
 }
 
 func (m *machine) dir() string { return "/run/" + m.name }
@@ -91,9 +95,21 @@ func (m *machine) leads() bool {
 	return strings.Contains(v.Text, "holdfast_raft_leader:"+m.ip+"\r")
 }
 
+// generation returns the floating address's generation at the machine's sentinel. Every move raises it.
+func (m *machine) generation() int {
+	m.t.Helper()
+	v, err := m.ask(26379, "INFO")
+	found := regexp.MustCompile(`holdfast_floating0:.*generation=(\d+)`).FindStringSubmatch(v.Text)
+	if found == nil {
+		m.t.Fatalf("%s names no generation: %v: %s", m.name, err, v.Text)
+	}
+	n, _ := strconv.Atoi(found[1])
+	return n
+}
+
 // links returns the TLS configuration for a port, or nil.
 func (m *machine) links(port int) *tls.Config {
-	if port == 6380 {
+	if port == 6380 || m.isWitness {
 		return nil
 	}
 	cfg, err := conf.Preview[conf.ProxyConfig](serve.File(m.dir(), conf.Proxy))
@@ -107,6 +123,7 @@ type group struct {
 	t        *testing.T
 	addr     netip.Addr
 	machines []*machine
+	witness  *machine // not among the machines; usually nil
 }
 
 // newGroup returns three machines with these settings, which do not run yet.
@@ -129,6 +146,23 @@ func (g *group) start() *group {
 		m.awaitLogged("ready: ", 1)
 	}
 	return g
+}
+
+// startWithWitness is like start, but the third machine runs only a sentinel.
+func (g *group) startWithWitness() {
+	first, w := g.machines[0], g.machines[2]
+	g.machines, g.witness, w.isWitness = g.machines[:2], w, true
+	for _, m := range g.machines {
+		m.flags = []string{"--peers", "192.0.2.1,192.0.2.2"}
+	}
+	g.start()
+	shell(g.t, "umask 077; mkdir %s; echo %s >/run/password", w.dir(), password)
+	w.spawn(w.command(program, "sentinel", "--dir", w.dir(), "--bind", w.ip, "--password-file", "/run/password",
+		"--join", first.ip+":26379", "--raft.id", w.ip, "--raft.advertise", w.ip+":27379"))
+	testkit.Eventually(g.t, "the witness can vote", func() bool {
+		v, _ := first.ask(26379, "SENTINEL", "CKQUORUM", "mymaster")
+		return strings.Contains(v.Text, "3 usable")
+	})
 }
 
 func (g *group) others(m *machine) []*machine {
@@ -157,6 +191,9 @@ func (g *group) whole() (holder *machine) {
 	harness.Await(g.t, 20*time.Second, "the group is whole", func() error {
 		holder = g.holder()
 		out, err := holder.status()
+		if g.witness != nil { // one test checks that this notice is absent
+			out = strings.ReplaceAll(out, g.witness.ip+" cannot take", "")
+		}
 		if err != nil || !strings.Contains(out, "held by "+holder.ip) || strings.Contains(out, "cannot take") {
 			harness.Sleep(100)
 			return fmt.Errorf("%v: %s", err, out)
@@ -164,6 +201,25 @@ func (g *group) whole() (holder *machine) {
 		return nil
 	})
 	return holder
+}
+
+// pin returns a check that the address has not moved since now, not even away and back. It asks the observer's sentinel.
+func (g *group) pin(observer *machine) (stays func(when string)) {
+	holder, generation := g.holder(), observer.generation()
+	return func(when string) {
+		g.t.Helper()
+		if now, has := observer.generation(), holder.has(g.addr); now != generation || !has {
+			g.t.Fatalf("%s, the address has left %s: generation %d, then %d; it is there now: %t", when, holder.name, generation, now, has)
+		}
+	}
+}
+
+// throughout repeats a check that something does not happen.
+func throughout(d time.Duration, check func()) {
+	for end := time.Now().Add(d); time.Now().Before(end); harness.Sleep(250) {
+		check()
+	}
+	check()
 }
 
 func (g *group) makeMaster(to *machine) {

@@ -75,6 +75,7 @@ type host struct {
 	t             *testing.T
 	name, ip, mac string
 	log           *harness.SafeBuffer
+	relevant      int // where the part of the log begins that a failed test prints
 }
 
 func newNamespace(t *testing.T, name string) *host {
@@ -82,7 +83,7 @@ func newNamespace(t *testing.T, name string) *host {
 	shell(t, "ip netns add %[1]s; ip -n %[1]s link set lo up", name)
 	t.Cleanup(func() {
 		if h.kill(); t.Failed() {
-			t.Logf("%s said:\n%s", name, h.log)
+			t.Logf("%s said:\n%s", name, h.log.String()[h.relevant:])
 		}
 	})
 	return h

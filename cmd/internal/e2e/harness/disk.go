@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -87,6 +88,31 @@ func (d *SmallDisk) Snapshot() (file string) {
 	const script = `fsfreeze -f "$0" && trap 'fsfreeze -u "$0"' EXIT && cp --sparse=always "$1" "$2"`
 	MustRun(d.t, "sh", "-c", script, d.dir, d.image, file)
 	return file
+}
+
+// Hang makes all writes to an image disk wait, until thaw is called or the test ends. Nothing can kill a process
+// that waits there, so the disk is thawed by a shell that outlives even a killed test.
+func (d *SmallDisk) Hang() (thaw func()) {
+	d.t.Helper()
+	cmd := exec.Command("sh", "-c", `trap '' HUP INT TERM PIPE; fsfreeze -f "$0" || exit; echo; read -r _; fsfreeze -u "$0"`, d.dir)
+	said := new(SafeBuffer)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = said, said, &syscall.SysProcAttr{Setsid: true}
+	input, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	thaw = sync.OnceFunc(func() {
+		input.Close()
+		if err := cmd.Wait(); err != nil {
+			d.t.Errorf("fsfreeze: %v: %s", err, said)
+		}
+	})
+	d.t.Cleanup(thaw)
+	testkit.Eventually(d.t, "fsfreeze returns", func() bool { return said.String() != "" })
+	return thaw
 }
 
 // RollBack returns an image disk to a snapshot. Its files keep their inodes and times. Nothing may use the disk.
