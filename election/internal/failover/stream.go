@@ -50,6 +50,9 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 			fed.here = append(fed.here, r.Incarnation)
 		}
 	}
+	if s.isClosed(s.g.Master.Addr) { // even with write-acks 0 it serves nobody, and its replicas are about to be outdated
+		h.N = max(h.N, 1)
+	}
 	m := s.a.node(s.g.Master.Addr).probe
 	return len(unfed) >= s.several() && fed.count(h) < h.N && !m.Vitals.Blocked() && m.Script == ""
 }

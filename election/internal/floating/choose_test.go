@@ -63,7 +63,7 @@ func TestSettingsAndObstacles(t *testing.T) {
 				next = "-"
 			}
 		}
-		cs := v.Conditions("")
+		cs := v.Conditions("", map[string]bool{"a": false, "b": false, "c": false})
 		if text := cs.InfoLines(); next != c.next || !strings.Contains(text, c.says) || (text == "") != (c.says == "") || (cs.Err() != nil) != c.problem {
 			t.Errorf("%s: moves to %q and says %q; want %q and %q, problem: %v", c.name, next, text, c.next, c.says, c.problem)
 		}

@@ -225,7 +225,7 @@ func (w *world) exchange(h, s *host) {
 	if !reply.Leads || !w.hasMajority(s) {
 		return
 	}
-	if c := (View{s.copy, s.machines, w.members, time.Second, w.now}).Choose(); c != nil {
+	if c := (View{Floating: s.copy, Machines: s.machines, Members: w.members, DownAfter: time.Second, Now: w.now}).Choose(); c != nil {
 		w.log = append(w.log, c.In(w.epoch))
 		s.copy = w.committed()
 		w.moves++

@@ -65,15 +65,12 @@ func (c *fitnessCheck) run(ctx context.Context, t *topology.Topology) {
 		func() { unconnected, retransmitting = c.Loops.InspectLinks() })
 	c.setFault(fault)
 
-	doubted := c.outside.doubtsHolder(time.Now())
-	if unconnected || doubted { // an old connection may pass a firewall that new ones do not
+	if unconnected || c.outside.doubtsHolder(time.Now()) { // an old connection may pass a firewall that new ones do not
 		c.master.Close()
 	}
 	reaches := t != nil && t.Serves() && c.probe(ctx, t.Master.Addr)
 	if !reaches {
-		if c.failedAt = time.Now(); doubted {
-			c.SuspectMaster() // the sentinels replace a master only if most proxies miss it
-		}
+		c.failedAt = time.Now()
 	}
 	c.setReach(reaches && !(retransmitting && time.Since(c.failedAt) > retransmitGrace))
 }

@@ -119,6 +119,9 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 	}
 	reply.Floating = reply.In(cmp.Or(reply.Epoch, t.Epoch)) // a sentinel of 0.3.0 names no epoch
 	h.outside.hear(reply, time.Now())
+	if reply.HolderFails && !r.ReachesMaster { // the sentinels replace a master only if most proxies miss it, and the others are idle
+		h.SuspectMaster()
+	}
 	h.hear(reply, asked)
 	if len(reply.Wake) > 0 {
 		h.Tasks.Go(func(ctx context.Context) { h.wake(ctx, reply.Wake) }) // a slow agent must not silence the heartbeat
