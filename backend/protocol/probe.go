@@ -34,6 +34,11 @@ type SealReply struct {
 	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
 
+	// LastRoleEpoch is the highest epoch in which the node can have been a master or a replica, in any process. It is
+	// sent only in the reply to SEAL, and is 0 from a node of 0.3.0.
+	LastRoleEpoch uint64
+	Cutoff        Cutoff
+
 	Alone Alone
 	Data  DataSet
 	Zone  string // availability-zone; sent only to sentinels with the capability CapZones
@@ -137,6 +142,10 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.fitness(s)
 	w.dataSet(s.Data)
 	w.alone(s.Alone)
+	w.cutoff(s.Cutoff)
+	if s.LastRoleEpoch > 0 {
+		w.number("last-role-epoch", int64(s.LastRoleEpoch))
+	}
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
@@ -168,6 +177,7 @@ func ParseSealReply(v resp.Value) (SealReply, error) {
 }
 
 func (r *fieldReader) sealReply() SealReply {
+	lastRole, _ := strconv.ParseUint(r.optional("last-role-epoch"), 10, 64)
 	return SealReply{
 		RunID:       r.text("run-id"),
 		Incarnation: r.text("incarnation"),
@@ -183,6 +193,9 @@ func (r *fieldReader) sealReply() SealReply {
 		Alone:        r.alone(),
 		Data:         r.dataSet(),
 		Zone:         r.optional("zone"),
+
+		LastRoleEpoch: lastRole,
+		Cutoff:        r.cutoff(),
 	}
 }
 

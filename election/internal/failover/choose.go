@@ -37,8 +37,8 @@ type sealedNode struct {
 //  2. An old master has sealed and was not restarted, so it has every write that it acknowledged. The
 //     old masters are the last master that served and every node chosen since. The last master that
 //     served also counts after a restart, if it can show that its disk lost no data (restartedMaster).
-//  3. Every known node has sealed, so no newer data exists anywhere. Possible data loss is announced if
-//     neither 1 nor 2 holds.
+//  3. Every known node has sealed, or provably has only older data (cutoff.go), so no newer data exists
+//     anywhere. Possible data loss is announced if neither 1 nor 2 holds.
 //  4. N = 0, the users have chosen write-acks 0 or promotion = available, and any node has sealed. Possible
 //     data loss is announced unless the old master has sealed, or has stopped accepting writes for a
 //     switchover, and the chosen node has all its data. If no member of H has sealed, the choice waits for
@@ -201,6 +201,8 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 		return "", "a node with acknowledged writes is not in the sentinels' configuration: start it, or add it there"
 	case all:
 		return "every node answered, but those that held the last writes were restarted", ""
+	case pastCutoff(g, a, sealed):
+		return "the nodes that held the last writes were restarted, and the missing nodes have only older data", ""
 	case backToHolders(g, a, sealed, waited):
 		return "the master acknowledged writes alone, and has returned without them", ""
 	case asynchronous(g) && g.Opened.Epoch > 0 && (have > 0 || !loading) && !awaitsStopped(g, a, sealed):

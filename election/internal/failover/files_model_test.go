@@ -27,6 +27,9 @@ type modelStore struct {
 	written, synced []record       // what outlives the process, and a power cut
 	record          protocol.Alone // Complete until the next power cut
 	inherited       protocol.Alone // what this process reports
+
+	id     string
+	cutoff protocol.Cutoff
 }
 
 // alone returns the version of the holders under which the master acknowledges alone, or 0.
@@ -74,6 +77,7 @@ func (n *modelNode) awaitsFile(offset int) bool {
 
 // load reads the files at the start of a process.
 func (n *modelNode) load() {
+	n.cutoff = modelCutoff{inherited: n.store.cutoff, promisedAtStart: n.promised}
 	if n.w.files != noFiles {
 		n.history, n.store.inherited = slices.Clone(n.store.written), n.store.record
 	}

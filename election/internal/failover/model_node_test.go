@@ -39,6 +39,7 @@ type modelNode struct {
 	resyncUntil time.Time // it is in a full resync, and confirms nothing
 
 	store    modelStore
+	cutoff   modelCutoff
 	links    modelLinks
 	uploader modelUploader
 	ailment  ailment
@@ -174,6 +175,7 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		}
 		sealed = n.position()
 		sealed.Predecessors, sealed.Alone = strings.Join(n.runs, ","), n.store.inherited
+		n.reportCutoff(&sealed)
 		return sealed, 0, nil
 	case c.Command == protocol.Promote:
 		return sealed, 0, n.promote(c.Epoch, c.RunID, holders)
@@ -264,7 +266,7 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 		n.serving = !n.draining
 	}
 	p := &protocol.ProbeReply{SealReply: n.position(), Role: n.role, Serving: n.serving, Priority: 100, HoldersVersion: n.inForce.version, Addr: n.addr, Disk: n.disk.said(n.w.now),
-		Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
+		NodeID: n.nodeID(), Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
 	p.Vitals, p.Features, p.ClockSkewed = n.vitals(), n.features, n.clockSkewed
 	if heard {
 		p.HoldersVersion = version
@@ -344,6 +346,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 	if !n.streaming && !n.sending && n.w.fault != countsCopies && m.refuses(n) {
 		n.rename() // and comes again
 	}
+	m.liftCutoff(n)
 	link, run, epoch := n.link, m.run, m.acted
 	whole := slices.Clone(m.history[:min(len(m.history), len(n.history)+1+r.IntN(4))])
 	if len(whole) < len(n.history) || !slices.Equal(whole[:len(n.history)], n.history) {

@@ -31,6 +31,7 @@ type world struct {
 	durable   bool       // what a node confirms is on its disk, and its incarnation outlives the process
 	files     modelFiles // otherwise: what a node finds after a crash
 	slowLoads bool       // a restarted node takes a while to load its files, and to resync
+	cutoffs   bool       // nodes have IDs, and masters store cutoffs
 	wire      []*event
 	numbers   int
 
@@ -333,7 +334,7 @@ func (w *world) connect(l *leader, n *modelNode) {
 	}
 	if n.alive && !n.frozen && !w.apart(l, n) && w.r.IntN(4) == 0 {
 		l.linked[n.addr] = n.run
-		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), Group: n.groupID(), Capabilities: n.capabilities()})
+		l.a.Connected(n.addr, n.addr, &protocol.HelloReply{RunID: n.runID(), NodeID: n.nodeID(), Group: n.groupID(), Capabilities: n.capabilities()})
 	}
 }
 
@@ -465,6 +466,7 @@ func (w *world) millisecond() {
 		}
 		n.replicate(w.r)
 		n.persist()
+		n.reviewCutoff()
 		n.release()
 		n.upload()
 	}
@@ -652,7 +654,8 @@ func TestModelAnything(t *testing.T) {
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to continue from there.
-var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43, recordsWithoutSync: 52}
+var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43, recordsWithoutSync: 52,
+	feedsPastCutoff: 2, omitsOffset: 270, omitsReceivers: 8, hidesLaterRoles: 9, trustsCopiedDirs: 25}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {
