@@ -386,6 +386,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	if r.KnowsProgress {
 		reply.Predecessors, reply.Alone = n.identity.Predecessors(), n.alone.Inherited()
+		reply.Cutoff, reply.LastRoleEpoch = n.roles.InheritedCutoff, n.roles.LastRoleEpoch()
 		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.Joined.Load()
 	}
 	if r.KnowsMachines {

@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/internal/failovercmd"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -128,6 +129,15 @@ func (n *Node) forgetStreamIfDue() {
 	}
 }
 
+// reviewCutoff keeps the cutoff of a master with a working append-only file up to date. The engine lock is held.
+func (n *Node) reviewCutoff() {
+	if !n.Role.Managed || !n.Role.Serving || !n.Unit.Leads || !n.aof.Complete() || n.aof.Err() != nil {
+		return
+	}
+	_, nodes := n.joiner.NodeAddrs()
+	n.Feeds.ReviewCutoff(n.RunID, len(nodes)-1)
+}
+
 // handOver moves a replica's connection from the event loop to the goroutines that send it the
 // replication stream. The argument holds the bytes that the replica has already sent after PSYNC.
 // handOver runs on the event loop, without the engine lock.
@@ -155,11 +165,12 @@ func (s *session) handOver(rest []byte) {
 func (n *Node) newFeeds() *repl.Feeds {
 	return repl.NewFeeds(repl.FeedsConfig{
 		Stream: n.Stream, Confirm: n.Confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.Config().Dir, Log: n.Log,
-		Timeout:   func() time.Duration { return n.Config().ReplTimeout },
-		SyncDelay: func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
-		Standby:   &n.feeder,
-		Reads:     n.reportedReads.Add,
-		Resumed:   func() { n.links.assureAfterOmissions(&n.State) },
+		Timeout:    func() time.Duration { return n.Config().ReplTimeout },
+		SyncDelay:  func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
+		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home()},
+		Standby:    &n.feeder,
+		Reads:      n.reportedReads.Add,
+		Resumed:    func() { n.links.assureAfterOmissions(&n.State) },
 	})
 }
 

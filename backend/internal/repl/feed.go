@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/sock"
+	"holdfast/backend/protocol"
 )
 
 const keepalivePeriod = time.Second
@@ -42,6 +43,9 @@ type feed struct {
 	state  atomic.Pointer[FeedState]
 	heard  atomic.Int64 // when data last arrived from the replica, in Unix nanoseconds
 
+	receiver string      // the replica's name in a cutoff; "" if no cutoff applies to it
+	streams  atomic.Bool // the resync is over, so every further write checks the cutoff
+
 	reading lastReport // when the replica last said that a slow read delays it
 
 	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
@@ -59,6 +63,9 @@ func newFeed(m *Feeds, conn net.Conn, hello Hello) *feed {
 	f.sending.Lock()
 	f.ctx, f.end = context.WithCancelCause(m.ctx)
 	f.member = hello.Native && m.cfg.Names().NodeID != ""
+	if f.member && hello.Standby == "" {
+		f.receiver = protocol.Receiver(hello.NodeID, f.name())
+	}
 	f.setState(FeedWait)
 	f.heard.Store(time.Now().UnixNano())
 	return f
@@ -132,6 +139,9 @@ func (f *feed) serve(q Request) error {
 		return err
 	}
 	if err := f.admitOlder(&q); err != nil {
+		return err
+	}
+	if err := f.passCutoff(); err != nil {
 		return err
 	}
 	f.admitToFiller(&q)

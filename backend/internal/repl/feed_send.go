@@ -54,6 +54,9 @@ func (m *Feeds) Flush() {
 func (f *feed) flush(share uint64) {
 	r := f.reader.Load()
 	end := r.Published()
+	if f.isCutOff() {
+		return
+	}
 	if pending := end - r.Pos(); pending > maxFlush {
 		if plain, ok := f.direct.(*sock.Conn); ok && pending <= share && f.ctx.Err() == nil {
 			pieces, _ := r.Peek(make([][]byte, 0, sock.MaxVector), end)
@@ -80,6 +83,7 @@ func (f *feed) flush(share uint64) {
 // connection ends.
 func (f *feed) stream() error {
 	f.setState(FeedOnline)
+	f.streams.Store(true)
 	var renewed time.Time
 	var pieces [][]byte
 	r := f.reader.Load()
@@ -90,6 +94,9 @@ func (f *feed) stream() error {
 				return err
 			}
 			continue
+		}
+		if err := f.passCutoff(); err != nil {
+			return err
 		}
 		if now := time.Now(); now.Sub(renewed) > keepalivePeriod {
 			renewed = now

@@ -55,8 +55,10 @@ type FeedsConfig struct {
 	Reads func(words [][]byte)
 	// Resumed is called when a replica begins a partial resync. It may be nil, and must not block.
 	Resumed func()
-	Dir     string       // directory for the temporary files of full resyncs; "" means os.TempDir
-	Log     *slog.Logger // nil: slog.Default()
+	// CutoffFile stores the cutoff. It may be nil if ReviewCutoff is never called.
+	CutoffFile CutoffFile
+	Dir        string       // directory for the temporary files of full resyncs; "" means os.TempDir
+	Log        *slog.Logger // nil: slog.Default()
 }
 
 // FeedState is the state of a replica as INFO reports it.
@@ -99,6 +101,9 @@ type Feeds struct {
 
 	resyncs resyncLimit
 
+	cutoff     atomic.Pointer[cutoff] // nil if every replica may get the stream
+	cutoffTurn chan struct{}          // semaphore of capacity 1, held while the cutoff or its file changes
+
 	flushExpected atomic.Bool // a timer is running that sends pending data to the replicas if Flush is called late (see ExpectFlush)
 
 	full, partialOK, partialErr atomic.Int64 // numbers of full resyncs, accepted partial resyncs and refused partial resyncs
@@ -127,7 +132,7 @@ func NewFeeds(cfg FeedsConfig) *Feeds {
 	if cfg.SyncDelay == nil {
 		cfg.SyncDelay = func() (time.Duration, int) { return 0, 0 }
 	}
-	m := &Feeds{cfg: cfg, snapshotTurn: make(chan struct{}, 1)}
+	m := &Feeds{cfg: cfg, snapshotTurn: make(chan struct{}, 1), cutoffTurn: make(chan struct{}, 1)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	cfg.Stream.ackedByAll = m.ackedByAll
 	return m

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -57,6 +58,14 @@ type Manager struct {
 	Founding     member.Founding
 	SoleSentinel member.SoleSentinel
 	Demotion     Demotion
+
+	InheritedCutoff protocol.Cutoff // left by an earlier process
+	promisedAtStart uint64
+}
+
+// LastRoleEpoch returns the highest epoch in which the node can have been a master or a replica.
+func (m *Manager) LastRoleEpoch() uint64 {
+	return max(m.promisedAtStart, m.SharedRole.Load().ActedEpoch)
 }
 
 // set replaces the role state. The engine lock is held.
@@ -76,6 +85,7 @@ func (m *Manager) Init(cfg *conf.NodeConfig) error {
 	if err != nil {
 		return err
 	}
+	m.InheritedCutoff, m.promisedAtStart = readCutoff(cfg.Dir), p.Epoch
 	m.Founding.Start(p.Founding, time.Now())
 	st := role.State{Promise: p, Managed: cfg.Managed == "yes" || cfg.Managed == "auto" && found && !p.HasLeft()}
 	switch {
