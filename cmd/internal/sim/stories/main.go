@@ -19,6 +19,7 @@ import (
 var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"lost-reset": lostReset, "remove-one": removeOne, "remove-two": removeTwo,
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
+	"later-power-cut": laterPowerCut,
 }
 
 func main() {
