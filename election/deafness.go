@@ -29,9 +29,9 @@ type deafness struct {
 }
 
 const (
-	reportLasts  = 8 * tick // shorter than the silence that costs a holder the floating address
+	reportLasts  = 800 * time.Millisecond // shorter than the silence that costs a holder the floating address
 	pingLasts    = 2500 * time.Millisecond
-	deafPatience = 4 * tick // also the time that a new leader gives the first reports
+	deafPatience = 400 * time.Millisecond // also the time that a new leader gives the first reports
 	standBackFor = 2 * time.Second
 )
 

@@ -18,6 +18,10 @@ const (
 	routineCheckEvery = 5 * time.Second
 )
 
+// checkOverdue is how long a port still counts as open during a check. An outdated result could draw the address to
+// the machine that is at fault.
+const checkOverdue = 400 * time.Millisecond
+
 // endpointChecks connects to the other machines' proxies as a client would, because no machine sees its own firewall or
 // switch port. Only the main loop accesses it.
 type endpointChecks map[endpoint]*endpointCheck
@@ -51,6 +55,9 @@ func (cs endpointChecks) results(l *loop, r topology.FloatingReport, urgent bool
 				found := at.check(ctx)
 				l.enqueue(func() { c.found, c.running = found, false })
 			})
+		}
+		if c.running && c.found == topology.PortOpen && now.Sub(c.began) >= checkOverdue {
+			c.found = 0
 		}
 		ports = append(ports, topology.FloatingPort{Number: p.Number, State: c.found})
 	}

@@ -91,13 +91,13 @@ func (f *floatingAddress) describe(l *loop, snap *api.Snapshot, state *group.Sta
 	described.AddressHeld = v.IsHeld()
 	snap.Groups[g.Name] = described
 	var cs protocol.Conditions
+	gone := map[string]bool{}
+	for _, p := range described.Proxies {
+		gone[p.Machine] = p.Gone()
+	}
 	if snap.Leads && !v.Deaf {
-		gone := map[string]bool{}
-		for _, p := range described.Proxies {
-			gone[p.Machine] = p.Gone()
-		}
 		cs = v.Conditions(f.gate, gone)
-	} else if why := v.Unserved(); why != "" && g.Floating.Generation > 0 && (snap.Leads || snap.Leader == "") {
+	} else if why := v.Unserved(gone); why != "" && g.Floating.Generation > 0 && (snap.Leads || snap.Leader == "") {
 		cs.Noticef(protocol.KindAddressUnserved, "as far as this sentinel hears, %s", why)
 	}
 	snap.Conditions = append(snap.Conditions, cs.InGroup(g.Name)...)

@@ -315,7 +315,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 	}
 	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
-	m.answers.Deaf, m.answers.Closed = l.isDeaf(now), m.floating.machines.Closed(now)
+	m.answers.Deaf, m.answers.Clogged = l.isDeaf(now), m.floating.machines.Clogged(now)
 	m.answers.Versions = l.versions(g, now)
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {

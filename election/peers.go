@@ -161,6 +161,9 @@ func (l *loop) report(state *group.State, now time.Time) {
 			l.wakeBy(reportPause, now)
 		}
 	}
+	if l.waitTimes.leaderlessFor(now) == 0 { // the winner of this election is deaf until it has the reports
+		l.wakeBy(2*reportPause, now)
+	}
 	l.pingPeers(leader, now)
 }
 

@@ -37,6 +37,7 @@ type ackWait struct {
 //     dropped.
 //  4. After a wait of down-after plus ackPace, the replica is no longer considered up (acksStopped),
 //     and stops counting toward write-acks. The exception is a replica that is reading (reading.go).
+//     If its machine is known to drop large packets, overdueAfter is enough.
 func (s *step) noteAcks() {
 	m, w := s.a.node(s.g.Master.Addr), &s.a.progress
 	gap := min(m.probedAt.Sub(w.probedAt), longestProbeGap)
@@ -101,7 +102,7 @@ func (s *step) ackWaitFor(addr string) ackWait {
 func (s *step) overdue(addr string) bool { return s.ackWaitFor(addr).waited >= overdueAfter }
 
 func (s *step) acksLate(addr string) bool {
-	return s.ackWaitFor(addr).waited >= s.g.Settings.DownAfter+ackPace
+	return s.ackWaitFor(addr).waited >= s.g.Settings.DownAfter+ackPace || s.overdue(addr) && s.isClogged(addr)
 }
 
 // acksStopped reports whether a replica's acknowledgements are late without a slow read to explain it. A

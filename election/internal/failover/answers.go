@@ -19,9 +19,9 @@ type Answers struct {
 	Restored   bool   // the raft log is a copy that may be out of date (see doubtLog)
 	Deaf       bool   // this leader lacks the reports of a majority (deaf.go)
 
-	// Closed lists the machines whose proxies the other sentinels cannot use, by host. Only a group with a floating address
-	// has such checks. They tell which of two machines is at fault, since a witness takes part in them.
-	Closed []string
+	// Clogged lists the hosts whose proxies the other sentinels reach only with small packets. Only a group with a floating
+	// address has such checks. They tell which of two machines is at fault, since a witness takes part in them.
+	Clogged []string
 
 	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
 

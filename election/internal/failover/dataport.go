@@ -139,7 +139,7 @@ func (s *step) lostByProxies() *stall {
 		f.slow, f.obstacle = false, "those proxies lose large packets to other nodes too"
 	case !tokensCount && len(trusted) == 0:
 		f.slow, f.obstacle = false, "too few other proxies confirm what those with a token report"
-	case 2*len(outages) > proxies || 2*len(outages) == proxies && s.isClosed(s.g.Master.Addr):
+	case 2*len(outages) > proxies || 2*len(outages) == proxies && s.isClogged(s.g.Master.Addr):
 		f.deserted = true
 	case f.clogged && 2*len(f.reached) > len(s.g.Nodes): // only a master that was lost from its start may be moved back and forth
 		f.slow, f.unproved = s.inPhase()-outages[0].For < trialFor, early

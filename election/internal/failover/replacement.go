@@ -65,7 +65,7 @@ func (s *step) couldServe(addr string) bool {
 // is merely short of CPU time, because that master still serves clients.
 func (s *step) healthier(addr string, f *stall) bool {
 	n := s.a.node(addr)
-	return s.couldServe(addr) && slices.Contains(f.reached, addr) && !(f.kind == group.Unreachable && s.isClosed(addr)) &&
+	return s.couldServe(addr) && slices.Contains(f.reached, addr) && !(f.kind == group.Unreachable && s.isClogged(addr)) &&
 		(!f.slow || n.probe.Vitals.Healthy()) && (f.kind != group.Throttled || n.rested())
 }
 

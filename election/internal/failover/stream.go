@@ -50,7 +50,7 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 			fed.here = append(fed.here, r.Incarnation)
 		}
 	}
-	if s.isClosed(s.g.Master.Addr) { // even with write-acks 0 it serves nobody, and its replicas are about to be outdated
+	if s.isClogged(s.g.Master.Addr) { // even with write-acks 0 it serves nobody, and its replicas are about to be outdated
 		h.N = max(h.N, 1)
 	}
 	m := s.a.node(s.g.Master.Addr).probe
@@ -59,16 +59,16 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 
 // several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it.
 func (s *step) several() int {
-	if s.isClosed(s.g.Master.Addr) {
+	if s.isClogged(s.g.Master.Addr) {
 		return 1
 	}
 	return 2
 }
 
-// isClosed reports whether the machine of the node at addr is in Answers.Closed.
-func (s *step) isClosed(addr string) bool {
+// isClogged reports whether the machine of the node at addr is in Answers.Clogged.
+func (s *step) isClogged(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
-	return slices.Contains(s.a.Closed, host)
+	return slices.Contains(s.a.Clogged, host)
 }
 
 // streamLost detects a serving master that starves its replicas. That is only a suspicion until they would count as gone.

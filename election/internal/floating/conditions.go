@@ -31,18 +31,18 @@ func (v View) Refusal(id string) string {
 }
 
 // Conditions returns what keeps machines from serving at the address. gate is why the group cannot reach the necessary
-// feature level, or "". proxies says by raft ID whether a machine's proxy is gone; a witness has no entry.
+// feature level, or "". gone says by raft ID whether a machine's proxy is gone; a witness has no entry.
 //
 // A machine with another setting, or none, is no problem, so that the setting can change one machine at a time.
-func (v View) Conditions(gate string, proxies map[string]bool) (cs protocol.Conditions) {
+func (v View) Conditions(gate string, gone map[string]bool) (cs protocol.Conditions) {
 	const kind = "floating-address"
-	if why := v.Unserved(); why != "" && gate == "" {
+	if why := v.Unserved(gone); why != "" && gate == "" {
 		cs.Problemf(protocol.KindAddressUnserved, "%s", why)
 	}
 	spares, ready := 0, 0 // the other machines with the holder's setting, and those of them that could take over
 	for _, id := range v.Members {
 		m, addr, why := v.Machines[id], v.Address, ""
-		gone, hasProxy := proxies[id]
+		_, hasProxy := gone[id]
 		silent := v.Now.Sub(m.heard) > startGrace
 		if !silent {
 			addr, why = m.Address, cmp.Or(m.Obstacle, v.Refusal(id), gate, m.failure(v.Now))
@@ -52,7 +52,7 @@ func (v View) Conditions(gate string, proxies map[string]bool) (cs protocol.Cond
 		if why != "" {
 			cs.Noticef(kind, "the machine %s cannot take the floating address %s: %s", id, addr, why)
 		}
-		if id != v.Holder && m.Address == v.Address && (!silent || gone) {
+		if id != v.Holder && m.Address == v.Address && (!silent || gone[id]) {
 			if spares++; why == "" {
 				ready++
 			}
@@ -66,7 +66,7 @@ func (v View) Conditions(gate string, proxies map[string]bool) (cs protocol.Cond
 
 // Unserved returns why clients are not served at the address, or "". It is also "" while too few machines have the
 // setting for the group to have an address.
-func (v View) Unserved() string {
+func (v View) Unserved(gone map[string]bool) string {
 	live, holder := v.live(), v.Machines[v.Holder]
 	why := holder.failure(v.Now)
 	if !slices.ContainsFunc(live, func(m machine) bool { return m.Obstacle == "" }) { // such as a hook that fails everywhere
@@ -75,7 +75,7 @@ func (v View) Unserved() string {
 	switch {
 	case v.IsHeld() && holder.isLive(v.Now) && why != "":
 		return fmt.Sprintf("the machine %s holds the floating address %s, and cannot serve: %s", v.Holder, v.Address, why)
-	case !v.IsHeld() && (len(live) > len(v.Members)/2 || v.groupAddress().IsValid()):
+	case !v.IsHeld() && (len(live) > len(v.Members)/2 || v.groupAddress().IsValid() || v.Holder != "" && gone[v.Holder]):
 		return "no machine holds the floating address: if this lasts, see the notices and the proxies' logs"
 	}
 	return ""

@@ -108,10 +108,11 @@ func (v View) HolderServes() bool {
 	return m.isLive(v.Now) && m.fit.passes && v.IsHeld()
 }
 
-// Closed returns the raft IDs of the machines that have a port which is closed to the others.
-func (ms Machines) Closed(now time.Time) (ids []string) {
+// Clogged returns the raft IDs of the machines that the others reach only with small packets.
+func (ms Machines) Clogged(now time.Time) (ids []string) {
+	dropsLarge := func(p topology.FloatingPort) bool { return p.State == topology.PortDropsLarge }
 	for id, m := range ms {
-		if m.isLive(now) && m.closed != "" {
+		if m.isLive(now) && m.closed != "" && slices.ContainsFunc(m.Ports, dropsLarge) {
 			ids = append(ids, id)
 		}
 	}

@@ -38,7 +38,8 @@ type Network interface {
 type fitnessCheck struct {
 	*Keeper
 	master   *nodeconn.Conn
-	failedAt time.Time // of the last probe that failed
+	failed   bool      // the last probe
+	outageAt time.Time // when two probes in a row last failed
 }
 
 func (k *Keeper) checkFitness(ctx context.Context) {
@@ -69,10 +70,11 @@ func (c *fitnessCheck) run(ctx context.Context, t *topology.Topology) {
 		c.master.Close()
 	}
 	reaches := t != nil && t.Serves() && c.probe(ctx, t.Master.Addr)
-	if !reaches {
-		c.failedAt = time.Now()
+	if !reaches && c.failed {
+		c.outageAt = time.Now()
 	}
-	c.setReach(reaches && !(retransmitting && time.Since(c.failedAt) > retransmitGrace))
+	c.failed = !reaches
+	c.setReach(reaches && !(retransmitting && time.Since(c.outageAt) > retransmitGrace))
 }
 
 // checkLink returns what is wrong with the interface, or "".

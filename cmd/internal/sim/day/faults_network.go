@@ -85,7 +85,11 @@ func closePorts(s *strike) (end func()) {
 	}
 	ports := oneOf(s.r, all, oneOf(s.r, components(s.machine)...).Ports, []uint16{oneOf(s.r, all...)})
 	s.describe("%v", ports)
-	return s.impair(s.chooseNetwork(), inward, kernel.Impairment{Ports: ports})
+	others, stateful := s.chooseNetwork(), oneIn(s.r, 3)
+	if s.erratic = stateful; stateful {
+		s.describe("for new connections")
+	}
+	return s.impair(others, inward, kernel.Impairment{Ports: ports, Opening: stateful})
 }
 
 // limitSize is a wrong MTU or a bad tunnel.

@@ -47,6 +47,7 @@ const loopbackLatency = 20 * time.Microsecond
 type Impairment struct {
 	From, To   *Machine
 	Ports      []uint16      // of the destination
+	Opening    bool          // the packet opens a connection
 	LargerThan int           // in bytes
 	Percent    int           // the share of the matching packets that it affects
 	Delay      time.Duration // without a delay, they are dropped
@@ -68,7 +69,7 @@ func Impair(list ...Impairment) (end func()) {
 
 func (i *Impairment) affects(from, to *Machine, p *packet) bool {
 	return (i.From == nil || i.From == from) && (i.To == nil || i.To == to) &&
-		(i.Ports == nil || slices.Contains(i.Ports, p.to.Port())) && p.size() > i.LargerThan &&
+		(i.Ports == nil || slices.Contains(i.Ports, p.to.Port())) && p.size() > i.LargerThan && (!i.Opening || p.kind == syn) &&
 		(i.Percent == 0 || rand.N(100) < i.Percent)
 }
 
