@@ -25,6 +25,9 @@ import (
 
 // Choose returns the command that moves the address, or nil if it stays.
 func (v View) Choose() *group.Float {
+	if holder := v.Machines[v.Holder]; holder.isLive(v.Now) && holder.fit.passes && !holder.Leaves && holder.Address == v.Address {
+		return nil
+	}
 	next := topology.Floating{Address: v.Address, Generation: v.Generation + 1}
 	for _, m := range v.successors() {
 		if why := v.whyMove(m); why != "" {

@@ -42,6 +42,12 @@ type fitnessCheck struct {
 	outageAt time.Time // when two probes in a row last failed
 }
 
+// unanswered is the first probe that the master of an epoch has not answered.
+type unanswered struct {
+	epoch uint64
+	since time.Time
+}
+
 func (k *Keeper) checkFitness(ctx context.Context) {
 	c := fitnessCheck{Keeper: k, master: k.Nodes.To("", k.Nodes.Own)}
 	defer func() { c.master.Close() }()
@@ -69,7 +75,7 @@ func (c *fitnessCheck) run(ctx context.Context, t *topology.Topology) {
 	if unconnected || c.outside.doubtsHolder(time.Now()) { // an old connection may pass a firewall that new ones do not
 		c.master.Close()
 	}
-	reaches := t != nil && t.Serves() && c.probe(ctx, t.Master.Addr)
+	reaches := t != nil && t.Serves() && c.probe(ctx, t)
 	if !reaches && c.failed {
 		c.outageAt = time.Now()
 	}
@@ -94,8 +100,11 @@ func (c *fitnessCheck) checkLink() string {
 }
 
 // probe reports whether the master answers a large request.
-func (c *fitnessCheck) probe(ctx context.Context, addr string) bool {
-	if c.master.Addr != addr {
+func (c *fitnessCheck) probe(ctx context.Context, t *topology.Topology) bool {
+	if p := c.awaited.Load(); p == nil || p.epoch != t.Epoch {
+		c.awaited.Store(&unanswered{t.Epoch, time.Now()})
+	}
+	if addr := t.Master.Addr; c.master.Addr != addr {
 		c.master.Close()
 		c.master = c.Nodes.To(addr, c.Nodes.Own)
 	}
@@ -109,6 +118,9 @@ func (c *fitnessCheck) probe(ctx context.Context, addr string) bool {
 	var err error
 	ifLate(successorPatience, late, func() { _, err = c.master.Do(ctx, "PING", probePayload) })
 	_, replied := errors.AsType[resp.Error](err)
+	if err == nil || replied {
+		c.awaited.Store(nil)
+	}
 	return err == nil || replied && !nodeconn.RefusesLogin(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/netio/pace"
@@ -65,10 +66,10 @@ type Options struct {
 	Tasks       *tasks.Group
 	Log         *slog.Logger
 
-	Routed        bool                        // a hook moves the address
-	Ports         []uint16                    // for clients
-	HostAt        func(own netip.Addr) string // returns own if the proxy listens there, or else another address, or ""
-	SuspectMaster func()                      // has the master's port tested, and an outage reported
+	Routed        bool                                // a hook moves the address
+	Ports         []uint16                            // for clients
+	HostAt        func(own netip.Addr) string         // returns own if the proxy listens there, or else another address, or ""
+	SuspectMaster func(epoch uint64, since time.Time) // has the master's port tested, and an outage reported
 }
 
 // Keeper holds the floating address while the group wants this proxy to. A proxy that ends without Leave leaves the
@@ -80,6 +81,7 @@ type Keeper struct {
 	acting  sync.Mutex        // held from a decision until it is carried out
 	held    topology.Floating // what the proxy last held the address by; guarded by acting
 	outside outsideView
+	awaited atomic.Pointer[unanswered] // nil if the master has answered the last probe
 
 	mu            sync.Mutex
 	tenure        topology.Tenure

@@ -52,7 +52,7 @@ type Monitor struct {
 
 	pollers atomic.Pointer[[]*poller] // by shard index; only Follow replaces the slice
 	exposed atomic.Bool               // only WatchExposure sets it
-	suspect chan struct{}             // see SuspectMaster
+	suspect chan suspicion            // see SuspectMaster
 	outage  atomic.Uint64             // the epoch whose master has failed the latest test of its port, or 0; only watchReach sets it
 
 	mu      sync.Mutex
@@ -80,7 +80,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger, group *topology.Watch, nodes *
 	m := &Monitor{
 		Totals: Totals{group: group, nodes: nodeconn.Pool{Dial: nodes.Dial}, silent: map[string]bool{}},
 		cfg:    cfg, log: log, source: nodes.Source, group: group, nodes: nodes, tasks: owner,
-		polls: map[string]Poll{}, watched: map[string]string{}, suspect: make(chan struct{}, 1),
+		polls: map[string]Poll{}, watched: map[string]string{}, suspect: make(chan suspicion),
 	}
 	m.pollers.Store(new([]*poller))
 	return m

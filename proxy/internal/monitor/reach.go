@@ -41,19 +41,22 @@ func (m *Monitor) watchReach(ctx context.Context) {
 	r := masterReach{m: m, name: fmt.Sprintf("%s:%d id %s", host, m.cfg.Port, m.source.Member.ID)}
 	defer r.reports.Wait()
 	for {
-		period, suspected := reachInterval, false
+		period, suspected := reachInterval, suspicion{}
 		if m.isIdle() {
 			period = idleReachInterval
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.suspect:
-			suspected = true
+		case suspected = <-m.suspect:
 		case <-time.After(pace.Until(period)):
 		}
-		if t := m.group.Current(); t != nil && t.Serves() && (suspected || m.groupTrouble(t) != nil || !m.isIdle() && m.loops.IsStalled()) {
-			r.followOutage(ctx, t)
+		switch t := m.group.Current(); {
+		case t == nil || !t.Serves():
+		case suspected.epoch > 0 && suspected.epoch == t.Epoch:
+			r.followOutage(ctx, t, suspected.since)
+		case m.groupTrouble(t) != nil || !m.isIdle() && m.loops.IsStalled():
+			r.followOutage(ctx, t, time.Now())
 		}
 		if t := m.group.Current(); t != nil && t.Serves() {
 			m.outage.Store(0)
@@ -61,16 +64,24 @@ func (m *Monitor) watchReach(ctx context.Context) {
 	}
 }
 
-// SuspectMaster has the master's data port tested, although no request waits for it. It does not block.
-func (m *Monitor) SuspectMaster() { tasks.TrySend(m.suspect, struct{}{}) }
+type suspicion struct {
+	epoch uint64
+	since time.Time
+}
+
+// SuspectMaster has the data port of an epoch's master tested, because it has not answered since the given time. It
+// does not block, and has no effect during a test.
+func (m *Monitor) SuspectMaster(epoch uint64, since time.Time) {
+	tasks.TrySend(m.suspect, suspicion{epoch, since})
+}
 
 // Unreachable reports whether the master of an epoch has failed this proxy's latest test of its data port.
 func (m *Monitor) Unreachable(epoch uint64) bool { return epoch > 0 && m.outage.Load() == epoch }
 
 // followOutage probes the master of the topology t until it answers or is replaced, and reports each
 // failed probe to the sentinels.
-func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology) {
-	m, began := r.m, time.Now()
+func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology, began time.Time) {
+	m := r.m
 	for now := t; now.Serves() && now.Epoch == t.Epoch; now = m.group.Current() {
 		var others []string
 		for _, n := range now.Replicas {
