@@ -86,6 +86,8 @@ type FloatingReport struct {
 	List   uint64           `json:"list"` // random name of the list of clients that Opened and Closed change
 	Opened []FloatingClient `json:"opened,omitempty"`
 	Closed []FloatingClient `json:"closed,omitempty"`
+
+	Unwoken string `json:"unwoken,omitempty"` // which clients of former holders it cannot wake, with the remedy
 }
 
 // FloatingReply is a sentinel's reply to a FloatingReport.

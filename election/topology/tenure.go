@@ -9,6 +9,9 @@ import (
 // in a socket while the proxy was frozen.
 const replyLasts = time.Second
 
+// doubtAfter is shorter than the silence after which a leader moves the address.
+const doubtAfter = 600 * time.Millisecond
+
 // Tenure decides whether one proxy holds the floating address. It is pure, and stands in this package so that one
 // model can run it against the leader's rules.
 //
@@ -65,6 +68,9 @@ func (t *Tenure) Confirm(at time.Time) {
 
 // HasLeader reports whether a leader has just replied. Otherwise the proxy should have its master confirm.
 func (t *Tenure) HasLeader(now time.Time) bool { return now.Sub(t.fromLeader.asked) <= replyLasts }
+
+// IsInDoubt reports whether the proxy may be cut off, because neither a leader nor its master has just answered.
+func (t *Tenure) IsInDoubt(now time.Time) bool { return now.Sub(t.confirmed) > doubtAfter }
 
 // Latest returns the later of known and what the sentinels have just replied, and whether that names this proxy.
 func (t *Tenure) Latest(known Floating, now time.Time) (latest Floating, named bool) {

@@ -179,6 +179,9 @@ func TestJudge(t *testing.T) {
 		{"a quorum of all", 3, func(w *world) { w.quorum = 3 }, "yynn 1", "needs 3"},
 		{"a sentinel's disk fails", 3, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-failed x"} }, "yynn 1", "cannot write its log"},
 		{"a sentinel's disk is full", 4, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-full x"} }, "yynn 1", "has a full disk"},
+		{"a deaf leader", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_problem0": "leader-deaf hears nobody"} }, "ynnn 1", "hears nobody"},
+		{"the address is not served", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_problem0": "address-unserved no link"} }, "nyyn 1", "no link"},
+		{"… as far as is known", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_notice0": "address-unserved no link"} }, "uyyu 1", "no link"},
 		{"a sentinel refuses the leader", 3, func(w *world) {
 			w.edit = everySentinel(func(s *Sentinel) { s.Replies[ckquorumReply].Text = "OK 2 usable Sentinels." })
 		}, "yynn 1", "cannot log in"},

@@ -1,9 +1,9 @@
 // Package addressagent is the only child of `holdfast serve` with CAP_NET_ADMIN and CAP_NET_RAW. It puts the floating
 // address on an interface, announces it, and wakes the clients of its former holder.
 //
-// It decides nothing, and has no credentials and no port. The machine's proxy tells it what to do through a Client,
-// but only the supervisor chooses the address and the hook. The address has a short lifetime, so the kernel removes
-// it if the proxy or the agent stops working.
+// It does not choose the holder, and has no credentials and no port. The machine's proxy tells it what to do through
+// a Client, but only the supervisor chooses the address and the hook. The address has a short lifetime, so the kernel
+// removes it if the proxy or the agent stops working.
 package addressagent
 
 import (
@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/child"
+	"holdfast/cmd/internal/poll"
+	"holdfast/election/topology"
 )
 
 // Command is the subcommand of holdfast that runs the agent. Its arguments are the address and the hook, and its
@@ -38,6 +40,7 @@ type agent struct {
 	mu      sync.Mutex
 	expires time.Time // when the last renewal runs out; zero if the address is not held
 	tenure  *tenure   // nil until this process is asked to hold the address
+	hidden  bool      // the address is held, but off its interface; see mustHide
 	stopped bool
 }
 
@@ -47,6 +50,7 @@ type tenure struct {
 	end   context.CancelFunc
 	taken <-chan struct{} // closed when packets for the address arrive here
 	at    place
+	warn  sync.Once // about a failure to wake
 }
 
 // Run serves the calls at ln until ctx is done and the address is not held. When the supervisor dies, all its
@@ -108,8 +112,12 @@ func (a *agent) serve(conn net.Conn) {
 	case req.Call == "check":
 		r.Own, r.Answering, err = a.check()
 	case req.Call == "holds":
+		a.mu.Lock()
 		at, unknown := locate(a.addr, true)
-		r.Holds, err = at.held, unknown
+		r.Holds, err = at.held || a.hidden, unknown
+		a.mu.Unlock()
+	case req.Call == "wake-once":
+		r.Gone, r.Open, err = a.wakeOnce(req.Round, req.Again)
 	default:
 		err = a.act(req, conn)
 	}
@@ -136,7 +144,7 @@ func (a *agent) check() (own, answering []string, _ error) {
 	if a.hook.path != "" { // a cloud answers every probe
 		return own, nil, a.hook.check()
 	}
-	answering, err = probe(at, own)
+	answering, err = probe(at, own, maxAnswering)
 	return own, answering, err
 }
 
@@ -154,29 +162,34 @@ func (a *agent) act(req request, caller io.Writer) error {
 	case a.stopped:
 		return errors.New("the address agent is stopping")
 	case req.Call == "hold":
-		return a.hold()
-	case a.tenure == nil:
+		return a.hold(req.InDoubt)
+	case a.tenure == nil || a.hidden:
 		return fmt.Errorf("this machine does not hold %s", a.addr)
 	case req.Call == "announce":
 		a.announce(a.tenure.at)
 		return nil
 	case req.Call == "wake":
-		a.wake(a.tenure, req.Port, req.Clients)
+		a.wakeBlindly(a.tenure, req.Port, req.Clients)
 		return nil
 	}
 	return fmt.Errorf("the address agent does not know the call %q: restart holdfast serve", req.Call)
 }
 
-func (a *agent) hold() error {
+func (a *agent) hold(inDoubt bool) error {
 	at, err := a.place()
 	if err != nil {
 		return err
+	}
+	wasHidden := a.hidden
+	if a.hidden, err = a.mustHide(at, inDoubt); a.hidden {
+		a.expires = time.Now().Add(lifetime)
+		return cmp.Or(at.remove(), err)
 	}
 	if err := at.renew(); err != nil {
 		return err
 	}
 	a.expires = time.Now().Add(lifetime)
-	if a.tenure != nil && at.held {
+	if a.tenure != nil && (at.held || wasHidden && at.index == a.tenure.at.index) {
 		return nil
 	}
 	if a.tenure != nil { // the address had vanished, perhaps with its interface
@@ -209,7 +222,7 @@ func (a *agent) release() error {
 	if a.tenure != nil {
 		a.tenure.end()
 	}
-	a.tenure, a.expires = nil, time.Time{}
+	a.tenure, a.expires, a.hidden = nil, time.Time{}, false
 	defer a.hook.release()
 	defer abortLocalClients(a.addr)
 	at, err := locate(a.addr, true)
@@ -219,14 +232,38 @@ func (a *agent) release() error {
 	return at.remove()
 }
 
-// wake needs no limit of its own: the sentinels bound their lists, and hand each client out once.
-func (a *agent) wake(t *tenure, port uint16, clients []netip.AddrPort) {
+// wakeOnce fails only if it is too early or too late to wake anybody.
+func (a *agent) wakeOnce(clients []topology.FloatingClient, again bool) (gone, open []topology.FloatingClient, _ error) {
+	a.mu.Lock()
+	t, hidden := a.tenure, a.hidden
+	a.mu.Unlock()
+	if t == nil || hidden {
+		return nil, nil, fmt.Errorf("this machine does not hold %s", a.addr)
+	}
+	select {
+	case <-t.taken:
+	case <-time.After(time.Second):
+		return nil, nil, errors.New("floating-address-hook has not succeeded yet")
+	}
+	gone, open, err := wake(t.ctx, a.addr, clients, again)
+	if err != nil && t.ctx.Err() == nil {
+		t.warn.Do(func() {
+			a.log.Warn("Cannot wake all clients of the floating address's former holder", "error", err.Error())
+		})
+	}
+	return gone, open, t.ctx.Err()
+}
+
+// wakeBlindly sends three rounds for a proxy of 0.3.0. It needs no limit of its own: the sentinels bound their lists.
+func (a *agent) wakeBlindly(t *tenure, port uint16, from []netip.AddrPort) {
+	var clients []topology.FloatingClient
+	for _, c := range from {
+		clients = append(clients, topology.FloatingClient{From: c, Port: port})
+	}
 	a.tasks.Go(func() {
-		select {
-		case <-t.ctx.Done():
-		case <-t.taken:
-			if err := wake(t.ctx, netip.AddrPortFrom(a.addr, port), clients); err != nil && t.ctx.Err() == nil {
-				a.log.Warn("Cannot wake all clients of the floating address's former holder", "error", err.Error())
+		for rounds := 0; rounds < 3 && t.ctx.Err() == nil; poll.Sleep(t.ctx, 600*time.Millisecond) {
+			if _, _, err := a.wakeOnce(clients, rounds > 0); err == nil {
+				rounds++
 			}
 		}
 	})

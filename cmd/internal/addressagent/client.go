@@ -9,7 +9,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"strings"
 	"time"
+
+	"holdfast/election/topology"
 )
 
 // Client calls the agent. It is safe for concurrent use, because each call has its own connection. A call that has
@@ -26,7 +29,7 @@ func (c *Client) Check(ctx context.Context, addr netip.Addr) (own, answering []s
 	return r.Own, r.Answering, err
 }
 
-// Holds reports whether addr is on an interface, with the agent's lifetime.
+// Holds reports whether addr is on an interface, with the agent's lifetime, or hidden by HoldInDoubt.
 func (c *Client) Holds(ctx context.Context, addr netip.Addr) (bool, error) {
 	r, err := c.call(ctx, request{Call: "holds", Addr: addr})
 	return r.Holds, err
@@ -35,6 +38,13 @@ func (c *Client) Holds(ctx context.Context, addr netip.Addr) (bool, error) {
 // Hold adds and announces addr, or renews it, for 3 seconds. It does not wait for the hook.
 func (c *Client) Hold(ctx context.Context, addr netip.Addr) error {
 	_, err := c.call(ctx, request{Call: "hold", Addr: addr})
+	return err
+}
+
+// HoldInDoubt is Hold, but hides addr if no neighbor answers. A later call of either puts it back on the interface,
+// unless another machine has it by then. An agent of 0.3.0 hides nothing.
+func (c *Client) HoldInDoubt(ctx context.Context, addr netip.Addr) error {
+	_, err := c.call(ctx, request{Call: "hold", Addr: addr, InDoubt: true})
 	return err
 }
 
@@ -49,6 +59,17 @@ func (c *Client) Announce(ctx context.Context, addr netip.Addr) error {
 func (c *Client) Wake(ctx context.Context, addr netip.Addr, port uint16, clients []netip.AddrPort) error {
 	_, err := c.call(ctx, request{Call: "wake", Addr: addr, Port: port, Clients: clients})
 	return err
+}
+
+// WakeOnce is one round of Wake, for up to 10,000 clients. It returns those that no longer had their connection, and
+// those that had it and were sent a reset. again says that they have had a round before. It fails until the hook has
+// succeeded, and with errors.ErrUnsupported at an agent of 0.3.0.
+func (c *Client) WakeOnce(ctx context.Context, addr netip.Addr, clients []topology.FloatingClient, again bool) (gone, open []topology.FloatingClient, err error) {
+	r, err := c.call(ctx, request{Call: "wake-once", Addr: addr, Round: clients, Again: again})
+	if strings.Contains(r.Error, "does not know the call") {
+		err = errors.ErrUnsupported
+	}
+	return r.Gone, r.Open, err
 }
 
 // Release removes addr, if it is held. It does not wait for the hook.

@@ -50,8 +50,8 @@ func openNeighbors(at place) (neighbors, error) {
 	return ndpNeighbors{c, at.addr, ifi.HardwareAddr}, nil
 }
 
-// probe returns the hardware addresses, except own, that answer for the address.
-func probe(at place, own []string) (answering []string, _ error) {
+// probe returns up to limit hardware addresses, except own, that answer for the address.
+func probe(at place, own []string, limit int) (answering []string, _ error) {
 	n, err := openNeighbors(at)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func probe(at place, own []string) (answering []string, _ error) {
 	_ = n.SetDeadline(time.Now().Add(callTimeout))
 	err = n.ask()
 	_ = n.SetDeadline(time.Now().Add(probeWait))
-	for err == nil && len(answering) < maxAnswering {
+	for err == nil && len(answering) < limit {
 		var from net.HardwareAddr
 		if from, err = n.answer(); from != nil && !slices.Contains(slices.Concat(own, answering), from.String()) {
 			answering = append(answering, from.String())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -28,6 +29,7 @@ type place struct {
 	addr  netip.Addr
 	index int  // of the interface; 0 if no subnet contains addr
 	held  bool // an agent has put addr there
+	first bool // addr precedes the interface's own addresses, so IPv4 takes it as the source of routed connections
 }
 
 // choose finds the place of addr, given the addresses of the machine: where it is held, or else the interface with
@@ -45,6 +47,10 @@ func choose(addr netip.Addr, all []netlink.Addr) (place, error) {
 			at.index, subnet = a.LinkIndex, p.Masked()
 		}
 	}
+	sources := slices.DeleteFunc(slices.Clone(all), func(a netlink.Addr) bool {
+		return a.LinkIndex != at.index || a.Scope != unix.RT_SCOPE_UNIVERSE || !fromIP(a.IP).Is4()
+	})
+	at.first = len(sources) > 1 && fromIP(sources[0].IP) == addr
 	reserved := addr == subnet.Addr() || addr.Is4() && !subnet.Contains(addr.Next())
 	if !at.held && subnet.IsValid() && subnet.Bits() < addr.BitLen()-1 && reserved {
 		return place{}, fmt.Errorf("%s is the network or broadcast address of %s: choose another unused address in that subnet", addr, subnet)
@@ -107,6 +113,9 @@ func (p place) entry() *netlink.Addr {
 }
 
 func (p place) renew() error {
+	if p.first {
+		_ = p.remove() // it returns as the last one, with its connections; after a failure the next renewal tries again
+	}
 	if err := netlink.AddrReplace(nil, p.entry()); err != nil {
 		return fmt.Errorf("cannot add %s to its interface: %w", p.addr, err)
 	}

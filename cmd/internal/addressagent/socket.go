@@ -9,6 +9,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"holdfast/election/topology"
 )
 
 // SocketEnv is the environment variable in which a proxy gets the name of its agent's socket.
@@ -20,13 +22,17 @@ type (
 	request struct {
 		Call    string
 		Addr    netip.Addr
-		Port    uint16           `json:",omitempty"`
-		Clients []netip.AddrPort `json:",omitempty"`
+		Port    uint16                    `json:",omitempty"`
+		Clients []netip.AddrPort          `json:",omitempty"`
+		Round   []topology.FloatingClient `json:",omitempty"`
+		Again   bool                      `json:",omitempty"`
+		InDoubt bool                      `json:",omitempty"`
 	}
 	reply struct {
-		Error          string   `json:",omitempty"`
-		Holds          bool     `json:",omitempty"`
-		Own, Answering []string `json:",omitempty"`
+		Error          string                    `json:",omitempty"`
+		Holds          bool                      `json:",omitempty"`
+		Own, Answering []string                  `json:",omitempty"`
+		Gone, Open     []topology.FloatingClient `json:",omitempty"`
 	}
 )
 

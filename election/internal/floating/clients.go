@@ -27,6 +27,7 @@ type list struct {
 
 // Update applies a report to its list, and returns the length of that list.
 func (cs Clients) Update(r topology.FloatingReport, now time.Time) int {
+	delete(cs, ^r.List) // the last batch has arrived; see Take
 	l := cs[r.List]
 	if l == nil {
 		l = &list{clients: map[topology.FloatingClient]struct{}{}}
@@ -61,7 +62,20 @@ func (cs Clients) trim() {
 // Take removes and returns a batch of the clients that the sender of r has to wake: those of earlier generations, and
 // those that its own machine has left behind. It compares the generations of the proxies, not the committed one, so
 // a sentinel that lags gives nothing to a former holder.
-func (cs Clients) Take(r topology.FloatingReport, now time.Time) (batch []topology.FloatingClient) {
+//
+// The batch stays as a list of its own until the sender's next report, because the reply or the sender may be lost.
+func (cs Clients) Take(r topology.FloatingReport, now time.Time) []topology.FloatingClient {
+	batch := cs.removeFormer(r, now)
+	if len(batch) > 0 {
+		cs[^r.List] = &list{r.Address, r.Generation, now, map[topology.FloatingClient]struct{}{}}
+	}
+	for _, c := range batch {
+		cs[^r.List].clients[c] = struct{}{}
+	}
+	return batch
+}
+
+func (cs Clients) removeFormer(r topology.FloatingReport, now time.Time) (batch []topology.FloatingClient) {
 	for _, l := range cs {
 		former := l.generation < r.Generation || l.generation == r.Generation && now.Sub(l.heard) > abandonedAfter
 		if !r.Holds || !former {

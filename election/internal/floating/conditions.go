@@ -39,6 +39,9 @@ func (v View) Conditions(gate string, gone map[string]bool) (cs protocol.Conditi
 	if why := v.Unserved(gone); why != "" && gate == "" {
 		cs.Problemf(protocol.KindAddressUnserved, "%s", why)
 	}
+	if unwoken := v.Machines[v.Holder].Unwoken; unwoken != "" && v.IsHeld() {
+		cs.Noticef(kind, "the machine %s %s", v.Holder, unwoken)
+	}
 	spares, ready := 0, 0 // the other machines with the holder's setting, and those of them that could take over
 	for _, id := range v.Members {
 		m, addr, why := v.Machines[id], v.Address, ""

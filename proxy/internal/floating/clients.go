@@ -10,10 +10,6 @@ import (
 	"holdfast/proxy/internal/tasks"
 )
 
-// wokenFor is how long the clients of a former holder stay on this proxy's list. If it fails to wake them, its successor
-// gets them.
-const wokenFor = 30 * time.Second
-
 // Conn is a client's connection.
 type Conn interface {
 	LocalAddr() net.Addr
@@ -23,19 +19,15 @@ type Conn interface {
 // Clients lists the connections to the floating address. It is safe for concurrent use. Has, Add and Remove accept nil,
 // which stands for a proxy without that address.
 type Clients struct {
-	address netip.Addr
-	entered sync.Map // by port, when a client of another machine last connected
+	address   netip.Addr
+	entered   sync.Map      // by port, when a client of another machine last connected
+	inherited chan struct{} // signaled when there are new sleepers
 
 	mu        sync.Mutex
 	listed    map[topology.FloatingClient]int // a count, because a client's port may be in use again before Remove is called
-	woken     []wokenClients                  // oldest first
+	sleepers  *sleepers                       // they are listed too, so that the next holder or process continues to wake them
 	feeds     map[*feed]struct{}
 	abandoned bool // the address is given up, so a client may never learn that its connection was closed
-}
-
-type wokenClients struct {
-	at      time.Time
-	clients []topology.FloatingClient
 }
 
 // feed holds the changes that one sentinel has not been told yet. A connection that ends before it is told leaves none.
@@ -46,7 +38,10 @@ type feed struct {
 
 // NewClients returns an empty list.
 func NewClients(address netip.Addr) *Clients {
-	return &Clients{address: address, listed: map[topology.FloatingClient]int{}, feeds: map[*feed]struct{}{}}
+	return &Clients{
+		address: address, inherited: make(chan struct{}, 1),
+		listed: map[topology.FloatingClient]int{}, sleepers: newSleepers(), feeds: map[*feed]struct{}{},
+	}
 }
 
 // Has reports whether conn was made to the floating address.
@@ -75,7 +70,9 @@ func (cs *Clients) countConn(conn Conn, delta int) {
 	if cs.Has(conn) {
 		cs.mu.Lock()
 		defer cs.mu.Unlock()
-		cs.count(topology.FloatingClient{From: addrPort(conn.RemoteAddr()), Port: addrPort(conn.LocalAddr()).Port()}, delta)
+		c := topology.FloatingClient{From: addrPort(conn.RemoteAddr()), Port: addrPort(conn.LocalAddr()).Port()}
+		cs.count(c, delta)
+		cs.dropSleeper(c) // its port has a new connection
 	}
 }
 
@@ -104,32 +101,66 @@ func (cs *Clients) count(c topology.FloatingClient, delta int) {
 	}
 }
 
-// inherit lists clients of a former holder, and returns by port those that were not listed yet. Each sentinel tells
-// the same ones.
-func (cs *Clients) inherit(clients []topology.FloatingClient, now time.Time) map[uint16][]netip.AddrPort {
+// inherit lists clients of a former holder as sleepers. Each sentinel tells the same ones.
+func (cs *Clients) inherit(clients []topology.FloatingClient) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	byPort, woken := map[uint16][]netip.AddrPort{}, wokenClients{at: now}
 	for _, c := range clients {
 		if cs.listed[c] == 0 {
 			cs.count(c, +1)
-			byPort[c.Port], woken.clients = append(byPort[c.Port], c.From), append(woken.clients, c)
+			if cs.sleepers.add(c); cs.abandoned { // the feeds return it to the sentinels
+				cs.dropSleeper(c)
+			}
+			tasks.TrySend(cs.inherited, struct{}{})
 		}
 	}
-	cs.woken = append(cs.woken, woken)
-	return byPort
 }
 
-// settle records whether the proxy holds the address, and drops the inherited clients that have had their time.
-func (cs *Clients) settle(holds bool, now time.Time) {
+// dropSleeper stops waking c. The caller holds cs.mu.
+func (cs *Clients) dropSleeper(c topology.FloatingClient) {
+	if !cs.sleepers.lacks(c) {
+		delete(cs.sleepers.resets, c)
+		cs.count(c, -1)
+	}
+}
+
+// nextRound returns the sleepers to wake now, which the caller must pass to recordRound or repeatRound.
+func (cs *Clients) nextRound(now time.Time) (round []topology.FloatingClient, again bool) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.abandoned = !holds
-	for len(cs.woken) > 0 && (!holds || now.Sub(cs.woken[0].at) > wokenFor) {
-		for _, c := range cs.woken[0].clients {
-			cs.count(c, -1)
+	return cs.sleepers.next(now)
+}
+
+func (cs *Clients) recordRound(round, gone, open []topology.FloatingClient, now time.Time) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.sleepers.record(round, gone, open, now) {
+		cs.dropSleeper(c)
+	}
+}
+
+func (cs *Clients) repeatRound(round []topology.FloatingClient) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.sleepers.fresh = append(cs.sleepers.fresh, round...)
+}
+
+// asleep reports whether waking has work left, and the result of sleepers.stalled.
+func (cs *Clients) asleep(now time.Time) (remaining bool, stalled int, example netip.Addr) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	stalled, example = cs.sleepers.stalled(now)
+	return len(cs.sleepers.fresh)+len(cs.sleepers.hosts) > 0, stalled, example
+}
+
+// settle records whether the proxy holds the address. If not, it leaves the sleepers to the next holder.
+func (cs *Clients) settle(holds bool) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.abandoned = !holds; cs.abandoned {
+		for c := range cs.sleepers.resets {
+			cs.dropSleeper(c)
 		}
-		cs.woken = cs.woken[1:]
 	}
 }
 

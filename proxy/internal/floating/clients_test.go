@@ -77,12 +77,14 @@ func TestClientsStayListedForTheNextHolder(t *testing.T) {
 	cs, f, got := NewClients(address), new(feed), copyOfList{}
 	cs.follow(f)
 	former := []topology.FloatingClient{{From: netip.MustParseAddrPort("192.0.2.9:1"), Port: 6380}}
-	if first, again := cs.inherit(former, time.Now()), cs.inherit(former, time.Now()); len(first[6380]) != 1 || len(again) != 0 {
-		t.Fatalf("woke %v, and then %v", first, again)
+	cs.inherit(former)
+	cs.inherit(former)
+	if round, _ := cs.nextRound(time.Now()); !slices.Equal(round, former) {
+		t.Fatalf("woke %v, want %v", round, former)
 	}
 	cs.Add(connFrom(2))
 	got.update(cs, f)
-	cs.settle(false, time.Now())
+	cs.settle(false)
 	cs.Remove(connFrom(2))
 	cs.Add(connFrom(3))
 	cs.Remove(connFrom(3))

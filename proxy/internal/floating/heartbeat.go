@@ -29,6 +29,7 @@ type heartbeat struct {
 	list       uint64 // the name of the list that the sentinel keeps of the feed
 	listed     int    // the length that this list must have
 	generation uint64 // of that list
+	held       bool   // in the last report; a proxy that takes the address again abandons its list, and so inherits it
 	last       topology.FloatingReply
 }
 
@@ -94,11 +95,11 @@ func (h *heartbeat) run(ctx context.Context) error {
 // exchange sends one report, and acts on its reply. It returns whether either side has more to tell.
 func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 	r, t := h.report(), h.Group.Current()
-	if h.list == 0 || r.Generation != h.generation || r.Holds && h.last.Listed != h.listed {
+	if h.list == 0 || r.Generation != h.generation || r.Holds && (!h.held || h.last.Listed != h.listed) {
 		h.list, h.listed, h.generation = rand.Uint64(), 0, r.Generation
 		h.Clients.follow(&h.feed)
 	}
-	r.GroupID, r.List = t.GroupID, h.list
+	r.GroupID, r.List, h.held = t.GroupID, h.list, r.Holds
 	for _, port := range h.Ports {
 		r.Ports = append(r.Ports, h.outside.port(port, time.Since(h.Clients.lastEntry(port)) < callTimeout))
 	}
@@ -123,9 +124,7 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 		h.SuspectMaster(p.epoch, p.since) // the sentinels replace a master only if most proxies miss it, and most are idle
 	}
 	h.hear(reply, asked)
-	if len(reply.Wake) > 0 {
-		h.Tasks.Go(func(ctx context.Context) { h.wake(ctx, reply.Wake) }) // a slow agent must not silence the heartbeat
-	}
+	h.Clients.inherit(reply.Wake)
 	return more || len(reply.Wake) == topology.FloatingBatch, nil
 }
 
@@ -153,13 +152,4 @@ func (k *Keeper) announce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, renewEvery)
 	defer cancel()
 	_ = k.Agent.Announce(ctx, k.address) // checkMachine reports an agent that fails
-}
-
-func (k *Keeper) wake(ctx context.Context, former []topology.FloatingClient) {
-	ctx, cancel := context.WithTimeout(ctx, wokenFor)
-	defer cancel()
-	for port, clients := range k.Clients.inherit(former, time.Now()) {
-		for k.Agent.Wake(ctx, k.address, port, clients) != nil && k.report().Holds && sleep(ctx, renewEvery) {
-		}
-	}
 }

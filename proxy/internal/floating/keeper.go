@@ -109,6 +109,7 @@ func NewKeeper(o Options) *Keeper {
 // Start must be called once the proxy accepts clients.
 func (k *Keeper) Start() {
 	k.tenure.Confirm(time.Now())
+	k.Tasks.Go(k.wake)
 	k.Tasks.Go(k.run)
 	k.Tasks.Go(k.checkMachine)
 	k.Tasks.Go(k.checkFitness)
@@ -165,8 +166,8 @@ func (k *Keeper) step(ctx context.Context, known topology.Floating) {
 }
 
 func (k *Keeper) hold(ctx context.Context, generation uint64, before topology.FloatingReport) {
-	k.Clients.settle(true, time.Now())
-	if err := k.Agent.Hold(ctx, k.address); err != nil {
+	k.Clients.settle(true)
+	if err := k.renew(ctx); err != nil {
 		k.update(func() { k.failure = err.Error() })
 	} else if !before.Holds || before.Generation != generation {
 		k.update(func() { k.state.Holds, k.state.Generation, k.announcements = true, generation, announcements{} })
@@ -178,7 +179,7 @@ func (k *Keeper) hold(ctx context.Context, generation uint64, before topology.Fl
 // Their blocked requests would otherwise take jobs that nobody receives.
 func (k *Keeper) release() {
 	k.update(func() { k.state.Holds = false })
-	k.Clients.settle(false, time.Now())
+	k.Clients.settle(false)
 	k.Loops.CloseFloating()
 	ctx, cancel := context.WithTimeout(k.Tasks.Context(), callTimeout)
 	defer cancel()

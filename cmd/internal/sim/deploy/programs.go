@@ -66,6 +66,6 @@ func (m *Machine) runProxy(ctx context.Context) error {
 		}
 	})
 	p.SetMachine(m.Addr.String())
-	p.UseAddressAgent(agent{m.Machine, &m.Released})
+	p.UseAddressAgent(agent{m.Machine, &m.Released, &m.hiddenUntil})
 	return p.Run(ctx)
 }

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -57,7 +58,30 @@ func (m *Machine) Probe(a netip.Addr) *Machine {
 
 // SendAck sends a segment that fits no connection. If the receiver has one with these ports, it answers, and so gets a
 // reset unless m has the connection too.
-func (m *Machine) SendAck(from, to netip.AddrPort) { m.send(packet{kind: stray, from: from, to: to}) }
+func (m *Machine) SendAck(from, to netip.AddrPort) {
+	m.answers[flow{local: from, remote: to}] = stray
+	m.send(packet{kind: stray, from: from, to: to})
+}
+
+// Answer reports whether the last SendAck with these arguments was answered, and whether its receiver had no connection.
+func (m *Machine) Answer(from, to netip.AddrPort) (answered, gone bool) {
+	kind := m.answers[flow{local: from, remote: to}]
+	return kind != stray, kind == reset || kind == syn
+}
+
+// HearsNeighbor reports whether a machine with a connection to the address answers an ARP request. Without such
+// connections, any machine counts.
+func (m *Machine) HearsNeighbor(a netip.Addr) bool {
+	clients := map[netip.Addr]bool{}
+	for f, c := range m.connections {
+		if c.state == established && f.local.Addr() == a && f.remote.Addr() != a {
+			clients[f.remote.Addr()] = true
+		}
+	}
+	return slices.ContainsFunc(machines, func(other *Machine) bool {
+		return (len(clients) == 0 || clients[other.Addr]) && m.getsAnswer(other, other.Addr)
+	})
+}
 
 func (m *Machine) reaches(other *Machine) bool {
 	_, arrives := transit(m, other, new(packet))

@@ -24,6 +24,7 @@ type Machine struct {
 	lastPort    uint16
 	floating    map[netip.Addr]time.Time // further addresses, with the end of their lifetimes
 	neighbors   map[netip.Addr]neighbor
+	answers     map[flow]packetKind    // the last packet since SendAck, or stray
 	lastArrival map[*Machine]time.Time // of this machine's packets, which do not overtake each other
 }
 
@@ -36,6 +37,7 @@ func NewMachine(name string, addr netip.Addr) *Machine {
 		connections: map[flow]*connection{},
 		floating:    map[netip.Addr]time.Time{},
 		neighbors:   map[netip.Addr]neighbor{},
+		answers:     map[flow]packetKind{},
 		lastArrival: map[*Machine]time.Time{},
 	}
 	machines = append(machines, m)

@@ -10,6 +10,9 @@ import (
 // receive passes a packet to its connection or listener, or answers with a reset.
 func (m *Machine) receive(p packet) {
 	f := flow{local: p.to, remote: p.from}
+	if _, asked := m.answers[f]; asked {
+		m.answers[f] = p.kind
+	}
 	switch c := m.connections[f]; {
 	case c != nil:
 		c.receive(p)
