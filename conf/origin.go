@@ -162,7 +162,12 @@ func (s *Settings[C]) noteRead(d *Directive, o Origin, commanded bool) {
 
 // Reset undoes CONFIG SET of the named directives: it passes the configured values of those that a command has
 // set to apply, all at once. With erase, it also undoes what CONFIG REWRITE has saved in a generated file.
+// apply must not rewrite the file.
 func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) error) error {
+	if erase { // a running rewrite may be saving these values
+		s.rewriting.Lock()
+		defer s.rewriting.Unlock()
+	}
 	s.mu.Lock()
 	read := s.asRead
 	s.mu.Unlock()
@@ -190,8 +195,6 @@ func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) erro
 		return err
 	}
 	if len(edits) > 0 {
-		s.rewriting.Lock()
-		defer s.rewriting.Unlock()
 		if err := Rewrite(s.File(), s.part, edits...); err != nil {
 			return errors.New("the saved value would return at a restart: " + err.Error())
 		}

@@ -136,13 +136,13 @@ func runComponent[C conf.Config](ctx context.Context, args []string, assemble as
 		return err
 	}
 	running.Store(&p)
+	defer logCrashes(log, queue.Flush)()
 	return runAssembled(ctx, p, cfg.Supervised, log)
 }
 
 // runAssembled runs p, forwards signals and reload requests to it, and logs why it stopped.
 func runAssembled(ctx context.Context, p component, supervised string, log *slog.Logger) error {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // SIGHUP is ignored only until the reload handler is installed
-	defer logCrashes(log)()
 	if s, ok := p.(signalled); ok {
 		defer relaySignals(s)()
 		if ctx.Err() != nil { // a stop signal arrived before relaySignals started, so the component has missed it; exit now

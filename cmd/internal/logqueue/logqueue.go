@@ -3,8 +3,8 @@
 //  1. Only the queue's goroutine touches the sink. It writes each line separately, because processes may share the sink.
 //  2. While the sink keeps up, a caller waits until its line is written. Nothing else saves the last lines before a
 //     panic in another goroutine, a fatal error of the runtime, or SIGKILL.
-//  3. Those waits come out of a budget, so a slow sink takes only a small share of the callers' time. After a wait has
-//     expired, nobody waits until the sink has taken a line.
+//  3. The time in the sink comes out of a budget, and nobody waits beyond that. So a slow sink takes only a small share
+//     of the callers' time, and a wait for a busy core between two writes does not count against the sink.
 //  4. A full queue drops its oldest lines, and reports their number in their place.
 //
 // The lines that a slow sink has not taken are lost when the process ends.
@@ -25,6 +25,7 @@ const (
 	maxBudget  = 50 * time.Millisecond  // outlasts a wait for a busy core, and is far below any failure timeout
 	lineCredit = 100 * time.Microsecond // added to the budget for each written line, so that a healthy sink sustains a burst
 	timeShare  = 50                     // the budget also grows by the elapsed time divided by this
+	maxWait    = 250 * time.Millisecond // for one line, including the time in which the goroutine has no core
 	flushLimit = time.Second
 )
 
@@ -38,8 +39,8 @@ type Queue struct {
 	size     int           // bytes in waiting
 	dropped  int           // lines missing before waiting[0]
 	drained  chan struct{} // closed when the goroutine ends; nil if none runs
-	stalled  bool          // a wait has expired, and the sink has taken no line since
-	budget   time.Duration // how long the next caller may wait
+	writing  time.Time     // when the running write to the sink began; zero if none runs
+	budget   time.Duration // how much of the sink's time callers may wait for
 	refilled time.Time
 }
 
@@ -68,14 +69,13 @@ type levelWriter struct {
 
 func (w levelWriter) Write(text []byte) (int, error) {
 	l := line{bytes.Clone(text), w.level, make(chan struct{})}
-	if limit := w.queue.add(l); limit > 0 {
-		w.queue.await(l, limit)
-	}
+	w.queue.add(l)
+	w.queue.await(l)
 	return len(text), nil
 }
 
-// add queues l, and returns how long the caller may wait for it.
-func (q *Queue) add(l line) time.Duration {
+// add queues l, and refills the budget.
+func (q *Queue) add(l line) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for q.size += len(l.text); q.size > maxBytes && len(q.waiting) > 0; q.dropped++ {
@@ -84,32 +84,32 @@ func (q *Queue) add(l line) time.Duration {
 	}
 	q.waiting = append(q.waiting, l)
 	if q.drained == nil {
-		q.drained, q.stalled = make(chan struct{}), false
+		q.drained = make(chan struct{})
 		go q.drain()
-	}
-	if q.stalled {
-		return 0
 	}
 	now := time.Now()
 	q.budget, q.refilled = min(maxBudget, q.budget+now.Sub(q.refilled)/timeShare), now
-	return q.budget
 }
 
-// await waits until l is written or limit has passed, and charges that time to the budget.
-func (q *Queue) await(l line, limit time.Duration) {
-	began := time.Now()
-	select {
-	case <-l.written:
-	case <-time.After(limit):
-	}
+// patience returns how much longer the sink may keep a caller waiting.
+func (q *Queue) patience() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// A short timer fires late, so the budget may go into debt. The debt is small, because callers wait side by side.
-	q.budget = max(-time.Millisecond, q.budget-time.Since(began))
-	select {
-	case <-l.written:
-	default:
-		q.stalled = true
+	if q.writing.IsZero() {
+		return q.budget
+	}
+	return q.budget - time.Since(q.writing)
+}
+
+// await waits until l is written, or the sink has proved slow.
+func (q *Queue) await(l line) {
+	end := time.Now().Add(maxWait)
+	for limit := q.patience(); limit > 0; limit = min(q.patience(), time.Until(end)) {
+		select {
+		case <-l.written:
+			return
+		case <-time.After(limit):
+		}
 	}
 }
 
@@ -117,16 +117,28 @@ func (q *Queue) await(l line, limit time.Duration) {
 func (q *Queue) drain() {
 	for lines, dropped := q.take(); len(lines) > 0; lines, dropped = q.take() {
 		if dropped > 0 {
-			q.direct.Warn("The log has fallen behind and dropped lines: check its disk, or the program that reads it", "dropped", dropped)
+			q.charge(func() {
+				q.direct.Warn("The log has fallen behind and dropped lines: check its disk, or the program that reads it", "dropped", dropped)
+			})
 		}
 		for _, l := range lines {
-			_, _ = journal.At(q.sink, l.level).Write(l.text) // there is nowhere to report an error
-			q.mu.Lock()
-			q.stalled, q.budget = false, q.budget+lineCredit
+			q.charge(func() { _, _ = journal.At(q.sink, l.level).Write(l.text) }) // there is nowhere to report an error
 			close(l.written)
-			q.mu.Unlock()
 		}
 	}
+}
+
+// charge takes the time of a write out of the budget. A short timer fires late, so the budget may go slightly into debt.
+func (q *Queue) charge(write func()) {
+	q.mu.Lock()
+	q.writing = time.Now()
+	q.mu.Unlock()
+	began := time.Now()
+	write()
+	took := time.Since(began)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.budget, q.writing = max(-time.Millisecond, q.budget-took)+lineCredit, time.Time{}
 }
 
 // take empties the queue. If it returns no lines, the goroutine must end.
