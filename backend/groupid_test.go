@@ -56,6 +56,14 @@ func TestReplicaInAGroupFollowsNoReplica(t *testing.T) {
 	replica.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", master.port))
 	testkit.Eventually(t, "the replica is back", func() bool { return linkUp(replica) })
 
+	emptied := begin(t, t.TempDir()) // the group knows it, but it does not know the group
+	neighbor.group("", "NODES g "+emptied.addr())
+	neighbor.must("CONFIG RESETSTAT")
+	emptied.must(fmt.Sprint("REPLICAOF 127.0.0.1 ", neighbor.port))
+	testkit.Eventually(t, "the neighbor refuses an emptied node", func() bool {
+		return strings.Contains(neighbor.must("INFO errorstats").Text, "errorstat_NOTMASTER")
+	})
+
 	outsider := begin(t, t.TempDir())
 	outsider.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", neighbor.port))
 	testkit.Eventually(t, "a node without a group follows a replica", func() bool { return linkUp(outsider) })

@@ -81,7 +81,7 @@ func psync(s *session, x *commands.Ctx) {
 	} else if n.Role.Kind == role.None || n.Role.Kind == role.Replica && !n.upstream.Connected() {
 		x.Err("NOMASTERLINK Can't SYNC while not connected with my master")
 		return
-	} else if n.Role.Kind == role.Replica && s.replica.hello.Direct {
+	} else if n.Role.Kind == role.Replica && (s.replica.hello.Direct || n.Role.Managed && s.replica.hello.IsAmong(n.joiner.Nodes(), s.addr)) {
 		x.Err("NOTMASTER the master's address leads to another replica: if this persists, correct the address or its DNS record")
 		return
 	}
@@ -131,11 +131,12 @@ func (n *Node) forgetStreamIfDue() {
 
 // reviewCutoff keeps the cutoff of a master with a working append-only file up to date. The engine lock is held.
 func (n *Node) reviewCutoff() {
-	if !n.Role.Managed || !n.Role.Serving || !n.Unit.Leads || !n.aof.Complete() || n.aof.Err() != nil {
-		return
+	switch {
+	case !n.Role.Managed || n.Role.Kind == role.Replica || !n.Config().AppendOnly:
+		n.Feeds.ReviewCutoff(n.RunID, 0)
+	case n.Role.Serving && n.Unit.Leads && n.aof.Complete() && n.aof.Err() == nil:
+		n.Feeds.ReviewCutoff(n.RunID, len(n.joiner.Nodes())-1)
 	}
-	_, nodes := n.joiner.NodeAddrs()
-	n.Feeds.ReviewCutoff(n.RunID, len(nodes)-1)
 }
 
 // handOver moves a replica's connection from the event loop to the goroutines that send it the

@@ -53,6 +53,14 @@ func (j *Joiner) SetNodes(args []string, local string) {
 	j.prefetchPeers()
 }
 
+// Nodes returns the addresses of the group's nodes as the sentinels have sent them, or nil.
+func (j *Joiner) Nodes() []string {
+	if nodes := j.nodes.Load(); nodes != nil {
+		return *nodes
+	}
+	return nil
+}
+
 // NodeAddrs returns the addresses of the group's nodes, and which of them is this node's. It returns nothing until the
 // sentinels have sent them. If none is recognizably its own, the node adds the one that it announces.
 func (j *Joiner) NodeAddrs() (own string, all []string) {
@@ -76,9 +84,7 @@ func (j *Joiner) prefetchPeers() {
 	if l := j.sentinels.Load(); l != nil {
 		resolver.Default.Prefetch(l.Addrs...)
 	}
-	if nodes := j.nodes.Load(); nodes != nil {
-		resolver.Default.Prefetch(*nodes...)
-	}
+	resolver.Default.Prefetch(j.Nodes()...)
 }
 
 // saveSentinels writes dir/sentinels if the list has changed. Joiner.Run calls it again and again, so

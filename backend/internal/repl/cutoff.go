@@ -19,7 +19,7 @@ import (
 //     fewer, so the stored cutoff stays true while the next one is not stored yet.
 type cutoff struct {
 	protocol.Cutoff          // guarded by Feeds.cutoffTurn
-	stored          bool     // likewise
+	stored, failed  bool     // likewise
 	names           []string // of the receivers; sorted, and never changed
 }
 
@@ -29,13 +29,13 @@ type CutoffFile interface {
 	Remove() error
 }
 
-// ReviewCutoff applies rules 1 and 2 while fewer than the given number of replicas are there. A serving master calls
-// it periodically. The engine lock is held.
+// ReviewCutoff applies rules 1 and 2 while fewer than the given number of replicas are there, and removes a cutoff
+// that has become useless. A node that needs none passes 0. It is called periodically. The engine lock is held.
 func (m *Feeds) ReviewCutoff(runID string, replicas int) {
 	pairs, _ := m.cfg.Confirm.Pairs()
 	m.mu.Lock() // a replica that connects meanwhile either is a receiver or sees the new cutoff
 	defer m.mu.Unlock()
-	if m.closed || len(pairs) != 1 || pairs[0].N == 0 {
+	if m.closed || replicas > 0 && len(pairs) != 1 {
 		return
 	}
 	select {
@@ -43,25 +43,47 @@ func (m *Feeds) ReviewCutoff(runID string, replicas int) {
 	default:
 		return
 	}
-	names, hasHolders := m.receivers(pairs[0])
+	var h Holders
+	if replicas > 0 {
+		h = pairs[0]
+	}
+	names, hasHolders := m.receivers(h)
+	needless := h.N == 0 || len(names) >= replicas
 	switch c := m.cutoff.Load(); {
-	case !hasHolders || len(names) >= replicas: // a holder's reconnection must not depend on the disk
-	case c == nil || c.HoldersVersion != pairs[0].Version || !slices.Equal(c.names, names):
+	case c != nil && (needless || !hasHolders && c.HoldersVersion != h.Version):
+		m.group.Go(func() { _ = m.removeCutoff() }) // the next review tries again
+		return
+	case needless || !hasHolders: // a holder's reconnection must not depend on the disk
+	case c == nil || c.HoldersVersion != h.Version || !slices.Equal(c.names, names):
 		s := m.cfg.Stream
 		m.cutoff.Store(&cutoff{names: names, Cutoff: protocol.Cutoff{
-			RunID: runID, HoldersVersion: pairs[0].Version, Offset: int64(s.Offset()), Receivers: strings.Join(names, " "),
+			RunID: runID, HoldersVersion: h.Version, Offset: int64(s.Offset()), Receivers: strings.Join(names, " "),
 		}})
 		s.Ping() // so that an idle group passes the offset
 		s.Publish()
 		s.Wake()
 	case !c.stored && m.cfg.Confirm.Confirmed() > uint64(c.Offset):
 		m.group.Go(func() {
-			c.stored = m.cfg.CutoffFile.Store(c.Cutoff) == nil // the node reports a failing disk itself
+			err := m.cfg.CutoffFile.Store(c.Cutoff)
+			if err != nil && !c.failed {
+				m.cfg.Log.Warn("Cannot record that a missing replica lacks the latest writes, so the group would wait for it after a power failure: check that dir is writable", "err", err)
+			}
+			c.stored, c.failed = err == nil, err != nil
 			<-m.cutoffTurn
 		})
 		return
 	}
 	<-m.cutoffTurn
+}
+
+// removeCutoff applies rule 3, and releases m.cutoffTurn, which the caller has taken.
+func (m *Feeds) removeCutoff() error {
+	err := m.cfg.CutoffFile.Remove()
+	if err == nil {
+		m.cutoff.Store(nil)
+	}
+	<-m.cutoffTurn
+	return err
 }
 
 // receivers returns the names for the next cutoff, and whether they include all holders. m.mu is held.
@@ -96,11 +118,7 @@ func (f *feed) passCutoff() error {
 		}
 		select {
 		case turn <- struct{}{}:
-			err := f.m.cfg.CutoffFile.Remove()
-			if err == nil {
-				f.m.cutoff.Store(nil)
-			}
-			if <-turn; err != nil {
+			if err := f.m.removeCutoff(); err != nil {
 				return fmt.Errorf("cannot remove the file which says that this replica lacks the latest writes: %w", err)
 			}
 		case <-time.After(ackPeriod / 20):

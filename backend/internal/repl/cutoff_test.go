@@ -40,10 +40,11 @@ func TestCutoff(t *testing.T) {
 		r.say(fmt.Sprintf("PSYNC %s %d", n.stream.History().ID, n.offset()+1))
 		return r
 	}
+	replicas := 2
 	review := func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.feeds.ReviewCutoff(n.runID, 2)
+		n.feeds.ReviewCutoff(n.runID, replicas)
 	}
 	holder := connect("holder")
 	holder.wantLine("+CONTINUE")
@@ -86,5 +87,19 @@ func TestCutoff(t *testing.T) {
 	other.say("REPLCONF ACK 0")
 	if got := other.bytes(len(pingCommand)); got != pingCommand || file.stored.Load() != nil {
 		t.Errorf("a replica that is heard again has got %q, and the file has %+v", got, file.stored.Load())
+	}
+
+	for _, makeUseless := range []func(){
+		func() { replicas = 0 },
+		func() { replicas = 1 },
+		func() { n.confirm.Open(Holders{Version: 2}, 0); n.confirm.Commit(2) },
+	} {
+		replicas = 2
+		cutOff()
+		makeUseless()
+		testkit.Eventually(t, "a useless cutoff is removed", func() bool {
+			review()
+			return file.stored.Load() == nil && n.feeds.cutoff.Load() == nil
+		})
 	}
 }

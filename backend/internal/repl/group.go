@@ -1,7 +1,11 @@
 package repl
 
 import (
+	"cmp"
 	"fmt"
+	"net"
+	"slices"
+	"strconv"
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
@@ -10,6 +14,13 @@ import (
 // capDirect is declared by a replica in a group, which must replicate from the master itself. An outdated DNS
 // answer may lead it to another replica. It would stay there, and the master would never count it as a holder.
 const capDirect = "direct"
+
+// IsAmong reports whether a Holdfast replica that connects from remote is one of the given nodes. One that has lost its
+// directory does not declare capDirect, but must not pass the master's cutoff through another replica either.
+func (h *Hello) IsAmong(nodes []string, remote string) bool {
+	ip, _, _ := net.SplitHostPort(remote)
+	return h.Native && slices.Contains(nodes, net.JoinHostPort(cmp.Or(h.IP, ip), strconv.Itoa(h.Port)))
+}
 
 // checkGroup returns a *protocol.StrangerError if a Holdfast master belongs to a different group than
 // this replica. It must run before the replication histories are compared: the epoch numbers of

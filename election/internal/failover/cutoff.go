@@ -17,11 +17,14 @@ import (
 //     a successor that the log has lost would be one of these nodes, even if its data no longer shows that.
 //  4. The missing nodes are down, and ran 0.3.0 or later, which takes the stream only from the master itself.
 //  5. Nothing shows that the log is a copy or out of date (stalelog.go).
+//  6. A missing node would have become a holder if it had returned. Otherwise rule 1 could not notice that a rollback
+//     of the master's disk has brought a removed cutoff back.
 func pastCutoff(g *group.Group, a *Answers, sealed []sealedNode) bool {
 	if a.Restored || g.Attempt.Cause == group.ForPromise || len(laterHolders(g, a, sealed)) > 0 {
 		return false
 	}
 	var cutoff protocol.Cutoff
+	var master string
 	var here []string
 	for _, n := range sealed {
 		p := a.node(n.addr).probe
@@ -30,7 +33,7 @@ func pastCutoff(g *group.Group, a *Answers, sealed []sealedNode) bool {
 		}
 		here = append(here, protocol.Receiver(p.NodeID, n.addr))
 		if slices.ContainsFunc(g.Starts, func(s group.Start) bool { return s.Epoch == g.Opened.Epoch && s.Addr == n.addr }) {
-			cutoff = n.Cutoff
+			cutoff, master = n.Cutoff, n.addr
 		}
 	}
 	away := func(receiver string) bool { return !slices.Contains(here, receiver) }
@@ -38,7 +41,8 @@ func pastCutoff(g *group.Group, a *Answers, sealed []sealedNode) bool {
 		return n.eligible() && !n.foreign(g) && n.DataEpoch == g.Opened.Epoch && n.Offset > cutoff.Offset
 	}
 	awaited := func(addr string) bool {
-		return !a.node(addr).down || a.node(addr).obeysOthers || a.knownLevel(g, addr) < protocol.Release030Level
+		mayBeNoHolder := g.Nodes[addr].Priority == 0 || g.Zoned() && g.Beside(master, addr)
+		return mayBeNoHolder || !a.node(addr).down || a.node(addr).obeysOthers || a.knownLevel(g, addr) < protocol.Release030Level
 	}
 	return cutoff.RunID == g.Opened.RunID && cutoff.HoldersVersion == g.LastVersion &&
 		!slices.ContainsFunc(cutoff.Names(), away) && slices.ContainsFunc(sealed, passes) && !slices.ContainsFunc(unsealed(g, sealed), awaited)

@@ -151,6 +151,49 @@ func TestModelRecoversWithoutNodesThatDiedEarlier(t *testing.T) {
 	}
 }
 
+// A node returns and syncs writes. After a power cut, a block snapshot brings the master's cutoff back.
+func TestModelRolledBackCutoff(t *testing.T) {
+	for _, kind := range []string{"holder", "spare", "priority 0"} {
+		t.Run(kind, func(t *testing.T) {
+			for seed := range uint64(6) {
+				w := newZonedWorld(t, seed, group.Settings{WriteAcks: 1}, "xyz")
+				w.files, w.cutoffs = logs, true
+				w.cast()
+				g := w.group()
+				a, b, c := w.nodes[g.Master.Addr], w.nodes[g.Others()[0]], w.nodes[g.Others()[1]]
+				switch kind {
+				case "spare":
+					w.zones[c.addr], w.rezoned = w.zones[a.addr], w.now
+				case "priority 0":
+					w.neverMaster = c.addr
+				}
+				w.run(500)
+				killAll(c)
+				w.until(5000, "the cutoff is stored", func() bool {
+					g, stored := w.group(), a.store.cutoff
+					return len(g.Holders.Members) == 1 && len(stored.Names()) == 1 && stored.HoldersVersion == g.LastVersion
+				})
+				syncAll(a, b)
+				snapshot, returns := a.store, seed%2 == 0
+				if returns {
+					c.comeBack()
+					w.until(5000, "the node is up", func() bool { return c.streaming && w.group().Nodes[c.addr].Up })
+					w.run(300)
+					syncAll(c)
+				}
+				w.blackout()
+				a.store = snapshot
+				a.start()
+				b.start()
+				serves := w.servesAfter(w.opened)
+				if w.run(700); serves() != (kind == "holder" && !returns) {
+					w.fail("serves: %v; reason %q", serves(), w.group().Reason)
+				}
+			}
+		})
+	}
+}
+
 // laterPowerCut is a history in which the dead nodes may return before all lose power. Afterwards any directory may be
 // an old one. It reports whether a master has served without the missing nodes.
 func laterPowerCut(t *testing.T, seed uint64, f fault) bool {

@@ -267,6 +267,9 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	}
 	p := &protocol.ProbeReply{SealReply: n.position(), Role: n.role, Serving: n.serving, Priority: 100, HoldersVersion: n.inForce.version, Addr: n.addr, Disk: n.disk.said(n.w.now),
 		NodeID: n.nodeID(), Nonce: fmt.Sprintf("%s@%d", n.runID(), n.clock())}
+	if n.addr == n.w.neverMaster {
+		p.Priority = 0
+	}
 	p.Vitals, p.Features, p.ClockSkewed = n.vitals(), n.features, n.clockSkewed
 	if heard {
 		p.HoldersVersion = version

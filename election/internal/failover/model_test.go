@@ -35,6 +35,8 @@ type world struct {
 	wire      []*event
 	numbers   int
 
+	neverMaster string // the address of a node with priority 0
+
 	state   *group.State
 	leaders []*leader // the last one leads; the others do not know yet that they do not
 	term    uint64
