@@ -122,6 +122,9 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		args, size, err := s.parser.Next(in[took:])
 		if err != nil {
 			x.Err("ERR " + err.Error() + portcheck.Padding(in[took:]))
+			if synced := n.gate.durable.Releasable(); n.Role.Serving && synced < uint64(n.Stream.Offset()) && portcheck.IsQuestion(in[took:]) {
+				s.batch.waitsFor = max(s.batch.waitsFor, synced+1) // with appendfsync always, a master whose fsync hangs serves nobody
+			}
 			s.closing = true
 			break
 		}

@@ -60,6 +60,10 @@ type Topology struct {
 	// view; it is not committed and does not affect Version.
 	Leaderless string `json:"leaderless,omitempty"`
 
+	// Missed says that another proxy gets no answer from the master, so the receiver should test it too. The sender adds
+	// it, and it does not affect Version.
+	Missed bool `json:"missed,omitempty"`
+
 	// Sentinels lists the sentinels' addresses. The sender adds it, and it does not affect Version.
 	Sentinels []string `json:"sentinels,omitempty"`
 

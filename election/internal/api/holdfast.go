@@ -94,7 +94,7 @@ func (c *conn) watch(name string, description []string) {
 	if !c.flush() {
 		return
 	}
-	from := &watcher{group: name, user: c.user, Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
+	from := &watcher{group: name, user: c.user, missed: make(chan uint64, 1), Proxy: c.asBearer(p, s.Machine.State().Groups[name])}
 	var said struct{ Settings json.RawMessage } // a token's proxy may write nothing into the history
 	if len(description) == 3 && from.Token == "" && json.Unmarshal([]byte(description[2]), &said) == nil {
 		s.History.Outlined(name, conf.Proxy, from.ID, from.Addr, string(said.Settings))
@@ -109,7 +109,7 @@ func (c *conn) watch(name string, description []string) {
 	w := s.Machine.Watch(name)
 	again := pace.NewTimer(watchInterval)
 	defer again.Stop()
-	for {
+	for missed := uint64(0); ; {
 		t, changed := w.Next()
 		if t != nil {
 			told := *t
@@ -119,6 +119,7 @@ func (c *conn) watch(name string, description []string) {
 			if !c.knowsCursors {
 				told.LosslessFrom = 0
 			}
+			told.Missed, missed = missed > 0 && missed == t.Epoch, 0
 			told.Leaderless = s.Local.WhyLeaderless()
 			told.Sentinels = s.Machine.State().SentinelAddrs()
 			if c.knowsRedirects {
@@ -130,6 +131,7 @@ func (c *conn) watch(name string, description []string) {
 		}
 		select {
 		case <-changed:
+		case missed = <-from.missed:
 		case <-again.C:
 			again.Next()
 			s.watchers.set(name, from, t == nil || from.tick(c.tcp))

@@ -3,6 +3,7 @@ package api
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
@@ -19,9 +20,28 @@ func (c *conn) outage(name, report string) {
 	case !ok:
 		c.fail("ERR invalid outage report")
 	case c.vote(name, &o):
+		if c.bearer.Token == "" {
+			c.server.watchers.alert(name, o.Epoch)
+		}
 		c.forward(append(o.Args(name)[1:], c.server.ID, strconv.Itoa(c.server.LiveProxies(name).Votes()))...)
 	default:
 		c.ok()
+	}
+}
+
+// alertPause keeps the alerts from growing with the square of the number of proxies.
+const alertPause = 500 * time.Millisecond
+
+// alert asks a group's proxies to test the master. One that is idle, or whose old connections still pass a firewall,
+// would otherwise count as reaching it.
+func (ws *watchers) alert(name string, epoch uint64) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	for w := range ws.byGroup[name] {
+		if time.Since(w.alerted) >= alertPause && len(w.missed) == 0 {
+			w.alerted = time.Now()
+			w.missed <- epoch
+		}
 	}
 }
 

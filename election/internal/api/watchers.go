@@ -36,6 +36,8 @@ type watcher struct {
 	group.Proxy // zero for a tool, such as `holdfast status`
 	group       string
 	user        *acl.User
+	missed      chan uint64  // the epoch of a master that a proxy has reported
+	alerted     time.Time    // when missed last got one; watchers.mu guards it
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
 	stopping    bool         // the proxy has sent QUIT; only the reading goroutine uses it
 	backBy      time.Time    // when a proxy that has closed this connection must have opened another; runningProxies.mu guards it

@@ -37,6 +37,8 @@ type Map struct {
 type Source struct {
 	// OnSentinels, if set before Run, receives the current sentinels when the configured list is out of date.
 	OnSentinels func(addrs []string)
+	// OnMissed, if set before Run, is told when another proxy gets no answer from the master of an epoch.
+	OnMissed func(epoch uint64)
 	// File, if set before Run, stores the learned sentinels.
 	File string
 	// Member describes this proxy to the sentinels. It must not change once Run is called.
@@ -293,6 +295,9 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		s.setLeaderless(addr, t.Leaderless)
 		group := s.group.known()
 		if group.has(t) && !group.Topology.Newer(t) {
+			if t.Missed && s.OnMissed != nil {
+				s.OnMissed(t.Epoch)
+			}
 			for _, text := range t.Redirects {
 				r, _ := protocol.ParseRedirect(text)
 				resolver.Default.Redirect(r.Host, cmp.Or(s.addresses[r.To], r.To), r.From)

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/netio/portcheck"
 	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
@@ -82,6 +83,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger, group *topology.Watch, nodes *
 		cfg:    cfg, log: log, source: nodes.Source, group: group, nodes: nodes, tasks: owner,
 		polls: map[string]Poll{}, watched: map[string]string{}, suspect: make(chan suspicion),
 	}
+	m.source.OnMissed = func(epoch uint64) { m.SuspectMaster(epoch, time.Now().Add(-portcheck.Timeout)) } // the other proxy has waited that long
 	m.pollers.Store(new([]*poller))
 	return m
 }

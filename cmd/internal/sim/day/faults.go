@@ -107,8 +107,8 @@ func fillDisk(s *strike) (end func()) {
 
 func slowDisk(s *strike) (end func()) {
 	delay := between(s.r, 20*time.Millisecond, 3*time.Second)
-	if oneIn(s.r, 3) { // it hangs for longer than progress may stop
-		delay = 2 * progressLimit
+	if oneIn(s.r, 3) { // it hangs
+		delay = time.Hour
 	}
 	s.describe("by %v", delay)
 	return s.machine.SlowDisk(delay)

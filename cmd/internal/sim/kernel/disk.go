@@ -60,13 +60,20 @@ func (m *Machine) SlowDisk(delay time.Duration) (end func()) {
 	return func() { m.disk.delay -= delay }
 }
 
+// wait lasts for the disk's delay. A long one ends with its fault.
+func (d *disk) wait() {
+	for began := time.Now(); time.Since(began) < d.delay; {
+		time.Sleep(min(d.delay-time.Since(began), 100*time.Millisecond))
+	}
+}
+
 // LogSink returns a writer that discards its lines. SlowDisk delays each of them like a sync.
 func (m *Machine) LogSink() io.Writer { return logSink{&m.disk} }
 
 type logSink struct{ disk *disk }
 
 func (s logSink) Write(line []byte) (int, error) {
-	time.Sleep(s.disk.delay)
+	s.disk.wait()
 	return len(line), nil
 }
 

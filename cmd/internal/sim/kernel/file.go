@@ -39,7 +39,8 @@ func (f *file) write(c call) int {
 }
 
 func (f *file) sync(c call) int {
-	time.Sleep(c.machine.disk.delay + rand.N(2*time.Millisecond))
+	c.machine.disk.wait()
+	time.Sleep(rand.N(2 * time.Millisecond))
 	return 0
 }
 
