@@ -48,7 +48,8 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 	f.machines.Hear(r, v.Members, now)
 	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: l.leads(), Listed: f.clients.Update(r, now)}
 	reply.Wake = f.clients.Take(r, now)
-	if reply.HolderFails = v.HolderFails(); r.Machine != l.id && r.Host != "" {
+	reply.HolderFails, reply.HolderServes = v.HolderFails(), v.HolderServes()
+	if r.Machine != l.id && r.Host != "" {
 		reply.Ports = f.endpoints.results(l, r, r.Holds || reply.HolderFails, now)
 	}
 	if reply.Leads {

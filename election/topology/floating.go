@@ -40,7 +40,8 @@ type FloatingClient struct {
 }
 
 const (
-	// FloatingInterval is the longest pause between a reply to HOLDFAST FLOAT and the proxy's next report.
+	// FloatingInterval is the longest pause between a reply to HOLDFAST FLOAT and the proxy's next report, unless
+	// that reply has HolderServes.
 	FloatingInterval = 100 * time.Millisecond
 	// FloatingBatch is the most clients that one report or reply lists.
 	FloatingBatch = 2000
@@ -98,6 +99,7 @@ type FloatingReply struct {
 	Listed  int              `json:"listed,omitempty"`  // the length of the sender's list
 	Wake    []FloatingClient `json:"wake,omitempty"`    // clients of former holders, for a sender that holds the address
 
-	Ports       []FloatingPort `json:"ports,omitempty"`        // the sender's, as this sentinel finds them
-	HolderFails bool           `json:"holder_fails,omitempty"` // so the sender should test its own way to the master thoroughly
+	Ports        []FloatingPort `json:"ports,omitempty"`         // the sender's, as this sentinel finds them
+	HolderFails  bool           `json:"holder_fails,omitempty"`  // so the sender should test its own way to the master thoroughly
+	HolderServes bool           `json:"holder_serves,omitempty"` // so the sender may report less often
 }

@@ -61,7 +61,9 @@ func Run(ctx context.Context, ln net.Listener, addr netip.Addr, hookPath string,
 		a.expires = time.Now().Add(lifetime)
 	}
 	a.tasks.Go(func() { a.accept(ln) })
-	for a.expire() || ctx.Err() == nil {
+	for poll.Sleep(ctx, cmp.Or(a.expire(), lifetime)) {
+	}
+	for a.expire() > 0 {
 		time.Sleep(100 * time.Millisecond)
 	}
 	ln.Close()
@@ -73,15 +75,18 @@ func Run(ctx context.Context, ln net.Listener, addr netip.Addr, hookPath string,
 	<-a.hook.idle
 }
 
-// expire gives up an address that is no longer renewed, and reports whether it is still held.
-func (a *agent) expire() (held bool) {
+// expire gives up an address that is no longer renewed, and returns for how long it is still held.
+func (a *agent) expire() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.expires.IsZero() && time.Now().After(a.expires) {
 		a.log.Warn("This machine gives up the floating address, because its proxy has not renewed it", "address", a.addr)
 		_ = a.release() // the kernel removes it too
 	}
-	return !a.expires.IsZero()
+	if a.expires.IsZero() {
+		return 0
+	}
+	return max(time.Until(a.expires), time.Millisecond)
 }
 
 func (a *agent) accept(ln net.Listener) {
@@ -182,6 +187,9 @@ func (a *agent) hold(inDoubt bool) error {
 	}
 	wasHidden := a.hidden
 	if a.hidden, err = a.mustHide(at, inDoubt); a.hidden {
+		if !wasHidden {
+			a.log.Warn("This machine seems to be cut off, and hides the floating address until it hears a neighbor or its group", "address", a.addr)
+		}
 		a.expires = time.Now().Add(lifetime)
 		return cmp.Or(at.remove(), err)
 	}
@@ -189,6 +197,11 @@ func (a *agent) hold(inDoubt bool) error {
 		return err
 	}
 	a.expires = time.Now().Add(lifetime)
+	if wasHidden {
+		if a.log.Info("This machine no longer hides the floating address", "address", a.addr); !inDoubt {
+			a.announce(at)
+		}
+	}
 	if a.tenure != nil && (at.held || wasHidden && at.index == a.tenure.at.index) {
 		return nil
 	}

@@ -39,6 +39,9 @@ func (a *agent) hearsNeighbor(at place) bool {
 	if len(asked) == 0 {
 		asked = recentNeighbors(at)
 	}
+	if len(asked) == 0 { // nothing shows a change
+		return !a.hidden && checkLink(at.index) == nil
+	}
 	asked = asked[:min(len(asked), maxAsked)]
 	heard := make(chan bool, len(asked))
 	for _, neighbor := range asked {

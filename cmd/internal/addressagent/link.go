@@ -31,8 +31,13 @@ func (*Client) Link(addr netip.Addr, routed bool) (own netip.Addr, _ error) {
 		}
 		own, index = fromIP(routes[0].Src), routes[0].LinkIndex
 	}
+	return own, checkLink(index)
+}
+
+// checkLink returns an error if an interface is known to have no link.
+func checkLink(index int) error {
 	if link, err := netlink.LinkByIndex(index); err == nil && link.Attrs().RawFlags&unix.IFF_LOWER_UP == 0 {
-		return own, fmt.Errorf("its interface %s has no link: check the cable and the switch", link.Attrs().Name)
+		return fmt.Errorf("its interface %s has no link: check the cable and the switch", link.Attrs().Name)
 	}
-	return own, nil
+	return nil
 }

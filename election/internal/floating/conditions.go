@@ -3,7 +3,6 @@ package floating
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -72,7 +71,7 @@ func (v View) Conditions(gate string, gone map[string]bool) (cs protocol.Conditi
 func (v View) Unserved(gone map[string]bool) string {
 	live, holder := v.live(), v.Machines[v.Holder]
 	why := holder.failure(v.Now)
-	if !slices.ContainsFunc(live, func(m machine) bool { return m.Obstacle == "" }) { // such as a hook that fails everywhere
+	if len(v.successors()) == 0 { // otherwise the address moves if the obstacle lasts
 		why = cmp.Or(holder.Obstacle, why)
 	}
 	switch {

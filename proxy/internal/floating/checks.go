@@ -8,7 +8,10 @@ import (
 	"holdfast/proxy/internal/tasks"
 )
 
-const machineCheckEvery = 2 * time.Second
+const (
+	machineCheckEvery = 2 * time.Second
+	confirmEvery      = 250 * time.Millisecond
+)
 
 // checkMachine keeps asking the agent whether this machine could take the address. A takeover has no time for that.
 func (k *Keeper) checkMachine(ctx context.Context) {
@@ -40,12 +43,13 @@ func (k *Keeper) checkMachine(ctx context.Context) {
 
 const cannotTake = "This machine cannot take the floating address: "
 
-// confirmTenure has the master prove that it confirms writes, while the holder hears no leader.
+// confirmTenure has the master prove that it confirms writes, while the holder hears no leader. It asks early
+// enough to keep a holder with a working master out of doubt.
 func (k *Keeper) confirmTenure(ctx context.Context) {
-	for sleep(ctx, pace.Until(renewEvery)) {
+	for sleep(ctx, pace.Until(confirmEvery)) {
 		asked := time.Now()
 		k.mu.Lock()
-		needsProof := k.state.Holds && !k.tenure.HasLeader(asked)
+		needsProof := k.state.Holds && k.tenure.IsInDoubt(asked.Add(confirmEvery*3/2))
 		k.mu.Unlock()
 		if needsProof && k.Group.Current().Serves() && k.Confirm(ctx) == nil {
 			k.update(func() { k.tenure.Confirm(asked) })

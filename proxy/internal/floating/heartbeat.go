@@ -19,6 +19,9 @@ import (
 // stream of short connections costs little.
 const batchWait = 50 * time.Millisecond
 
+// calmInterval is that of the sentinels' own timers, so that both share their wakeups.
+const calmInterval = 250 * time.Millisecond
+
 // heartbeat reports to one sentinel over one connection.
 type heartbeat struct {
 	*Keeper
@@ -74,7 +77,6 @@ func (h *heartbeat) run(ctx context.Context) error {
 	for news, pause := connected, (<-chan time.Time)(nil); ; {
 		select {
 		case <-tick.C:
-			tick.Next()
 		case <-h.urgent:
 		case <-news:
 			news, pause = nil, time.After(batchWait)
@@ -89,7 +91,20 @@ func (h *heartbeat) run(ctx context.Context) error {
 				return err
 			}
 		}
+		tick.SetPeriod(h.interval())
 	}
+}
+
+// interval returns the time between regular reports. They are most of an idle group's work, so they are rarer while no
+// decision is near. The holder keeps more of a margin, because its silence moves the address.
+func (h *heartbeat) interval() time.Duration {
+	switch {
+	case !h.last.HolderServes:
+		return topology.FloatingInterval
+	case h.held:
+		return calmInterval / 2
+	}
+	return calmInterval
 }
 
 // exchange sends one report, and acts on its reply. It returns whether either side has more to tell.

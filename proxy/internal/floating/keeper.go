@@ -80,6 +80,7 @@ type Keeper struct {
 	due     chan struct{}     // makes run decide again
 	acting  sync.Mutex        // held from a decision until it is carried out
 	held    topology.Floating // what the proxy last held the address by; guarded by acting
+	absent  bool              // the agent has said that it lacks the address, and has not been told to hold it since; likewise
 	outside outsideView
 	awaited atomic.Pointer[unanswered] // nil if the master has answered the last probe
 
@@ -140,7 +141,11 @@ func (k *Keeper) step(ctx context.Context, known topology.Floating) {
 	defer k.acting.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	present, err := k.Agent.Holds(ctx, k.address)
+	present, err := false, error(nil)
+	if !k.absent || known.Holder == k.Machine { // during a reload, the other process may take it
+		present, err = k.Agent.Holds(ctx, k.address)
+		k.absent = !present && err == nil
+	}
 	k.mu.Lock()
 	before := k.state
 	present = present || err != nil && before.Holds // the agent is being restarted
@@ -155,7 +160,7 @@ func (k *Keeper) step(ctx context.Context, known topology.Floating) {
 	k.Grants.note(known.Grant(), named)
 	switch {
 	case generation > 0 && (present || mayTake):
-		k.held = known
+		k.held, k.absent = known, false
 		k.hold(ctx, generation, before)
 	case present || before.Holds:
 		if before.Leaves {

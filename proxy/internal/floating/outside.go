@@ -17,7 +17,7 @@ type outsideView struct {
 }
 
 // findingLasts is short, because each reply repeats a sentinel's findings, and an old PortOpen delays a move.
-const findingLasts = 3 * topology.FloatingInterval
+const findingLasts = calmInterval * 3 / 2
 
 func (o *outsideView) hear(r topology.FloatingReply, now time.Time) {
 	o.mu.Lock()

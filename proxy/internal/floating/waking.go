@@ -79,7 +79,7 @@ func (k *Keeper) wakeBlindly(ctx context.Context, round []topology.FloatingClien
 func (k *Keeper) noteStalled(n int, example netip.Addr) {
 	var notice string
 	if n > 0 {
-		notice = fmt.Sprintf("cannot wake %d of the former holder's clients, such as on %s: unless that host is down, let every firewall on the way "+
+		notice = fmt.Sprintf("cannot wake %d of the former holder's clients, such as on %s: unless that host is down or they have reconnected, let every firewall on the way "+
 			`pass TCP from and to %s, before rules such as "a new connection must begin with SYN" or "ct state invalid drop"`, n, example, k.address)
 	}
 	k.mu.Lock()
