@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
@@ -33,6 +34,7 @@ type ackGate struct {
 	dropping   atomic.Int32  // number of event loops that have yet to close or fail their waiting clients (see abandon)
 
 	lease lease
+	syncs health.SyncWatch // guarded by the engine lock
 
 	*engine.State
 	durable  *aof.DurableOffset

@@ -121,9 +121,10 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		args, size, err := s.parser.Next(in[took:])
 		if err != nil {
-			x.Err("ERR " + err.Error() + portcheck.Padding(in[took:]))
-			if synced := n.gate.durable.Releasable(); n.Role.Serving && synced < uint64(n.Stream.Offset()) && portcheck.IsQuestion(in[took:]) {
-				s.batch.waitsFor = max(s.batch.waitsFor, synced+1) // with appendfsync always, a master whose fsync hangs serves nobody
+			waitsForDisk := n.Role.Serving && portcheck.IsQuestion(in[took:]) && n.aof.Err() == nil &&
+				n.gate.syncs.Hangs(n.gate.durable.Releasable(), uint64(n.Stream.Offset()), time.Now())
+			if !waitsForDisk {
+				x.Err("ERR " + err.Error() + portcheck.Padding(in[took:]))
 			}
 			s.closing = true
 			break

@@ -164,7 +164,7 @@ func (s *Settings[C]) noteRead(d *Directive, o Origin, commanded bool) {
 // set to apply, all at once. With erase, it also undoes what CONFIG REWRITE has saved in a generated file.
 // apply must not rewrite the file.
 func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) error) error {
-	if erase { // a running rewrite may be saving these values
+	if erase && len(names) > 0 { // a running rewrite may be saving these values
 		s.rewriting.Lock()
 		defer s.rewriting.Unlock()
 	}

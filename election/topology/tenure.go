@@ -66,7 +66,7 @@ func (t *Tenure) Confirm(at time.Time) {
 	}
 }
 
-// HasLeader reports whether a leader has just replied. Otherwise the proxy should have its master confirm.
+// HasLeader reports whether a leader has just replied.
 func (t *Tenure) HasLeader(now time.Time) bool { return now.Sub(t.fromLeader.asked) <= replyLasts }
 
 // IsInDoubt reports whether the proxy may be cut off, because neither a leader nor its master has just answered.

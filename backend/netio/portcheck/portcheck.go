@@ -31,7 +31,8 @@ const attemptEvery = Timeout / 4
 
 // question is the deliberately malformed request that a check sends. A node produces the error reply
 // under the engine lock, so a reply shows that commands can run. Unlike PING, this request needs no
-// login, is not delayed by CLIENT PAUSE, and is not counted as a command.
+// login, is not delayed by CLIENT PAUSE, and is not counted as a command. A master whose replies wait for a hung
+// fsync closes the connection instead.
 const question = "*?\r\n"
 
 // largeQuestion is malformed too. It follows a blank line of padding, and a node pads its reply, so that large

@@ -105,7 +105,7 @@ func (s *step) cutOffProxies() (most []proxyOutage) {
 // master, only a node that all of those proxies can reach may replace it, so that fewer are cut off
 // afterwards. If exactly half have lost it, repeated failovers could move the master back and forth,
 // so a pause between failovers (backoff) is enforced. Proxies that lose only large packets are judged
-// by what else they reach, whatever their number, because an idle proxy notices nothing. If they miss a healthy replica
+// by what else they reach, whatever their number, because an idle proxy of 0.3.0 notices nothing. If they miss a healthy replica
 // too, the fault is at their end. If they reach most nodes, it is at the master.
 // Tokens are not trusted: their reports only complete a majority, and never one that a single token makes up.
 func (s *step) lostByProxies() *stall {

@@ -29,9 +29,10 @@ const (
 
 // masterReach probes an unresponsive master and reports outages to the sentinels.
 type masterReach struct {
-	m       *Monitor
-	name    string // identifies this proxy in reports
-	reports sync.WaitGroup
+	m        *Monitor
+	name     string // identifies this proxy in reports
+	reports  sync.WaitGroup
+	answered time.Time // when a master last passed a test
 }
 
 // watchReach periodically checks for signs that the master is unreachable from this proxy, and
@@ -82,12 +83,18 @@ func (m *Monitor) Unreachable(epoch uint64) bool { return epoch > 0 && m.outage.
 // failed probe to the sentinels.
 func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology, began time.Time) {
 	m := r.m
+	if began.Before(r.answered.Add(portcheck.Timeout)) { // the suspicion has been refuted before
+		began = time.Now()
+	}
 	for now := t; now.Serves() && now.Epoch == t.Epoch; now = m.group.Current() {
 		var others []string
 		for _, n := range now.Replicas {
 			others = append(others, n.Addr)
 		}
 		found := portcheck.Check(ctx, t.Master.Addr, others, m.nodes.TLS)
+		if found.Answers {
+			r.answered = time.Now()
+		}
 		if found.Answers && t.GroupID != "" {
 			r.forgetFailedConnection(t.Master.Addr)
 		}

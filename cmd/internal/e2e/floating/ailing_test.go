@@ -192,6 +192,24 @@ func (g *group) checkNoNoticeOfWitness() {
 	})
 }
 
+// Each port is checked by itself, and the checks of the one for TLS leave no trace in the log.
+func TestFirewallClosesTheTLSPort(t *testing.T) {
+	testkit.Long(t)
+	testkit.RequireProgram(t, "nft")
+	onBridge(t, func(t *testing.T) {
+		shell(t, "%s ca create /run/ca.pem", program)
+		g := newGroup(t, floating6, floats(floating6), `tls-group-ca = "/run/ca.pem"`)
+		holder := g.start().whole()
+		holder.run(`nft 'table ip6 ailing { chain received { type filter hook input priority 0; tcp dport 6381 reject with tcp reset; }; }'`)
+		holder.awaitLogged("the holder cannot serve: its port 6381", 1)
+		for _, m := range g.machines {
+			if strings.Contains(m.log.String(), "does not use TLS") {
+				t.Errorf("%s takes a check for a client's mistake", m.name)
+			}
+		}
+	})
+}
+
 func TestStatusSeesPulledCables(t *testing.T) {
 	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {

@@ -18,6 +18,7 @@ var ailments = map[string]ailment{
 	"clientmtu": {(*group).withClientNetwork, func(m *machine) func() { return m.dropLargePackets(m.clientPort()) }},
 	"cable":     {(*group).withClientNetwork, (*machine).pullClientCable},
 	"disk":      {(*group).withDisks, func(m *machine) func() { return m.disk.Hang() }},
+	"fsync":     {(*group).withSyncedDisks, func(m *machine) func() { return m.disk.Hang() }},
 	"firewall":  {nil, func(m *machine) func() { return m.refuseIncoming("") }},
 	"port":      {nil, func(m *machine) func() { return m.refuseIncoming("tcp dport 6380") }},
 }
@@ -50,6 +51,14 @@ func (g *group) withDisks() {
 		m.wrapper = []string{"sh", "-c", `exec "$@" >>"$0" 2>&1`, log}
 		m.run("touch %s", log)
 		m.spawn(m.command("tail", "-n", "+1", "-f", log))
+	}
+}
+
+// withSyncedDisks is withDisks for a group whose replies wait for them.
+func (g *group) withSyncedDisks() {
+	g.withDisks()
+	for _, m := range g.machines {
+		m.configure(floats(g.addr), `appendfsync = "always"`, "write-acks-durable = true")
 	}
 }
 

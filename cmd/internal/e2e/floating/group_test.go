@@ -191,9 +191,6 @@ func (g *group) whole() (holder *machine) {
 	harness.Await(g.t, 20*time.Second, "the group is whole", func() error {
 		holder = g.holder()
 		out, err := holder.status()
-		if g.witness != nil { // one test checks that this notice is absent
-			out = strings.ReplaceAll(out, g.witness.ip+" cannot take", "")
-		}
 		if err != nil || !strings.Contains(out, "held by "+holder.ip) || strings.Contains(out, "cannot take") {
 			harness.Sleep(100)
 			return fmt.Errorf("%v: %s", err, out)

@@ -108,7 +108,7 @@ func fillDisk(s *strike) (end func()) {
 func slowDisk(s *strike) (end func()) {
 	delay := between(s.r, 20*time.Millisecond, 3*time.Second)
 	if oneIn(s.r, 3) { // it hangs
-		delay = time.Hour
+		delay, s.noticedWithin = time.Hour, 16*time.Second
 	}
 	s.describe("by %v", delay)
 	return s.machine.SlowDisk(delay)

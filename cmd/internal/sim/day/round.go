@@ -59,6 +59,9 @@ func (d *day) checkDuring(r round, strikes []*strike) {
 		d.report(checkProgress(strikes))
 	}
 	<-settled
+	for _, s := range strikes {
+		time.Sleep(time.Until(s.from.Add(s.noticedWithin)))
+	}
 	d.report(checkCopies(first.group))
 	d.report(d.checkStatus(r, strikes))
 }

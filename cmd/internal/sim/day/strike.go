@@ -55,6 +55,8 @@ type strike struct {
 	detail    string
 	from, to  time.Time // to is zero while it lasts
 	end       func()
+
+	noticedWithin time.Duration // by the manual, if status may take longer than progressLimit to show the fault
 }
 
 // begin starts an event. It returns nil if that cannot happen now.
