@@ -17,8 +17,7 @@ import (
 //     grants leases.
 //  2. After deafPatience it asks the others, and hands the leadership to the first that hears a majority and could be
 //     elected. A failed election would only interrupt the leases.
-//  3. It then stands back until it hears a majority again: it is nobody's successor, and asks for votes only if the
-//     others have not elected a leader for standBackFor.
+//  3. It then stands back until it hears a majority again: it is nobody's successor, and leaves elections to the others.
 type deafness struct {
 	since   time.Time            // zero unless this sentinel is a deaf leader
 	asked   time.Time            // when it last looked for a successor
@@ -29,10 +28,10 @@ type deafness struct {
 }
 
 const (
-	reportLasts  = 800 * time.Millisecond // shorter than the silence that costs a holder the floating address
-	pingLasts    = 2500 * time.Millisecond
-	deafPatience = 400 * time.Millisecond // also the time that a new leader gives the first reports
-	standBackFor = 2 * time.Second
+	reportLasts   = 800 * time.Millisecond // shorter than the silence that costs a holder the floating address
+	pingLasts     = 2500 * time.Millisecond
+	deafPatience  = 400 * time.Millisecond // also the time that a new leader gives the first reports
+	transferRetry = 2 * time.Second
 )
 
 // isDeaf applies rule 1. It is true on a follower, which gets no reports.
@@ -48,7 +47,6 @@ func (d *deafness) isPingedByMajority(l *loop, now time.Time) bool {
 func (d *deafness) update(l *loop, now time.Time) {
 	maps.DeleteFunc(d.pinged, func(_ string, at time.Time) bool { return now.Sub(at) >= pingLasts })
 	d.standsBack = d.standsBack && l.isDeaf(now) && !d.isPingedByMajority(l, now)
-	l.s.raft.StandBack(d.standsBack && l.waitTimes.leaderlessFor(now) < int(standBackFor/time.Second))
 	switch {
 	case !l.leads() || !l.isDeaf(now):
 		d.since = time.Time{}
@@ -63,7 +61,7 @@ func (d *deafness) update(l *loop, now time.Time) {
 func (d *deafness) seekSuccessor(l *loop) {
 	for id, p := range l.peers {
 		p.call([]string{"HOLDFAST", "LEAD", "READY"}, func(_ resp.Value, err error) {
-			if now := time.Now(); err == nil && !d.since.IsZero() && now.Sub(d.yielded) >= standBackFor {
+			if now := time.Now(); err == nil && !d.since.IsZero() && now.Sub(d.yielded) >= transferRetry {
 				d.yielded, d.standsBack = now, true
 				clear(d.pinged)
 				l.transfer(id, "hears a majority of the sentinels, unlike this one: check the firewall of this machine")

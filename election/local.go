@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
@@ -28,6 +29,16 @@ func (lc local) Shutdown() { lc.s.shutdown() }
 // DialPeer implements api.Local.
 func (lc local) DialPeer(ctx context.Context, addr string) (*client.Conn, error) {
 	return lc.s.dialPeer(ctx, "", addr, lc.s.peerOptions())
+}
+
+// TellLeader implements api.Local.
+func (lc local) TellLeader(args []string) {
+	l := lc.s.loop
+	l.enqueue(func() {
+		if p := l.peers[l.raft.Leader()]; p != nil && len(p.calls) < peerQueue/2 {
+			p.call(append([]string{"HOLDFAST", "LEAD"}, args...), func(resp.Value, error) {})
+		}
+	})
 }
 
 // Verdict implements api.Local.

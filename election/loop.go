@@ -74,6 +74,7 @@ type loop struct {
 	changingMembers bool      // this leader is executing a membership change
 	handover        handover
 	deafness        deafness
+	candidacy       candidacy
 	waitTimes       waitTimes
 	restored        *restoredLog
 	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
@@ -211,6 +212,7 @@ func (l *loop) turn(now time.Time) {
 	l.warnIfLeaderless(state, now)
 	l.logNotInForce(now)
 	l.deafness.update(l, now)
+	l.s.raft.StandBack(l.candidacy.standsBack(l.deafness.standsBack, l.waitTimes.leaderlessFor(now), now))
 	if !l.leads() {
 		l.report(state, now)
 		l.askWhetherRemoved(state, now)
@@ -282,6 +284,7 @@ func (l *loop) lead(term uint64) {
 	if term == l.term {
 		return
 	}
+	l.candidacy.note(l.term > 0, term > 0, time.Now())
 	l.term = term
 	l.s.scripts.SetLeader(term > 0)
 	l.reports = map[string]report{}

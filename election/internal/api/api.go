@@ -79,6 +79,8 @@ type Local interface {
 	Pinged(by string)
 	// ReadyToLead returns nil if this sentinel could take over from a leader that hears no majority.
 	ReadyToLead() error
+	// TellLeader sends HOLDFAST LEAD with args on the connection for reports, unless that is busy. It waits for no reply.
+	TellLeader(args []string)
 	// DialPeer opens an authenticated connection to another sentinel of the same raft cluster.
 	DialPeer(ctx context.Context, addr string) (*client.Conn, error)
 	// SimulateFailure replaces the flags of SENTINEL SIMULATE-FAILURE.

@@ -23,7 +23,9 @@ func (c *conn) outage(name, report string) {
 		if c.bearer.Token == "" {
 			c.server.watchers.alert(name, o.Epoch)
 		}
-		c.forward(append(o.Args(name)[1:], c.server.ID, strconv.Itoa(c.server.LiveProxies(name).Votes()))...)
+		args := append(o.Args(name)[1:], c.server.ID, strconv.Itoa(c.server.LiveProxies(name).Votes()))
+		c.server.Local.TellLeader(args) // a firewall that refuses new connections to the master may also cover the leader
+		c.forward(args...)
 	default:
 		c.ok()
 	}

@@ -115,6 +115,7 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 		h.Clients.follow(&h.feed)
 	}
 	r.GroupID, r.List, h.held = t.GroupID, h.list, r.Holds
+	r.ReachesMaster = r.ReachesMaster && h.last.Epoch <= t.Epoch // a replaced master answers probes too
 	for _, port := range h.Ports {
 		r.Ports = append(r.Ports, h.outside.port(port, time.Since(h.Clients.lastEntry(port)) < callTimeout))
 	}
