@@ -80,6 +80,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 	}
 	l.s.raft.ReportStrangers(&snap.Conditions)
 	l.deafness.report(&snap.Conditions, now)
+	l.diskCheck.report(&snap.Conditions, now)
 	reportDisk(&snap.Conditions, l.s.raft.Disk())
 	state := l.machine.State()
 	for _, name := range groups {

@@ -76,6 +76,7 @@ type loop struct {
 	deafness        deafness
 	candidacy       candidacy
 	waitTimes       waitTimes
+	diskCheck       diskCheck
 	restored        *restoredLog
 	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
 	wakeAt          time.Time // when the next iteration must run at the latest; zero means at the next tick
@@ -211,6 +212,7 @@ func (l *loop) turn(now time.Time) {
 	}
 	l.warnIfLeaderless(state, now)
 	l.logNotInForce(now)
+	l.diskCheck.startIfDue(l.cfg.Dir, now)
 	l.deafness.update(l, now)
 	l.s.raft.StandBack(l.candidacy.standsBack(l.deafness.standsBack, l.waitTimes.leaderlessFor(now), now))
 	if !l.leads() {

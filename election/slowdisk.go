@@ -79,7 +79,7 @@ func (s *shortcuts) delayNews(p *failover.Plan, a *failover.Answers, now time.Ti
 }
 
 // A write to raft.db that takes at least slowWrite is reported as slow until slowWriteMemory has
-// passed. The report must expire, because an idle sentinel writes nothing and would never learn that
+// passed. The report must expire, because an idle sentinel adds nothing to it and would never learn that
 // its disk has recovered.
 const (
 	slowWrite       = 180 * time.Millisecond

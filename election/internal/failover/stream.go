@@ -57,9 +57,10 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 	return len(unfed) >= s.several() && fed.count(h) < h.N && !m.Vitals.Blocked() && m.Script == ""
 }
 
-// several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it.
+// several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it,
+// or if a strict group would otherwise wait at this master's barrier for ever.
 func (s *step) several() int {
-	if s.isClogged(s.g.Master.Addr) {
+	if s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting {
 		return 1
 	}
 	return 2
