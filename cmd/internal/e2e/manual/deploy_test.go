@@ -82,7 +82,9 @@ func TestApplicationAndMachines(t *testing.T) {
 		app.run("systemctl reload holdfast-proxy")
 
 		other := s.machines[lost.number%3+1]
+		const dropIn = "install -D -m 644 -t /etc/systemd/system/holdfast.service.d $UNITS/floating-address.conf"
 		successor := s.newMachine(lost.number)
+		successor.run(dropIn)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Replace a machine").With("10.0.0.3", lost.ip, "10.0.0.1", other.ip)), "whole: yes")
 		successor.expect("written", "-p 6379 get afterwards")
 
@@ -91,6 +93,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		app.await("systemctl is-active holdfast-proxy || echo stopped", "stopped")
 
 		added := s.newMachine(4)
+		added.run(dropIn)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Add a machine")), "10.0.0.4:6379", "whole: yes")
 		added.expect("written", "-p 6379 get afterwards")
 
