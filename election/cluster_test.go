@@ -29,6 +29,7 @@ func TestMain(m *testing.M) {
 	// goroutine that waits for it ends with the process.
 	const pool = "github.com/panjf2000/ants/v2.(*poolCommon)." // of gnet, for as long as the process lives
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*deferError).Error"),
+		goleak.IgnoreAnyFunction("holdfast/election.(*diskCheck).startIfDue.func1"), // a busy disk may keep it
 		goleak.IgnoreTopFunction(pool+"purgeStaleWorkers"), goleak.IgnoreTopFunction(pool+"ticktock"))
 }
 

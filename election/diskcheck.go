@@ -2,6 +2,7 @@ package election
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -33,12 +34,22 @@ func (c *diskCheck) startIfDue(dir string, now time.Time) {
 	c.began = now
 	go func() {
 		defer c.running.Store(false)
-		if f, err := os.OpenFile(cmp.Or(dir, "."), os.O_WRONLY|unix.O_TMPFILE, 0o600); err == nil {
+		if f, err := openUnnamed(cmp.Or(dir, ".")); err == nil {
 			_, _ = f.Write([]byte{0})
 			_ = f.Sync()
 			f.Close()
 		}
 	}()
+}
+
+func openUnnamed(dir string) (*os.File, error) {
+	f, err := os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+	if errors.Is(err, unix.EOPNOTSUPP) { // as on NFS
+		if f, err = os.CreateTemp(dir, "temp-check-"); err == nil {
+			_ = os.Remove(f.Name())
+		}
+	}
+	return f, err
 }
 
 func (c *diskCheck) report(cs *protocol.Conditions, now time.Time) {

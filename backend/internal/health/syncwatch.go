@@ -2,8 +2,8 @@ package health
 
 import "time"
 
-// syncPatience lets all checks pass that arrive during one ordinary fsync.
-const syncPatience = 200 * time.Millisecond
+// syncPatience exceeds the time between the attempts of a port check, so that every check sees any progress.
+const syncPatience = 300 * time.Millisecond
 
 // SyncWatch notices that replies wait for an fsync that hangs. The engine then runs, and yet the master serves nobody,
 // so it leaves port checks unanswered. The zero value is ready for use.

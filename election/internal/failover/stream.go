@@ -60,7 +60,7 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 // several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it,
 // or if a strict group would otherwise wait at this master's barrier for ever.
 func (s *step) several() int {
-	if s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting {
+	if s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting && s.inPhase() > trialFor+s.g.Settings.DownAfter {
 		return 1
 	}
 	return 2
@@ -104,7 +104,8 @@ func (s *step) giveUpChosen() bool {
 	g := s.g
 	again := g.Master.RunID == g.Opened.RunID // no successor, and only enough holders can replace it
 	s.a.onTrial = g.Stall != nil && g.Stall.Kind == group.Unreachable && !again
-	if !s.watchProgress() || s.a.onTrial || g.Opened.Epoch == 0 || g.Holders.N == 0 || g.Attempt.Cause == group.ForForce ||
+	spared := s.a.onTrial && !(g.Settings.Strict && s.inPhase() > g.Settings.FailoverTimeout) // a mere retry would choose it again
+	if !s.watchProgress() || spared || g.Opened.Epoch == 0 || g.Holders.N == 0 || g.Attempt.Cause == group.ForForce ||
 		s.a.Level < group.LevelProgress || !s.barrierOverdue() {
 		return false
 	}
