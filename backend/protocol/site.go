@@ -56,6 +56,9 @@ type Site struct {
 	// Replacing is set once a copy may replace the data, because all that the source lacks is saved. Kept says where.
 	Replacing bool   `json:"replacing,omitzero"`
 	Kept      string `json:"kept,omitzero"`
+
+	Intact     bool `json:"intact,omitzero"`      // a group that is copying still has all the data that it had before
+	AllowEmpty bool `json:"allow_empty,omitzero"` // the copy may replace data even if the source has none
 }
 
 // SitePeer names the other side of a pair: a Holdfast group, or a single server such as Redis.
@@ -123,6 +126,8 @@ type SiteContact struct {
 	Error     string        `json:"error,omitzero"`    // why this master cannot reach or follow the peer, and what to do
 	Conflict  bool          `json:"conflict,omitzero"` // both sides take writes, and neither will give way
 	Copy      SiteCopy      `json:"copy,omitzero"`
+
+	Unfinished string `json:"unfinished,omitzero"` // how a switch with a server was left, and what finishes or undoes it
 }
 
 // SiteCopy is the progress of a standby's copy.
@@ -161,6 +166,8 @@ type SiteRequest struct {
 	Replace bool        `json:"replace,omitzero"`
 	Turn    uint64      `json:"turn,omitzero"`
 	Point   StreamPoint `json:"point,omitzero"`
+
+	AllowEmpty bool `json:"allow_empty,omitzero"` // with Replace; see Site.AllowEmpty
 
 	// DryRun changes nothing. The reply is the refusal, or has the Site that the request would lead to.
 	DryRun bool `json:"dry_run,omitzero"`

@@ -97,7 +97,11 @@ func Force(s protocol.Site, p protocol.SitePromotion) (protocol.Site, error) {
 	case protocol.SitePrimary:
 		return s, nil
 	case protocol.SiteCopying:
-		return s, errors.New("this group has no complete copy of its source: wait for the source, or run holdfast follow --stop and restore a backup")
+		if !s.Intact || s.Replacing {
+			return s, errors.New("this group has no complete copy of its source: wait for the source, or run holdfast follow --stop and restore a backup")
+		}
+		s.Intact, s.AllowEmpty = false, false
+		p.Old = protocol.StreamPoint{} // its position may be that of another source
 	case protocol.SiteFenced:
 		p.Old = protocol.StreamPoint{} // it has not followed the peer
 	}
