@@ -140,8 +140,8 @@ func settingsReport(n *Node) []byte {
 	if !n.users.Default().Enabled() {
 		settings[protocol.DefaultUserField] = "off"
 	}
-	if !n.IsPrimary() {
-		settings[protocol.SiteField] = string(n.Site.State)
+	if state := n.standby.Recorder.Latest().State; n.Role.Managed && state != protocol.SitePrimary { // the node may not serve yet
+		settings[protocol.SiteField] = string(state)
 	}
 	n.pause.report().AddTo(settings)
 	for m := range n.clients.monitors {

@@ -207,6 +207,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	n.tick()
 	n.commands.register()
 	n.joiner.Load(cfg.Dir)
+	n.standby.Recorder.Load()
 	if err := n.tokens.Load(cfg.Dir); err != nil {
 		log.Warn("Cannot read the file 'tokens' in dir: proxies that joined with a token are refused until the sentinels send the list again", "err", err)
 	}

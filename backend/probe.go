@@ -27,6 +27,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
 		n.grantLease(r.Lease.Nonce, r.Lease.For)
 	}
+	site := n.standby.Recorder.Probe(r) // before a new master serves
 	if r.HoldersVersion > 0 && r.Epoch == st.ActedEpoch {
 		if n.Confirm.Commit(r.HoldersVersion) {
 			n.gate.announceSoon()
@@ -44,7 +45,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		ReplID: n.Stream.History().ID, MasterAddr: st.Master, Link: linkWord(status), Priority: cfg.ReplicaPriority,
 		Loading: status.State == repl.LinkSync || n.Loading.Load(), WriteAcks: cfg.WriteAcks,
 		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.Founding.ID(),
-		Grant: n.links.address.current().Latest(),
+		Grant: n.links.address.current().Latest(), Site: site,
 	}
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	p.HoldersReady = p.HoldersReady && n.alone.Ready(p.HoldersPending)

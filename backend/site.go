@@ -1,6 +1,9 @@
 package backend
 
-import "holdfast/backend/internal/commands"
+import (
+	"holdfast/backend/internal/commands"
+	"holdfast/backend/resp"
+)
 
 // nativeSite implements HOLDFAST SITE request.
 func nativeSite(s *session, x *commands.Ctx) {
@@ -9,12 +12,12 @@ func nativeSite(s *session, x *commands.Ctx) {
 		x.Err("NOPERM A proxy cannot run the 'holdfast|site' command")
 		return
 	}
-	if report, err := n.standby.Answer(x.Args[2]); err != nil {
-		x.Err(err.Error())
-	} else {
-		x.Bulk(report)
-	}
-	if n.Role.Serving {
-		n.current.holdReply(n.Stream.Offset())
-	}
+	await := n.standby.Answer(x.Args[2])
+	n.blocking.waitFor(s, nil, func(func() bool) []byte {
+		report, err := await()
+		if err != nil {
+			return resp.AppendError(nil, err.Error())
+		}
+		return resp.AppendBulk(nil, report)
+	})
 }

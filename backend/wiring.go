@@ -23,6 +23,7 @@ import (
 	"holdfast/backend/internal/sourcelink"
 	"holdfast/backend/internal/standby"
 	"holdfast/backend/internal/standbyfeed"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -106,7 +107,8 @@ func (n *Node) wireGroup(state *engine.State) {
 	n.setup = groupsetup.New(groupsetup.Deps{
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
 		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
-		UserDeleted: func(user *acl.User) { n.killUser(nil, user) },
+		UserDeleted:     func(user *acl.User) { n.killUser(nil, user) },
+		NextSiteVersion: n.standby.Recorder.NextVersion,
 		SiteChanged: func() {
 			n.refreshFlags()
 			n.clients.refuseBlockedWriters()
@@ -122,6 +124,10 @@ func (n *Node) wireGroup(state *engine.State) {
 		Overfull:    n.memory.Overfull,
 		Impaired:    func() string { return n.impaired(command.Lookup([]byte("set"))) },
 	}
+	n.standby.Recorder = standby.Recorder{
+		State: state, Setup: n.setup, Confirmed: n.gate.confirmed,
+		Level: func() protocol.FeatureLevel { return n.features.Report().Group.Level },
+	}
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }
 }
@@ -131,7 +137,8 @@ func (n *Node) wireReplication(state *engine.State) {
 	n.clock.State = state
 	n.replaced = standbyfeed.Replaced{Keeper: &n.keeper, Setup: n.setup}
 	n.feeder = standbyfeed.Feeder{
-		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.committedOffset, FreeMemory: n.backup.FreeMemory,
+		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.committedOffset, Withholds: n.standby.Recorder.Withholds,
+		FreeMemory: n.backup.FreeMemory,
 	}
 	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, holdersChange: n.hub.cursors.renew}
 	n.roles.Deps = rolechange.Deps{

@@ -214,7 +214,8 @@ func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	lease, leased := m.answers.Grant(g)
 	for addr, w := range m.nodes {
 		r := protocol.Request{
-			Command: protocol.Probe, Group: g.ID, Term: term, Epoch: g.Epoch, HoldersVersion: g.Holders.Version, Founding: g.Founding, Grant: g.Grant(),
+			Command: protocol.Probe, Group: g.ID, Term: term, Epoch: g.Epoch, HoldersVersion: g.Holders.Version, Founding: g.Founding,
+			Grant: g.Grant(), Site: g.Site,
 		}
 		switch {
 		case leased && addr == lease.Addr:

@@ -9,10 +9,16 @@ const (
 	BaseLevel        FeatureLevel = iota // what all releases know
 	FieldExpiryLevel                     // hash fields with a time to live
 	Release030Level                      // all records and messages that are new in 0.3.0
+	Release040Level                      // all records and messages that are new in 0.4.0
 
-	// NewestLevel is the highest feature level that this release knows.
+	// NewestLevel is the highest feature level that 0.3.0 knows.
+	//
+	// Deprecated: Use HighestLevel.
 	NewestLevel = Release030Level
 )
+
+// HighestLevel returns the highest feature level that this release knows.
+func HighestLevel() FeatureLevel { return Release040Level }
 
 // CapFieldExpiry is the capability of a node or sentinel that knows FieldExpiryLevel and the request FEATURES.
 const CapFieldExpiry = "fieldexpiry"
@@ -20,13 +26,17 @@ const CapFieldExpiry = "fieldexpiry"
 // CapRelease030 is the capability of a node or sentinel that knows Release030Level. It is the release's only one.
 const CapRelease030 = "0.3.0"
 
-// CapRelease040 is the capability of a node to take a Grant with PROBE and LINK.
+// CapRelease040 is the capability of a node or sentinel that knows Release040Level. Such a node also takes a Grant with
+// PROBE and LINK.
 const CapRelease040 = "0.4.0"
 
 // Capability returns the capability of a node or sentinel that knows the level. Above FieldExpiryLevel it is
 // the number of the release that added the level.
 func (l FeatureLevel) Capability() string {
-	if l > FieldExpiryLevel {
+	switch {
+	case l >= Release040Level:
+		return CapRelease040
+	case l == Release030Level:
 		return CapRelease030
 	}
 	return CapFieldExpiry
@@ -37,7 +47,7 @@ const CapTransfer = "transfer"
 
 // KnownLevel returns the highest feature level that the node knows.
 func (h HelloReply) KnownLevel() FeatureLevel {
-	level := NewestLevel
+	level := HighestLevel()
 	for level > BaseLevel && !h.Can(level.Capability()) {
 		level--
 	}

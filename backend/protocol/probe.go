@@ -104,6 +104,7 @@ type ProbeReply struct {
 	Disk     Disk
 	Vitals   Vitals
 	Features NodeFeatures
+	Site     SiteProposal
 	Replicas []Replica
 }
 
@@ -248,6 +249,7 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	}
 	w.vitals(p.Vitals)
 	w.features(p.Features)
+	w.site(p.Site)
 	w.name("replicas")
 	w.out = resp.AppendArray(w.out, len(p.Replicas))
 	for i := range p.Replicas {
@@ -286,6 +288,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 		Disk:           r.disk(),
 		Vitals:         r.vitals(),
 		Features:       r.features(),
+		Site:           r.site(),
 	}
 	if r.has("endless-script-for") {
 		p.ScriptFor = r.milliseconds("endless-script-for")

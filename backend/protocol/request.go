@@ -55,6 +55,8 @@ type Request struct {
 	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
 	Grant     Grant  // for PROBE: the holder of the floating address (needs CapRelease040)
 
+	Site SiteRecord // for PROBE: the group's role in a pair of sites (needs CapRelease040)
+
 	Rename bool // for SEAL: the node must choose a new incarnation, because another node has the same one (needs CapRename)
 
 	RunID string // for PROMOTE: the run ID of the node process that is to become master
@@ -109,6 +111,7 @@ func (r *Request) Args(node HelloReply) []string {
 			args = append(args, "SPARE", r.Spare)
 		}
 		args = append(args, r.Grant.Args(node)...)
+		args = append(args, r.Site.args(node)...)
 	case Seal:
 		if args = append(args, decimal(r.Epoch)); r.Rename {
 			args = append(args, "RENAME")
@@ -166,7 +169,8 @@ func ParseRequest(args []string) (r Request, err error) {
 		r.Term, _ = strconv.ParseUint(args[1], 10, 64) // used only for logging
 		r.Epoch, r.HoldersVersion = number(args[2]), number(args[3])
 		var more []string
-		more, r.Grant = CutGrant(args[4:])
+		more, r.Site = cutSiteRecord(args[4:])
+		more, r.Grant = CutGrant(more)
 		if at := len(more) - 2; at >= 0 && more[at] == "SPARE" {
 			r.Spare, more = more[at+1], more[:at]
 		}

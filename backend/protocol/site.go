@@ -37,9 +37,11 @@ func (s SiteState) IsStandby() bool { return s == SiteCopying || s.HasCopy() }
 // HasCopy reports whether a group in this state has a complete copy of its source.
 func (s SiteState) HasCopy() bool { return s == SiteFollowing || s == SiteStuck }
 
-// Site is a group's place in a pair of a primary and its standby. The group replicates it with its data. The zero
-// value is a primary without a standby.
+// Site is a group's place in a pair of a primary and its standby. The sentinels commit it (SiteRecord), and the
+// nodes replicate a copy with their data. The zero value is a primary without a standby.
 type Site struct {
+	Version uint64 `json:"version,omitzero"` // rises with each change; 0 below Release040Level
+
 	State SiteState `json:"state,omitzero"`
 	Peer  SitePeer  `json:"peer,omitzero"` // a standby's source, or a primary's standby
 	Pair  string    `json:"pair,omitzero"` // random ID that both groups have; turns of different pairs cannot be compared
@@ -52,6 +54,9 @@ type Site struct {
 
 	Promotion SitePromotion `json:"promotion,omitzero"` // how Turn began
 	Reason    string        `json:"reason,omitzero"`    // why the group is stuck
+
+	Diverged bool `json:"diverged,omitzero"` // a fenced group no longer has the data that it had at its fence
+	InDoubt  bool `json:"in_doubt,omitzero"` // the group is fenced because it cannot tell whether it is still the primary
 
 	// Replacing is set once a copy may replace the data, because all that the source lacks is saved. Kept says where.
 	Replacing bool   `json:"replacing,omitzero"`
@@ -105,7 +110,7 @@ type StreamPoint struct {
 	Epoch  uint64 `json:"epoch,omitzero"` // the data epoch; 0 at Redis
 }
 
-// SiteReport is what a group's master tells its peer and the tools. Its Site is confirmed.
+// SiteReport is what a group's master tells its peer and the tools. Its Site is confirmed, and its role committed.
 type SiteReport struct {
 	Site
 	Group    string      `json:"group"`

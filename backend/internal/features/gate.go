@@ -39,7 +39,7 @@ type Gate struct {
 	waiting  bool                  // a command waits in Allow
 	orders   int                   // number of sentinel requests that hold the engine lock or wait for it
 	standing protocol.FeatureLevel // the level that a directive wants; unlike state.Wanted, it outlasts a refusal
-	asked    time.Time             // when AllowRequest last wanted level 2
+	asked    time.Time             // when AllowRequest last wanted a higher level
 }
 
 // New returns the gate of a node.
@@ -115,11 +115,12 @@ func (g *Gate) AllowDirective(name string) error {
 }
 
 // AllowRequest is like AllowDirective for a request that its sender repeats after TRYAGAIN. The level is wanted only for
-// commitWait, or an upgrade long after a refusal would raise it.
+// commitWait, or an upgrade long after a refusal would raise it. It asks for level 3, but is content with level 2 while
+// components of 0.3.0 remain.
 func (g *Gate) AllowRequest() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.level() >= protocol.Release030Level {
+	if g.level() >= protocol.Release040Level || g.level() == protocol.Release030Level && g.state.Group.Obstacle != "" {
 		return nil
 	}
 	g.asked = time.Now()
@@ -204,7 +205,7 @@ func (g *Gate) Report() protocol.NodeFeatures {
 	state := g.state
 	state.Wanted = max(state.Wanted, g.standing)
 	if time.Since(g.asked) < commitWait {
-		state.Wanted = protocol.Release030Level
+		state.Wanted = min(max(g.level()+1, protocol.Release030Level), protocol.Release040Level) // an obstacle must concern the next level
 	}
 	return state
 }

@@ -42,6 +42,8 @@ type Deps struct {
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
 	SiteChanged func()              // is called when engine.State.Site may have changed
 	MasterTime  func() int64        // returns the master's time in Unix milliseconds
+
+	NextSiteVersion func() uint64
 }
 
 // Setup is this node's copy of the group's setup: the scripts, ACL users and settings that all nodes

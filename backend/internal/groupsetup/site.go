@@ -24,6 +24,7 @@ func (g *Setup) SetSite(next protocol.Site) {
 	if next.State != g.Site.State {
 		g.Log.Warn("The group is now "+next.State.String(), "was", g.Site.State.String(), "turn", next.Turn, "peer", next.Peer.String())
 	}
+	next.Version = g.NextSiteVersion()
 	g.Site = next
 	g.addToUnit(g.siteChange())
 	g.SiteChanged()
@@ -52,15 +53,20 @@ func (g *Setup) addToUnit(c Change) {
 	g.Unit.End()
 }
 
-// SiteIn returns the state that c carries, if any. One that cannot be read counts as stuck, which takes no writes.
+// SiteIn returns the state that c carries, if any.
 func SiteIn(c Change) (s protocol.Site, ok bool) {
 	if c.Key != siteKey {
 		return s, false
 	}
-	if err := json.Unmarshal([]byte(c.Text), &s); err != nil {
-		s = protocol.Site{State: protocol.SiteStuck, Reason: "its stored state is damaged: " + err.Error()}
+	return ParseSite(protocol.SiteRecord{JSON: c.Text}), true
+}
+
+// ParseSite returns the state in a record. One that cannot be read counts as stuck, which takes no writes.
+func ParseSite(r protocol.SiteRecord) (s protocol.Site) {
+	if err := json.Unmarshal([]byte(r.JSON), &s); err != nil {
+		s = protocol.Site{Version: r.Version, State: protocol.SiteStuck, Reason: "its stored state is damaged: " + err.Error()}
 	}
-	return s, true
+	return s
 }
 
 func (g *Setup) siteChange() Change {

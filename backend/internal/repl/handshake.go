@@ -78,7 +78,8 @@ func (u *upstream) introduction() step {
 	names := c.Names()
 	args := []string{"REPLCONF", "holdfast", "1", "run-id", c.RunID, "incarnation", names.Incarnation,
 		"data-epoch", strconv.FormatUint(u.from.Epoch, 10), "node-id", names.NodeID, "capa", protocol.CapProgress, "capa", protocol.CapAcked,
-		"capa", protocol.CapFieldExpiry, "capa", capClock, "capa", protocol.CapMachines, "capa", capFiller, "capa", protocol.CapPipelines, "capa", protocol.CapRelease030}
+		"capa", protocol.CapFieldExpiry, "capa", capClock, "capa", protocol.CapMachines, "capa", capFiller, "capa", protocol.CapPipelines,
+		"capa", protocol.CapRelease030, "capa", protocol.CapRelease040}
 	if c.Group != "" {
 		args = append(args, "capa", capDirect)
 	}

@@ -23,8 +23,14 @@ func (o olderReplicas) refusal() error {
 	return fmt.Errorf("the master is at feature level %d, which the replica's release does not know: %s", o.required, remedy)
 }
 
-// lacks reports whether the replica is a Holdfast node that does not know the level.
-func (h *Hello) lacks(level protocol.FeatureLevel) bool { return h.Native && h.KnownLevel < level }
+// lacks reports whether the replica is a Holdfast node that does not know the level. Level 3 adds nothing that a standby
+// must understand, so the two sites can raise it one after the other.
+func (h *Hello) lacks(level protocol.FeatureLevel) bool {
+	if h.Standby != "" {
+		level = min(level, protocol.Release030Level)
+	}
+	return h.Native && h.KnownLevel < level
+}
 
 // Older returns the address of a connected Holdfast replica that does not know expiring hash fields, or "".
 func (m *Feeds) Older() (addr string) {

@@ -21,20 +21,37 @@ func (w *world) write(s *side) {
 	s.whenConfirmed(func() { w.acknowledged = append(w.acknowledged, write) })
 }
 
-// set replicates a state. A fenced group that begins to follow first records its position.
-func (w *world) set(s *side, next protocol.Site, cause any) {
-	was := s.site()
-	if reflect.DeepEqual(was, next) {
-		return
+// recover takes the committed state before a new master serves.
+func (w *world) recover(s *side) {
+	next, continues := site.Recover(s.committed, s.site(), len(s.last().data) > 0)
+	next.Diverged = next.Diverged && w.flaw != followWithOtherData
+	first := s.end() + 1
+	if !continues {
+		s.add(0).followed = protocol.StreamPoint{}
 	}
-	resumes := was.State == protocol.SiteFenced && next.State == protocol.SiteFollowing
-	if resumes && w.flaw != positionAfterState {
-		s.add(0).followed = next.Promotion.New
+	w.record(s, next, "recover")
+	s.log = slices.Delete(s.log, first, s.end()) // it is one unit
+	s.confirm(all)
+}
+
+func (w *world) set(s *side, next protocol.Site, cause any) {
+	if next.Version = s.site().Version; !reflect.DeepEqual(s.site(), next) {
+		w.record(s, next, cause)
+	}
+}
+
+// record replicates a state. A fenced group that begins to follow first records its position.
+func (w *world) record(s *side, next protocol.Site, cause any) {
+	was := s.site()
+	next.Version = site.NextVersion(was.Version, uint64(s.masters))
+	position, moves := site.Position(was, next)
+	if moves && w.flaw != positionAfterState {
+		s.add(0).followed = position
 	}
 	r := s.add(0)
 	r.site, r.setSite = next, true
-	if resumes && w.flaw == positionAfterState {
-		s.add(0).followed = next.Promotion.New
+	if moves && w.flaw == positionAfterState {
+		s.add(0).followed = position
 	}
 	if s != w.clone {
 		w.seen[fmt.Sprintf("%s: %s to %s", cause, was.State, next.State)]++
@@ -42,7 +59,7 @@ func (w *world) set(s *side, next protocol.Site, cause any) {
 	w.tell("%s at %d, %s: %s, turn %d, pending %d, refused %d", s.addr, s.end(), cause, next.State, next.Turn, next.Pending, next.Refused)
 }
 
-// sendReport sends the present state to a receiver, once it is confirmed.
+// sendReport sends the present state to a receiver, once it is confirmed and its role is committed.
 func (w *world) sendReport(s *side, receive func(protocol.SiteReport)) {
 	report := s.report()
 	send := func() { w.send(func() { receive(report) }) }
@@ -50,7 +67,13 @@ func (w *world) sendReport(s *side, receive func(protocol.SiteReport)) {
 		send()
 		return
 	}
-	s.whenConfirmed(send)
+	s.whenConfirmed(func() {
+		if site.SameRole(report.Site, s.committed) || w.flaw == reportUncommitted {
+			send()
+		} else {
+			s.uncommitted = append(s.uncommitted, send)
+		}
+	})
 }
 
 // meet exchanges reports with the peer.
@@ -91,12 +114,16 @@ func (w *world) replicate(s *side, records int) {
 	limit := source.confirmed
 	if w.flaw == feedUnconfirmed {
 		limit = source.end()
+	} else if !source.isServer() && source.is(protocol.SiteFenced) && !site.SameRole(source.site(), source.committed) && w.flaw != feedUncommitted {
+		return
 	}
 	switch {
 	case !s.isServer() && !source.isServer() && !site.Feeds(source.site(), s.id):
 	case s.is(protocol.SiteCopying):
 		w.copyFrom(s, source, limit)
 	case !s.is(protocol.SiteFollowing):
+	case !source.continues(s.last().followed) && w.lost:
+		w.set(s, site.Stick(s.site(), "the source has lost data"), "resync")
 	case !source.continues(s.last().followed):
 		w.require(s == w.clone, needlessCopy)
 	default:
@@ -113,7 +140,7 @@ func (w *world) copyFrom(s, source *side, offset int) {
 		return // the snapshot is not confirmed yet
 	}
 	r := s.add(0)
-	r.copied, r.kept, r.data = true, slices.Concat(r.kept, r.data), nil
+	r.copied, r.kept, r.data, r.site.Intact = true, slices.Concat(r.kept, r.data), nil, false
 	r = s.add(0)
 	r.copied, r.data, r.followed = true, source.log[offset].data, source.point(offset)
 	next := s.site()

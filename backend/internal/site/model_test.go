@@ -37,6 +37,10 @@ const (
 	trustAnyCaller      flaw = "a clone counts as the peer"
 	positionAfterState  flaw = "the old primary follows before it has recorded its position"
 	unfenceBeforeCancel flaw = "the server's fence is lifted before the turn is refused"
+	roleFromData        flaw = "a new master takes the role in its data"
+	reportUncommitted   flaw = "a group reports a role that is not committed"
+	feedUncommitted     flaw = "the source sends a fence that is not committed"
+	followWithOtherData flaw = "a fenced group follows although it has lost data"
 )
 
 const all = 1 << 20 // more records than any history has
@@ -52,6 +56,7 @@ var plannedEvents = []event{
 	{12, (*world).meet},
 	{30, func(w *world, s *side) { s.confirm(1 + w.IntN(6)) }},
 	{30, func(w *world, s *side) { w.replicate(s, 1+w.IntN(6)) }},
+	{40, func(_ *world, s *side) { s.commit() }},
 	{50, func(w *world, _ *side) { w.take()() }},
 	{4, func(w *world, _ *side) { w.take() }},
 	{10, func(w *world, _ *side) { w.repeat() }},
@@ -85,8 +90,9 @@ var (
 			w.force(s)
 		}
 	}}}), planned.reaches}
+	lossy = kind{"lossy", "a", slices.Concat(repairEvents, []event{{1, (*world).loseData}}), []string{"recover: primary to copying", "recover: following to primary", "recover: primary to fenced"}}
 	kinds = []kind{
-		planned, server, cloned,
+		planned, server, cloned, lossy,
 		{"replaced", "a", repairEvents, []string{"follow: stuck to following", "follow: following to copying"}},
 		{"forced", "a", slices.Concat(repairEvents, []event{{2, (*world).force}}), []string{"force: fenced to primary", "force: stuck to primary", "follow: fenced to copying"}},
 		{"stopped", "a", slices.Concat(repairEvents, []event{{1, (*world).force}, {1, (*world).leave}}), []string{"leave: copying to primary"}},
@@ -127,6 +133,10 @@ func TestBrokenRulesAreNoticed(t *testing.T) {
 		{trustAnyCaller, cloned, notConverged},
 		{positionAfterState, planned, repeatedWrite},
 		{unfenceBeforeCancel, server, twoPrimaries},
+		{roleFromData, lossy, twoPrimaries},
+		{reportUncommitted, lossy, twoPrimaries},
+		{feedUncommitted, lossy, twoPrimaries},
+		{followWithOtherData, lossy, phantomWrite},
 	} {
 		t.Run(string(c.flaw), func(t *testing.T) {
 			t.Parallel()
@@ -175,10 +185,10 @@ func (w *world) check() {
 		for i := 1; i < len(data); i++ {
 			w.require(data[i-1] < data[i], repeatedWrite)
 		}
-		if s.acknowledges() && !split {
+		if s.acknowledges() && !split && !w.lost {
 			w.require(containsInOrder(data, w.acknowledged), lostWrite)
 		}
-		if s.is(protocol.SiteFollowing) {
+		if s.is(protocol.SiteFollowing) && (!w.lost || w.other(s).continues(s.last().followed)) {
 			w.require(len(data) <= len(source) && slices.Equal(data, source[:len(data)]), phantomWrite)
 		}
 	}
@@ -200,6 +210,7 @@ func (w *world) settle() {
 			w.meet(s)
 			w.replicate(s, all)
 			s.confirm(all)
+			s.commit()
 		}
 		w.replicate(w.sides[0], all)
 		for len(w.network) > 0 {
@@ -223,7 +234,7 @@ func (w *world) heal() {
 	}
 	primary, standby := w.roles()
 	if standby.is(protocol.SiteStuck) {
-		w.follow(standby, false)
+		w.follow(standby, w.lost)
 	}
 	w.write(primary)
 	w.settle()
@@ -233,6 +244,9 @@ func (w *world) heal() {
 	w.settle()
 	w.check()
 	w.require(whole(standby, primary), notSwitched)
+	if w.lost {
+		w.acknowledged, w.lost = slices.Clone(standby.last().data), false
+	}
 }
 
 func whole(primary, standby *side) bool {

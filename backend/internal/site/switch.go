@@ -1,7 +1,7 @@
 // Package site decides which of two groups takes writes. Its functions are pure: each takes a group's state and an
 // event, and returns the next state. Package standby replicates that state, and acts on it.
 //
-// A planned switch takes four steps. A group tells its peer of a step only after its holders have confirmed it.
+// A planned switch takes four steps. A group tells its peer of a step only after its sentinels have committed it.
 //
 //  1. The standby asks for a turn (Ask).
 //  2. The primary hears of it, and fences itself by a record in its stream (Meet).
@@ -45,7 +45,7 @@ func Cancel(s protocol.Site, turn uint64) protocol.Site {
 	case s.State != protocol.SiteFenced:
 		s.Pending, s.Refused = 0, turn
 	case s.Peer.IsServer():
-		s.State, s.Pending, s.Refused = protocol.SitePrimary, 0, turn
+		return lift(s, turn)
 	}
 	return s
 }
@@ -61,8 +61,10 @@ func Meet(own, peer protocol.SiteReport) protocol.Site {
 	case peer.Turn > s.Turn:
 		return overtaken(s, peer.Site)
 	case peer.Turn < s.Turn:
+	case s.InDoubt && peer.State.IsStandby() && peer.Pending == 0:
+		return lift(s, max(s.Refused, peer.Refused))
 	case s.State == protocol.SiteFenced && s.Pending != 0 && peer.Refused >= s.Pending:
-		s.State, s.Pending, s.Refused = protocol.SitePrimary, 0, peer.Refused
+		return lift(s, peer.Refused)
 	case s.State == protocol.SitePrimary && peer.State == protocol.SiteFollowing && peer.Pending > s.Refused && own.Obstacle == "":
 		s.State, s.Pending = protocol.SiteFenced, peer.Pending
 	}
@@ -74,10 +76,20 @@ func overtaken(s, peer protocol.Site) protocol.Site {
 	switch {
 	case s.State == protocol.SiteFenced && s.Pending == peer.Turn && !peer.Promotion.Forced:
 		s.State = protocol.SiteFollowing
+		if s.Diverged {
+			s.State, s.Reason, s.Diverged = protocol.SiteStuck, dataLost, false
+		}
 	case s.State == protocol.SitePrimary:
 		s.State = protocol.SiteFenced
 	}
 	s.Turn, s.Pending, s.Refused, s.Promotion = peer.Turn, 0, max(s.Refused, s.Pending), peer.Promotion
+	s.InDoubt = s.InDoubt && peer.State.IsStandby()
+	return s
+}
+
+// lift ends a fence, because the peer takes no turn up to refused.
+func lift(s protocol.Site, refused uint64) protocol.Site {
+	s.State, s.Pending, s.Refused, s.Diverged, s.InDoubt = protocol.SitePrimary, 0, refused, false, false
 	return s
 }
 
@@ -114,8 +126,8 @@ func asks(s protocol.Site, turn uint64) bool {
 }
 
 func promote(s protocol.Site, turn uint64, p protocol.SitePromotion) protocol.Site {
-	s.State, s.Turn, s.Pending, s.Promotion, s.Reason = protocol.SitePrimary, turn, 0, p, ""
-	return s
+	s.Turn, s.Promotion, s.Reason = turn, p, ""
+	return lift(s, s.Refused)
 }
 
 func nextTurn(s protocol.Site) uint64 { return max(s.Turn, s.Pending, s.Refused) + 1 }

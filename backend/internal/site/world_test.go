@@ -30,6 +30,9 @@ type side struct {
 	log       []record
 	confirmed int
 	held      map[int][]func() // replies, by the offset that they wait for
+
+	committed   protocol.Site // by the sentinels
+	uncommitted []func()      // confirmed reports that wait for them
 }
 
 func newSide(id, addr string) *side {
@@ -94,6 +97,14 @@ func (s *side) confirm(records int) {
 	}
 }
 
+func (s *side) commit() {
+	s.committed = s.log[s.confirmed].site
+	for _, send := range s.uncommitted {
+		send()
+	}
+	s.uncommitted = nil
+}
+
 // world is one history of two sides, their network and their operator.
 type world struct {
 	*rand.Rand
@@ -108,6 +119,7 @@ type world struct {
 	writes       int
 	acknowledged []int
 	forced, left bool // the operator has allowed two primaries
+	lost         bool // a side has lost confirmed records
 
 	seen      map[string]int // how often each transition happened
 	story     []string
@@ -161,8 +173,20 @@ func (w *world) failOver(s *side) {
 	s.log = s.log[:s.confirmed+1+w.IntN(len(s.log)-s.confirmed)]
 	s.masters++
 	clear(s.held)
+	s.uncommitted = nil
 	if !reflect.DeepEqual(was, s.site()) {
 		w.tell("%s fails over, and loses its records after %d", s.addr, s.end())
+	}
+}
+
+// loseData restarts a group without its last records, from an old snapshot, or empty.
+func (w *world) loseData(s *side) {
+	s.confirmed = []int{max(s.confirmed-w.IntN(4), 0), w.IntN(s.confirmed + 1), 0}[w.IntN(3)]
+	s.log, w.lost = s.log[:s.confirmed+1], true
+	w.failOver(s)
+	w.tell("%s loses its data after %d", s.addr, s.end())
+	if s.committed.Version > s.site().Version && w.flaw != roleFromData {
+		w.recover(s)
 	}
 }
 

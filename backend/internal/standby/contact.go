@@ -95,6 +95,10 @@ func (t *term) meet(from protocol.SiteReport) {
 	if len(from.Nodes) > 0 && checkAddrs(from.Nodes) == nil {
 		next.Peer.Nodes = from.Nodes
 	}
+	if !t.mayChange(next) {
+		t.pollNow.Send()
+		return
+	}
 	t.change(next)
 	t.seen.conflict = next.State == protocol.SitePrimary && from.State == protocol.SitePrimary && next.Turn == from.Turn
 }

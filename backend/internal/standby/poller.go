@@ -44,7 +44,7 @@ func (p *poller) poll() error {
 			return err
 		}
 	}
-	own, err := p.confirmedReport()
+	own, err := p.settledReport()
 	if err != nil {
 		return err
 	}
@@ -78,20 +78,14 @@ func (p *poller) disconnect() {
 	}
 }
 
-// confirmedReport returns the group's report once it is confirmed, or an error when the term ends.
-func (p *poller) confirmedReport() (own protocol.SiteReport, err error) {
-	for pause := time.Millisecond; err == nil; pause = min(2*pause, lagInterval) {
-		confirmed := false
-		p.locked(func() {
-			if len(own.Nodes) == 0 {
-				own = p.report()
-			}
-			confirmed = len(own.Nodes) > 0 && p.Confirmed() >= own.End.Offset
-		})
-		if confirmed {
+// settledReport returns the group's report once it may leave the node, or an error when the term ends.
+func (p *poller) settledReport() (own protocol.SiteReport, err error) {
+	for ; err == nil; err = engine.Sleep(p.ctx, lagInterval) {
+		var settled func() bool
+		p.locked(func() { own, settled = p.report(), p.settled() })
+		if settled != nil && len(own.Nodes) > 0 && awaitTrue(p.ctx, silenceLimit, settled) {
 			break
 		}
-		err = engine.Sleep(p.ctx, pause)
 	}
 	return own, err
 }

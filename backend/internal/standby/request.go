@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/site"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
@@ -21,9 +23,35 @@ const (
 	maxAddrs   = 128
 )
 
-// Answer executes HOLDFAST SITE. The caller must hold the reply, even an error, until the stream is confirmed up to its
-// end. An error begins with its code, which is ERR unless the request may succeed later or at another node.
-func (c *Coordinator) Answer(request []byte) ([]byte, error) {
+// settleLimit is how long a reply waits for rule 1. It is shorter than the callers wait for the reply.
+const settleLimit = 4 * time.Second
+
+var errUnsettled = errors.New("TRYAGAIN the group's replicas and a majority of its sentinels have not confirmed its role: see holdfast status there")
+
+// Answer executes HOLDFAST SITE. It returns a function that waits for the reply, without the engine lock. An error
+// begins with its code, which is ERR unless the request may succeed later or at another node.
+func (c *Coordinator) Answer(request []byte) (await func() ([]byte, error)) {
+	report, err := c.execute(request)
+	leads, settled := c.leads(), c.settled()
+	return func() ([]byte, error) {
+		if leads && !awaitTrue(c.Tasks.Context(), settleLimit, settled) { // a refusal reveals the state too
+			return nil, errUnsettled
+		}
+		return report, err
+	}
+}
+
+// awaitTrue reports whether a condition comes true within limit.
+func awaitTrue(ctx context.Context, limit time.Duration, holds func() bool) bool {
+	for began := time.Now(); !holds(); {
+		if waited := time.Since(began); waited > limit || engine.Sleep(ctx, max(waited/8, time.Millisecond)) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Coordinator) execute(request []byte) ([]byte, error) {
 	r, err := parseRequest(request)
 	_, nodes := c.Addrs()
 	switch {
@@ -54,6 +82,9 @@ func (c *Coordinator) Answer(request []byte) ([]byte, error) {
 		if err := c.Allow(); err != nil {
 			return nil, err
 		}
+	}
+	if !c.mayChange(next) {
+		return nil, errUnsettled
 	}
 	c.change(next)
 	return json.Marshal(c.report())

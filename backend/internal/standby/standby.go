@@ -1,8 +1,8 @@
 // Package standby carries out the decisions of package site at a group's serving master, on both sides of a pair. It
 // answers HOLDFAST SITE, exchanges reports with the peer, and runs a standby's link to its source.
 //
-//  1. No report leaves the node before the group's holders have confirmed all that it says. Otherwise the peer could
-//     act on a step that a failover undoes.
+//  1. No report leaves the node before the group's holders have confirmed all that it says, and the sentinels have
+//     committed its role (Recorder). Otherwise the peer could act on a step that a failover or a lost disk undoes.
 //  2. A report counts only if it comes from one of the peer's addresses. A clone of the peer has its ID and its state.
 //  3. A group without a peer runs no goroutine and no timer.
 //  4. A primary that has restarted asks its peer before it takes writes, because that may have been promoted by force.
@@ -18,6 +18,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/internal/site"
 	"holdfast/backend/internal/sourcelink"
 	"holdfast/backend/protocol"
 )
@@ -31,7 +32,7 @@ type Deps struct {
 	Setup     *groupsetup.Setup
 	Addrs     func() (own string, all []string) // of the group's nodes; all is empty until the sentinels have sent them
 	Confirmed func() uint64                     // the offset up to which the master may reveal its stream
-	Allow     func() error                      // the gate of release 0.3.0
+	Allow     func() error                      // the gate of the feature level
 	Impaired  func() string                     // why the master would refuse writes even as a primary, or ""
 	Overfull  func() bool                       // the data exceeds maxmemory
 	HasData   func() bool
@@ -43,6 +44,7 @@ type Deps struct {
 // Coordinator is a node's part in its group's pair.
 type Coordinator struct {
 	Deps
+	Recorder Recorder
 
 	term    *term      // nil unless the node is the serving master of a group with a peer
 	linking sync.Mutex // held by the term that may run a link, without the engine lock
@@ -52,6 +54,11 @@ type Coordinator struct {
 
 // Refresh is called after the node's role or the group's state has changed. It does not block.
 func (c *Coordinator) Refresh() {
+	if latest := c.Recorder.Latest(); c.leads() && latest.Version > c.Site.Version {
+		c.recover(latest) // calls Refresh again
+		return
+	}
+	c.Recorder.note(c.leads())
 	paired := c.leads() && c.Site.Peer.Exists()
 	if c.term != nil && (!paired || !c.term.peer.SameName(c.Site.Peer)) {
 		c.term.end()
@@ -65,8 +72,21 @@ func (c *Coordinator) Refresh() {
 	c.hadRole = c.hadRole || c.leads() || c.Role.Kind == role.Replica
 }
 
-func (c *Coordinator) leads() bool {
-	return c.Role.Managed && c.Role.Serving && !c.Stopped && !c.Tasks.Canceled()
+// recover gives the committed state to a group whose data has lost it.
+func (c *Coordinator) recover(committed protocol.Site) {
+	next, continues := site.Recover(committed, c.Site, c.HasData())
+	c.Unit.Begin()
+	if !continues {
+		c.Setup.SetFollowed(protocol.StreamPoint{})
+	}
+	c.replicate(next)
+	c.Unit.End()
+}
+
+func (c *Coordinator) leads() bool { return leads(c.State) }
+
+func leads(s *engine.State) bool {
+	return s.Role.Managed && s.Role.Serving && !s.Stopped && !s.Tasks.Canceled()
 }
 
 // Contact returns what the node observes of the peer. It is zero except at the serving master.
@@ -77,7 +97,7 @@ func (c *Coordinator) Contact() protocol.SiteContact {
 	return c.term.contact()
 }
 
-// report describes the group. By rule 1, the caller must wait until End is confirmed.
+// report describes the group. By rule 1, the caller must wait until it is settled.
 func (c *Coordinator) report() protocol.SiteReport {
 	r := protocol.SiteReport{Site: c.Site, Group: c.Role.Group, End: c.StreamEnd(), Followed: c.Followed, Contact: c.Contact()}
 	r.Master, r.Nodes = c.Addrs()
@@ -96,14 +116,29 @@ func (c *Coordinator) report() protocol.SiteReport {
 	return r
 }
 
+// settled returns a function that reports whether rule 1 lets the present state leave the node. That function needs no
+// lock, and is false once the node has lost its role.
+func (c *Coordinator) settled() func() bool {
+	end, committed := c.Stream.Offset(), c.Recorder.receipt()
+	return func() bool { return c.Confirmed() >= end && committed() }
+}
+
+// mayChange reports whether the group can take a step now. Only the fence of a planned switch has to wait.
+func (c *Coordinator) mayChange(next protocol.Site) bool {
+	return !c.IsPrimary() || next.Pending == 0 || c.Recorder.ready()
+}
+
 // change replicates the group's next state, if it is new.
 func (c *Coordinator) change(next protocol.Site) {
-	if reflect.DeepEqual(next, c.Site) {
-		return
+	if next.Version = c.Site.Version; !reflect.DeepEqual(next, c.Site) {
+		c.replicate(next)
 	}
+}
+
+func (c *Coordinator) replicate(next protocol.Site) {
 	c.Unit.Begin()
-	if c.Site.State == protocol.SiteFenced && next.State == protocol.SiteFollowing {
-		c.Setup.SetFollowed(next.Promotion.New)
+	if p, moves := site.Position(c.Site, next); moves {
+		c.Setup.SetFollowed(p)
 	}
 	c.Setup.SetSite(next)
 	c.Unit.End()

@@ -27,6 +27,7 @@ type Feeder struct {
 	persist.Deps
 	Setup      *groupsetup.Setup
 	Committed  func() uint64 // see Confirmed
+	Withholds  func() bool   // the stream has a fence that the sentinels have not committed
 	FreeMemory func() int64
 
 	fed      string // the group that Feeds may serve
@@ -93,7 +94,13 @@ func (f *Feeder) ShareProgress() {
 }
 
 // Confirmed implements repl.StandbySource.
-func (f *Feeder) Confirmed() uint64 { return f.Committed() }
+func (f *Feeder) Confirmed() uint64 {
+	offset := f.Committed() // first, because a fence is withheld before it is published
+	if f.Withholds() {
+		return 0
+	}
+	return offset
+}
 
 // Spool implements repl.StandbySource. The snapshot yields to clients as much as that of a BGSAVE.
 func (f *Feeder) Spool(ctx context.Context, begin func() repl.Cut) (repl.Spooled, error) {

@@ -18,12 +18,12 @@ func (c *conn) featureLevelIn(options []group.Option) (level protocol.FeatureLev
 		c.fail("ERR SENTINEL SET 'feature-level' cannot be combined with other options")
 		return 0, false
 	}
-	for level := range protocol.NewestLevel + 1 {
+	for level := range protocol.HighestLevel() + 1 {
 		if options[0].Value == strconv.Itoa(int(level)) {
 			return level, true
 		}
 	}
-	c.fail(fmt.Sprintf("ERR Invalid argument '%s' for SENTINEL SET 'feature-level': it must be between 0 and %d", options[0].Value, protocol.NewestLevel))
+	c.fail(fmt.Sprintf("ERR Invalid argument '%s' for SENTINEL SET 'feature-level': it must be between 0 and %d", options[0].Value, protocol.HighestLevel()))
 	return 0, false
 }
 

@@ -74,7 +74,7 @@ func (c *conn) forwardIfKnown(capability string, args ...string) {
 		case err != nil:
 			return resp.Value{}, false
 		case !known:
-			return resp.Value{Kind: '-', Text: "ERR the leading sentinel, " + leader.Addr + ", runs an earlier release of Holdfast; upgrade it to " + protocol.NewestLevel.Capability() + " or later"}, true
+			return resp.Value{Kind: '-', Text: "ERR the leading sentinel, " + leader.Addr + ", runs an earlier release of Holdfast; upgrade it to " + protocol.HighestLevel().Capability() + " or later"}, true
 		}
 		return c.server.askLeader(ctx, leader.Addr, args)
 	})

@@ -65,7 +65,7 @@ func (c *conn) nativeHello(args []string) {
 	c.knowsVersions = protocol.Declares(args, protocol.CapVersions)
 	if c.knowsProgress {
 		identity, _ := json.Marshal(c.server.Raft.Identity()) // no field can fail to marshal
-		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry+" "+protocol.CapVersions+" "+protocol.CapRelease030)
+		fields = append(fields, "identity", string(identity), "capa", protocol.CapTransfer+" "+protocol.CapFieldExpiry+" "+protocol.CapVersions+" "+protocol.CapRelease030+" "+protocol.CapRelease040)
 		if claims := c.server.Raft.Claims(); len(claims) > 0 && protocol.Declares(args, protocol.CapMachines) {
 			fields = append(fields, protocol.ClaimsField, protocol.FormatClaims(claims))
 		}

@@ -144,13 +144,17 @@ func (n *node) refusal(command protocol.Command, epoch, version uint64) error {
 
 // ask probes a node whose answer Step is waiting for.
 func (s *step) ask(addr string) {
+	if s.inPhase() > askFast {
+		s.askEvery(addr, askSlowly)
+	} else {
+		s.askEvery(addr, askPace)
+	}
+}
+
+func (s *step) askEvery(addr string, pace time.Duration) {
 	n := s.a.node(addr)
 	if n.hello == nil || n.probing {
 		return
-	}
-	pace := askPace
-	if s.now.Sub(s.a.phase.at) > askFast {
-		pace = askSlowly
 	}
 	if wait := n.probedAt.Add(pace).Sub(s.now); wait > 0 {
 		s.wake(wait)

@@ -83,6 +83,8 @@ func (a *Answers) behind(g *group.Group, level protocol.FeatureLevel) (older, si
 	for _, addr := range g.Addrs() {
 		switch n := a.node(addr); {
 		case n.plain && n.authRejected == "" || a.knownLevel(g, addr) >= level:
+		case n.hello != nil && n.hello.Can(protocol.CapRelease030):
+			older = append(older, "node "+addr+" ("+protocol.CapRelease030+")")
 		case n.hello != nil:
 			older = append(older, "node "+addr+" ("+UnnamedVersion+")")
 		default:
@@ -109,7 +111,7 @@ func (s *step) raiseFeatures() {
 	why, _ := featureObstacle(s.g, s.a)
 	switch {
 	case next == protocol.FieldExpiryLevel && (why == "" || p.Features.Used >= next), // rules 2 and 3
-		next == protocol.Release030Level && s.a.checkGate(s.g, next) == nil: // rule 6
+		next > protocol.FieldExpiryLevel && next <= protocol.HighestLevel() && s.a.checkGate(s.g, next) == nil: // rule 6
 		s.commit(&group.Set{FeatureLevel: &next})
 	}
 }

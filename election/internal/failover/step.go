@@ -354,6 +354,7 @@ func (s *step) stable() {
 		s.holders()
 		s.replaceStopping()
 	}
+	s.recordSite()
 	s.lease()
 	s.retain()
 	s.announceFeatures()

@@ -49,6 +49,7 @@ var kinds = map[string]func() Command{
 	"move":    func() Command { return new(Move) },
 	"leave":   func() Command { return new(Leave) },
 	"float":   func() Command { return new(Float) },
+	"site":    func() Command { return new(Site) },
 	"free":    func() Command { return new(Free) },
 	"remove":  func() Command { return new(Remove) },
 	"grant":   func() Command { return new(Grant) },

@@ -173,7 +173,8 @@ type Group struct {
 
 	LongestLease time.Duration `json:"longest_lease"` // longest time for which the sentinels may have allowed the current master to serve without hearing from them again
 
-	Floating topology.Floating `json:"floating,omitzero"`
+	Floating topology.Floating   `json:"floating,omitzero"`
+	Site     protocol.SiteRecord `json:"site,omitzero"`
 
 	Proxies map[string]Proxy `json:"proxies,omitempty"` // by ID; never changed in place
 
