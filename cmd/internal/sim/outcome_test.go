@@ -12,8 +12,8 @@ import (
 
 // trial selects a day. Its fields are the flags of the program.
 type trial struct {
-	seed              int
-	only, with, match string
+	seed        int
+	only, match string
 }
 
 // outcome is what the program has printed for a trial.
@@ -41,7 +41,7 @@ var (
 func (p program) try(t trial) outcome {
 	o := outcome{trial: t}
 	var err error
-	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-with", t.with, "-match", t.match,
+	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-match", t.match,
 		fmt.Sprint("-requests=", *requests), fmt.Sprint("-packets=", *packets))
 	_, unfinished := fmt.Sscanf(summaryLine.FindString(o.log), "summary: %d seconds, %d changes of master, %d requests, trace %s",
 		&o.seconds, &o.masterChanges, &o.requests, &o.trace)
@@ -88,7 +88,7 @@ func (p program) shrink(o outcome) outcome {
 // leaveOut looks for size consecutive events that the violation does not need.
 func (p program) leaveOut(o outcome, size int) (smaller outcome, ok bool) {
 	for end := len(o.events()); end > 0; end -= size {
-		t := trial{seed: o.seed, with: o.with}
+		t := trial{seed: o.seed}
 		t.only = cmp.Or(strings.Join(slices.Delete(o.events(), max(end-size, 0), end), ","), "none")
 		if smaller = p.try(t); smaller.check() == o.check() {
 			return smaller, true
@@ -100,7 +100,7 @@ func (p program) leaveOut(o outcome, size int) (smaller outcome, ok bool) {
 // report describes a violation, without the log.
 func (o outcome) report() string {
 	command := fmt.Sprint("go test ./cmd/internal/sim -run TestSeeds -seeds ", o.seed)
-	for _, option := range [][2]string{{"only", o.only}, {"with", o.with}, {"planted", *planted}} {
+	for _, option := range [][2]string{{"only", o.only}, {"planted", *planted}} {
 		if option[1] != "" {
 			command += " -" + option[0] + " " + option[1]
 		}

@@ -16,7 +16,6 @@ var planted = flag.String("planted", "", "plant the fault with this `name` in te
 // plantedFault is a change to the product that the simulation must notice.
 type plantedFault struct {
 	Check string // that must fail; if empty, any but a crash
-	With  string // postponed draws that it needs
 	Match string // skips the seeds in which it is unlikely to show, like the flag
 	Edit  []overlay.Edit
 }
@@ -57,11 +56,8 @@ func TestPlanted(t *testing.T) {
 	}
 	sound := build(t, "day")
 	forEachPlanted(t, *planted, func(t *testing.T, f plantedFault) {
-		faulty := sound
-		if len(f.Edit) > 0 {
-			faulty = build(t, "day", f.Edit...)
-		}
-		all := trials(t, "1-5000", f.With, f.Match)
+		faulty := build(t, "day", f.Edit...)
+		all := trials(t, "1-5000", f.Match)
 		for o := range faulty.tryAll(all) {
 			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
 				t.Logf("found by seed %d: %s", o.seed, o.headline())

@@ -18,7 +18,6 @@ import (
 var (
 	seeds    = flag.String("seeds", "", "the seeds to run: `N or FIRST-LAST`")
 	only     = flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
-	with     = flag.String("with", "", "turn these postponed `draws` on, separated by commas; see day/postponed.go")
 	match    = flag.String("match", "", "run only the seeds whose plan has these `phrases`, separated by commas")
 	logs     = flag.Bool("logs", false, "print the log of every seed")
 	brief    = flag.Bool("brief", false, "do not shrink the first violation, nor print its log")
@@ -31,7 +30,7 @@ func TestSeeds(t *testing.T) {
 	p := build(t, "day", readPlanted(t, *planted).Edit...)
 	var total cost
 	days := 0
-	for o := range p.tryAll(trials(t, "1-4", *with, *match)) {
+	for o := range p.tryAll(trials(t, "1-4", *match)) {
 		days++
 		total = cost{total.seconds + o.seconds, total.masterChanges + o.masterChanges, total.requests + o.requests, total.cpu + o.cpu}
 		explain := o.violation != "" && !t.Failed() && !*brief
@@ -60,7 +59,7 @@ func TestReplay(t *testing.T) {
 		testkit.Require(t, "replay", errors.New("the overlay was written for another version of Go"))
 	}
 	var thrice []trial
-	for _, one := range trials(t, "5", *with, *match) {
+	for _, one := range trials(t, "5", *match) {
 		thrice = append(thrice, one, one, one)
 	}
 	var first outcome

@@ -16,7 +16,6 @@ func main() {
 	seed := flag.Uint64("seed", 1, "decides everything")
 	only := flag.String("only", "", "let only the events with these `numbers` happen, separated by commas")
 	match := flag.String("match", "", "skip the seed unless its plan has these `phrases`, separated by commas")
-	flag.Func("with", "turn these postponed `draws` on, separated by commas", turnOn)
 	flag.BoolVar(&kernel.LogPackets, "packets", false, "log the packets too")
 	flag.Parse()
 

@@ -37,7 +37,7 @@ func (s *sites) start(d *day) (err error) {
 		}
 	}
 	if d.standby > 0 {
-		s.pair, err = pair.Follow(s.groups[0], s.groups[1], d.operator, d.report)
+		s.pair, err = pair.Follow(s.groups[0], s.groups[1], d.operator, fork(d.r), d.report)
 	}
 	if d.backup {
 		s.backup = backupcheck.Start(s.groups[backedUp], d.operator, fork(d.r))
@@ -99,11 +99,19 @@ func (s *sites) finish(d *day) error {
 			return err
 		}
 	}
-	if s.pair != nil {
-		if err := s.checkPair(d); err != nil {
+	if s.pair == nil {
+		return s.checkBackup()
+	}
+	e := &evening{sites: s, r: fork(d.r)}
+	for _, step := range []func() error{e.takeSnapshots, func() error { return s.checkPair(d) }, s.checkBackup, e.takeSnapshots, e.run} {
+		if err := step(); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+func (s *sites) checkBackup() error {
 	if s.backup == nil {
 		return nil
 	}
@@ -112,7 +120,7 @@ func (s *sites) finish(d *day) error {
 
 // checkPair also asks for one more switch. Unlike those beside faults, it must succeed.
 func (s *sites) checkPair(d *day) error {
-	if err := s.pair.Check(); err != nil || (&strike{day: d}).postpones(fullCacheSwitch) {
+	if err := s.pair.Check(); err != nil {
 		return err
 	}
 	if d.clients.Settings()["maxmemory"] != "" {
@@ -132,7 +140,7 @@ func (s *sites) checkPair(d *day) error {
 // promote switches the sites. The operator often interrupts the command at some step, and then repeats it.
 func (s *sites) promote(r *rand.Rand) error {
 	if oneIn(r, 2) {
-		if s.pair.Switch(between(r, time.Millisecond, 100*time.Millisecond)) == nil {
+		if s.pair.Switch(between(r, time.Millisecond, time.Second)) == nil {
 			return nil
 		}
 		time.Sleep(between(r, time.Millisecond, time.Second))

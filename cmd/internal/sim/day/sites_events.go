@@ -8,17 +8,6 @@ import (
 	"holdfast/cmd/internal/sim/kernel"
 )
 
-var (
-	// A site's role is stored with its data, so a standby whose only node has lost its files returns as a primary.
-	standbyLosesFiles = postpone("standby-loses-files", func(*strike) bool { return true })
-	// With write-acks 0, a failover can undo a fence on which the other site has acted. The switch at rest is still made.
-	unconfirmedFence = postpone("unconfirmed-fence", func(s *strike) bool {
-		return s.day.writeAcks == 0 && len(s.day.sites.choose(false).Machines()) > 1
-	})
-	// The standby of a full cache may exceed the same maxmemory, and then refuses to take over.
-	fullCacheSwitch = postpone("full-cache-switch", func(s *strike) bool { return s.day.clients.Settings()["maxmemory"] != "" })
-)
-
 var siteCut = &kind{name: "cut between the sites", weight: 5, scope: manyMachines, begin: cutSites}
 
 // siteEvents returns the kinds of events that need a standby.
@@ -35,20 +24,21 @@ func siteEvents(f features) []*kind {
 }
 
 func cutSites(s *strike) (end func()) {
-	d := s.chooseDirection(inward, outward, bothWays)
+	return s.day.sites.cutOff(s.group, s.chooseDirection(inward, outward, bothWays))
+}
+
+// cutOff separates a site from the other.
+func (s *sites) cutOff(g *deploy.Group, d direction) (end func()) {
 	var others []*kernel.Machine
-	for _, m := range s.day.sites.choose(!s.atStandby).Machines() {
+	for _, m := range s.choose(g == s.choose(false)).Machines() {
 		others = append(others, m.Machine)
 	}
-	return each(s.group.Machines(), func(m *deploy.Machine) func() {
+	return each(g.Machines(), func(m *deploy.Machine) func() {
 		return (&strike{machine: m}).impair(others, d, kernel.Impairment{})
 	})
 }
 
 func switchSites(s *strike) func() {
-	if s.postpones(unconfirmedFence) {
-		return nil
-	}
 	return perform(func(s *strike) error { return s.day.sites.promote(s.r) })(s)
 }
 
@@ -68,7 +58,7 @@ func disturbSwitch(s *strike) func() {
 		var promoting sync.WaitGroup
 		defer promoting.Wait()
 		promoting.Go(promote)
-		s.day.sites.pair.AwaitAsked(200 * time.Millisecond)
+		s.day.sites.pair.AwaitStep(s.r.IntN(3), time.Second)
 		time.Sleep(between(s.r, 100*time.Microsecond, 20*time.Millisecond))
 		if disturbance := s.day.begin(fault, storm); disturbance != nil {
 			disturbance.last(nil)
@@ -78,7 +68,7 @@ func disturbSwitch(s *strike) func() {
 
 func loseStandbyFiles(s *strike) (end func()) {
 	s.group = s.day.sites.choose(true)
-	if len(s.group.Machines()) > 1 || s.postpones(standbyLosesFiles) {
+	if len(s.group.Machines()) > 1 {
 		return nil
 	}
 	s.machine = s.group.Machines()[0]

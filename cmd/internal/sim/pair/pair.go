@@ -3,6 +3,7 @@
 //  1. At most one site takes writes, at any time.
 //  2. Once the faults have ended and an interrupted switch is repeated, exactly one does, and the other has its data.
 //  3. A standby needs a new copy only for a reason that the manual names.
+//  4. While neither site takes writes, `holdfast status` reports a problem at both.
 //
 // Like package deploy, it reads the nodes' memory without a lock, because only one goroutine runs at a time.
 package pair
@@ -10,6 +11,7 @@ package pair
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -29,6 +31,9 @@ type Pair struct {
 
 	stuckAt time.Time  // when the standby was first seen stuck; zero if it is not
 	copies  []Interval // of `holdfast follow --replace`
+	lossy   bool       // see ExpectLosses
+
+	r *rand.Rand
 }
 
 // Interval is a period of time. To is zero while it lasts.
@@ -43,13 +48,31 @@ func Settings(password string) map[string]string {
 }
 
 // Follow pairs two whole groups, and waits for the copy. report is told if both take writes afterwards.
-func Follow(primary, standby *deploy.Group, operator *kernel.Machine, report func(error)) (*Pair, error) {
-	p := &Pair{primary: site{primary, retention.Watch(primary, operator)}, standby: site{standby, retention.Watch(standby, operator)}}
-	if err := p.standby.follow(p.primary, false); err != nil {
+func Follow(primary, standby *deploy.Group, operator *kernel.Machine, r *rand.Rand, report func(error)) (*Pair, error) {
+	p := &Pair{r: r, primary: site{primary, retention.Watch(primary, operator)}, standby: site{standby, retention.Watch(standby, operator)}}
+	if err := p.follow(false); err != nil {
 		return nil, fmt.Errorf("sites: holdfast follow fails: %w", err)
 	}
 	operator.Start("sites", func() { report(p.awaitTwoWriters()) })
+	operator.Start("status", func() { report(p.awaitUnreportedOutage()) })
 	return p, nil
+}
+
+// follow runs `holdfast follow` at the standby. The operator often interrupts it at some step, and then repeats it.
+func (p *Pair) follow(replace bool) error {
+	if p.r.IntN(2) == 0 {
+		_ = p.standby.follow(p.primary, replace, time.Duration(p.r.Int64N(int64(2*time.Second)>>p.r.IntN(7))))
+	}
+	return p.standby.follow(p.primary, replace, Patience)
+}
+
+// ExpectLosses says that from now on whole sites lose their data, so that a standby may need a new copy at any time.
+func (p *Pair) ExpectLosses() { p.lossy = true }
+
+// Roles describes a pair that has settled.
+func (p *Pair) Roles() string {
+	primary, standby := p.roles()
+	return fmt.Sprintf("%v and %v in pair %s", primary, standby, primary.state().Pair)
 }
 
 // Primary returns the group to which clients should go. It never blocks.
@@ -93,10 +116,13 @@ func (p *Pair) Switch(patience time.Duration) error {
 	return err
 }
 
-// AwaitAsked returns when the standby has taken the first step of a switch, or after limit.
-func (p *Pair) AwaitAsked(limit time.Duration) {
+// AwaitStep returns when a switch has taken a step, or after limit. Step 0 is the standby's request, 1 the primary's
+// fence, and 2 the promotion.
+func (p *Pair) AwaitStep(step int, limit time.Duration) {
+	from, to := p.roles()
+	turn := p.turn
 	for began := time.Now(); time.Since(began) < limit; time.Sleep(time.Millisecond) {
-		if n := p.standby.master(); n != nil && n.Site.Pending != 0 {
+		if []bool{to.state().Pending != 0, from.state().Pending != 0, to.state().Turn > turn}[step] {
 			return
 		}
 	}

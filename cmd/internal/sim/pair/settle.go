@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"holdfast/backend"
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/sites"
@@ -28,16 +28,25 @@ func (p *Pair) Settle() error {
 	return nil
 }
 
+// AwaitMasters waits until both sites have a master again.
+func (p *Pair) AwaitMasters() error {
+	for began := time.Now(); p.primary.master() == nil || p.standby.master() == nil; time.Sleep(watchEvery) {
+		if time.Since(began) > settleLimit {
+			return fmt.Errorf("sites: %v and %v have not recovered after %v", p.primary, p.standby, settleLimit)
+		}
+	}
+	return nil
+}
+
 // repair takes the next step, and returns nil if none is left.
 func (p *Pair) repair() error {
-	if p.noteStuck() {
+	if s := p.standby.state(); p.noteStuck() || p.lossy && s.State == protocol.SiteFenced && s.Pending == 0 && !s.InDoubt {
 		if err := p.replaceCopy(); err != nil {
 			return err
 		}
 	}
 	if p.unfinished() {
-		// A full cache is known to refuse, which the draw full-cache-switch shows.
-		if err := p.Switch(Patience); err != nil && !strings.Contains(err.Error(), "exceeds maxmemory") {
+		if err := p.Switch(Patience); err != nil {
 			return fmt.Errorf("the repeated holdfast promote fails: %w", err)
 		}
 	}
@@ -60,16 +69,22 @@ func (p *Pair) noteStuck() bool {
 
 // replaceCopy gives a stuck standby a new copy, if the manual allows that it needs one.
 func (p *Pair) replaceCopy() error {
-	if n := p.standby.master(); !p.primary.retained.Excuses(n.Followed.Offset, n.FollowedAt, p.stuckAt) && !p.primary.retained.Lost(n.Followed) {
+	if n := p.standby.master(); !p.mayNeedCopy(n) {
 		return fmt.Errorf("the standby is stuck at offset %d for none of the manual's reasons: %s", n.Followed.Offset, n.Site.Reason)
 	}
 	began := time.Now()
-	err := p.standby.follow(p.primary, true)
+	err := p.follow(true)
 	p.stuckAt, p.copies = time.Time{}, append(p.copies, Interval{began, time.Now()})
 	if err != nil {
 		return fmt.Errorf("holdfast follow --replace fails: %w", err)
 	}
 	return nil
+}
+
+func (p *Pair) mayNeedCopy(standby *backend.Node) bool {
+	at, source := standby.Followed, p.primary.retained
+	lostItsOwn := at.ID == "" && len(p.standby.AnnouncedLosses()) > 0
+	return p.lossy || lostItsOwn || source.Excuses(at.Offset, standby.FollowedAt, p.stuckAt) || source.Lost(at)
 }
 
 // checkFollowing returns nil if the standby receives the stream of the primary's current master.

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/retention"
 	"holdfast/cmd/internal/sites"
@@ -36,6 +37,14 @@ func (s site) master() *backend.Node {
 	return nil
 }
 
+// state returns that of the master, or zero.
+func (s site) state() (state protocol.Site) {
+	if n := s.master(); n != nil {
+		state = n.Site
+	}
+	return state
+}
+
 // serves reports whether a machine's node acts as a master, even if it has been replaced.
 func serves(m *deploy.Machine) bool { return m.Backend() != nil && m.Backend().Role.Serving }
 
@@ -47,15 +56,15 @@ func (s site) String() string {
 }
 
 // follow runs `holdfast follow`.
-func (s site) follow(source site, replace bool) error {
+func (s site) follow(source site, replace bool, patience time.Duration) error {
 	var hosts []string
 	for _, m := range source.Machines() {
 		if m.Node != nil {
 			hosts = append(hosts, m.Addr.String())
 		}
 	}
-	return s.run(Patience, func(ctx context.Context, p *sites.Pair) error {
-		return sites.Follow(ctx, p, sites.FollowOptions{Source: strings.Join(hosts, ","), Replace: replace})
+	return s.run(patience, func(ctx context.Context, p *sites.Pair) error {
+		return sites.Follow(ctx, p, sites.FollowOptions{Source: strings.Join(hosts, ","), Replace: replace, Force: replace})
 	})
 }
 

@@ -53,3 +53,26 @@ func (s site) takesWrite() bool {
 	m := s.Master()
 	return m != nil && s.write(m.NodeAddr()) == nil
 }
+
+// awaitUnreportedOutage returns only if neither site is the primary for a second, and status exits 0 at one of them.
+func (p *Pair) awaitUnreportedOutage() error {
+	a, b := p.primary, p.standby
+	outage := func() (versions [2]uint64) {
+		if a.state().State != protocol.SitePrimary && b.state().State != protocol.SitePrimary {
+			versions = [2]uint64{a.state().Version, b.state().Version}
+		}
+		return versions
+	}
+	for {
+		before := outage()
+		time.Sleep(time.Second)
+		for _, s := range []site{a, b} {
+			if before == [2]uint64{} || outage() != before {
+				break
+			}
+			if v, _ := s.Status(); v.Healthy && outage() == before {
+				return fmt.Errorf("sites: neither %v nor %v takes writes, and status exits 0 at %v:\n%s", a, b, s, v.Text)
+			}
+		}
+	}
+}

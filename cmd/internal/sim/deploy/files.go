@@ -1,0 +1,68 @@
+package deploy
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"holdfast/conf"
+)
+
+const snapshotFile = "node/dump.rdb"
+
+// The files that the procedures of docs/recovery.md move aside.
+var (
+	DataFiles = []string{snapshotFile, "node/appendonlydir"}
+	LogFiles  = []string{"sentinel/raft.db", "sentinel/snapshots"}
+)
+
+// Snapshot returns the file that SAVE writes at the master.
+func (g *Group) Snapshot() (file []byte, err error) {
+	m := g.Master()
+	if m == nil {
+		return nil, errors.New("there is no master")
+	}
+	if err = g.send(m.NodeAddr(), "SAVE"); err == nil {
+		m.Run("cp", func() { file, err = os.ReadFile(filepath.Join(Dir, snapshotFile)) })
+	}
+	return file, err
+}
+
+// Stop runs `systemctl stop` on each machine.
+func (g *Group) Stop() {
+	for _, m := range g.machines {
+		m.unit.terminate()
+	}
+	for _, m := range g.machines {
+		<-m.unit.Done()
+	}
+}
+
+// CutPower ends all processes at once, and leaves the machines ready for Boot.
+func (g *Group) CutPower() {
+	for _, m := range g.machines {
+		m.PowerOff()
+		m.PowerOn()
+	}
+}
+
+// Remove deletes files below Dir on each machine of a group that does not run.
+func (g *Group) Remove(files ...string) {
+	for _, m := range g.machines {
+		for _, file := range files {
+			m.RemoveAll(filepath.Join(Dir, file))
+		}
+	}
+}
+
+// ForgetLog prepares a stopped group for "Most sentinels are lost" of docs/recovery.md.
+func (g *Group) ForgetLog() {
+	g.Remove(LogFiles...)
+	g.resized = false // peers lists the current machines
+}
+
+// PutSnapshot gives a snapshot file to a node that does not run.
+func (m *Machine) PutSnapshot(file []byte) (err error) {
+	m.Run("cp", func() { err = conf.WriteAtomic(filepath.Join(Dir, snapshotFile), file, 0o600) })
+	return err
+}
