@@ -46,9 +46,9 @@ func (n *Node) connectStore(s *store.Store) {
 	}
 }
 
-var delWord, unlinkWord, hdelWord = []byte("DEL"), []byte("UNLINK"), []byte("HDEL")
+var delWord, unlinkWord, hdelWord = []byte(store.AutoDel), []byte(store.AutoUnlink), []byte(store.AutoHDel)
 
-// deletionWord returns the command that represents a deletion in the replication stream.
+// deletionWord returns the command that represents an expiry or eviction in the replication stream.
 func deletionWord(lazy bool) []byte {
 	if lazy {
 		return unlinkWord

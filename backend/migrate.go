@@ -222,7 +222,7 @@ func (m *migration) settle(acknowledged []*migrant) bool {
 		return false
 	}
 	n.tick()
-	deleted := [][]byte{delWord}
+	deleted := [][]byte{[]byte("DEL")}
 	n.Unit.Begin()
 	for _, k := range acknowledged {
 		k.sent = true

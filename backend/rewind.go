@@ -46,7 +46,7 @@ func (n *Node) rewindRecords(m repl.Master) (stepped bool, err error) {
 		return false, err
 	}
 	defer lost.Drop()
-	if lost.Writes > 0 || lost.Missing != "" {
+	if lost.Changes || lost.Missing != "" {
 		return false, nil
 	}
 	n.Mu.Lock()

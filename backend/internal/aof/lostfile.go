@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
 )
 
@@ -32,14 +33,15 @@ type DiscardedRange struct {
 // DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a
 // standalone append-only file: Redis and a node can load it, and check-aof reads it. It begins with
 // four comment lines (see head). The writes follow unchanged and in order, with SELECT where needed.
-// Messages and other commands that change no data are left out; if nothing remains, no file is
-// created.
+// Only clients' writes are saved: replaying an expiry or an eviction would delete a key that may be
+// live at the new master. If nothing remains, no file is created.
 //
 // The file has a temporary name until Commit syncs and renames it.
 type DiscardedFile struct {
 	DiscardedRange
 	Writes   int  // number of commands and transactions in the file
 	Acked    int  // number of writes in the file for which a client is known to have received a reply
+	Changes  bool // the discarded range changes data, even if only by expiry
 	Messages bool // the discarded range has messages, which the file omits
 	FromDB   int  // the database that the stream has selected at From, if the writes come from the backlog
 	disk     Disk
@@ -80,13 +82,13 @@ func (f *DiscardedFile) temp() string {
 	return filepath.Join(f.dir, fmt.Sprintf("temp-lost-%d.aof", f.Epoch))
 }
 
-// Unit adds the next command or transaction to the file, unless it changes no data. The caller must
+// Unit adds the next command or transaction to the file, if a client wrote it. The caller must
 // pass everything in the stream, in order, so that the offsets are counted correctly.
 func (f *DiscardedFile) Unit(u *Unit) error {
 	f.position += u.Size()
-	messages := slices.ContainsFunc(u.Commands, isMessage)
-	f.Messages = f.Messages || messages || u.Omitted > 0
-	if !u.Effective() {
+	f.Messages = f.Messages || slices.ContainsFunc(u.Commands, isMessage) || u.Omitted > 0
+	f.Changes = f.Changes || slices.ContainsFunc(u.Commands, changesData)
+	if !slices.ContainsFunc(u.Commands, isClientWrite) || slices.ContainsFunc(u.Commands, isSourcePosition) {
 		return nil
 	}
 	f.Writes++
@@ -94,8 +96,8 @@ func (f *DiscardedFile) Unit(u *Unit) error {
 		f.Acked++
 	}
 	f.selectDB(u.Commands[0].DB)
-	if messages {
-		f.addWithoutMessages(u)
+	if slices.ContainsFunc(u.Commands, isLeftOut) {
+		f.addFiltered(u)
 	} else {
 		f.db = u.DB
 		f.pending = append(f.pending, u.Raw...)
@@ -113,11 +115,11 @@ func (f *DiscardedFile) selectDB(db int) {
 	}
 }
 
-// addWithoutMessages adds the transaction u.
-func (f *DiscardedFile) addWithoutMessages(u *Unit) {
+// addFiltered adds the transaction u without its messages, expiries and evictions.
+func (f *DiscardedFile) addFiltered(u *Unit) {
 	f.pending = resp.AppendCommand(f.pending, "MULTI")
 	for _, c := range u.Commands {
-		if !isMessage(c) {
+		if !isLeftOut(c) {
 			f.selectDB(c.DB)
 			f.pending = resp.AppendRequest(f.pending, c.Args)
 		}
@@ -203,13 +205,13 @@ func (f *DiscardedFile) freeName() (string, error) {
 	}
 }
 
-// Effective reports whether u changes data. Messages do not. Nor do PING and REPLCONF, which carry
-// keepalives, Holdfast's metadata and requests for acknowledgement.
-func (u *Unit) Effective() bool {
-	for _, c := range u.Commands {
-		if name := string(c.Args[0]); !strings.EqualFold(name, "ping") && !strings.EqualFold(name, "replconf") && !isMessage(c) {
-			return true
-		}
-	}
-	return false
+func changesData(c Command) bool   { return writes(c.Args[0], nil) }
+func isLeftOut(c Command) bool     { return isMessage(c) || store.IsAutomatic(c.Args[0]) }
+func isClientWrite(c Command) bool { return changesData(c) && !isLeftOut(c) }
+
+// isSourcePosition finds the record of groupsetup.Setup.SetFollowed, which is in each unit that a standby has from its
+// source. The next master fetches those again, and one of them is the FLUSHALL of a copy.
+func isSourcePosition(c Command) bool {
+	content, _ := c.Setup()
+	return bytes.Contains(content, []byte("group.source"))
 }

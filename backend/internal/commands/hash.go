@@ -152,7 +152,7 @@ func hdel(c *Ctx) {
 		}
 		c.hashChanged(&h, "hdel", deleted)
 	}
-	c.Int(int64(deleted))
+	c.deleted(deleted)
 }
 
 // hlen includes the fields that have expired but are not deleted yet, as Redis does.

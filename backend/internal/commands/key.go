@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"math"
 
 	"holdfast/backend/command"
@@ -41,6 +42,15 @@ func del(c *Ctx) {
 		}
 	}
 	c.Changed(n)
+	c.deleted(n)
+}
+
+// deleted replies to a client's deletion, and keeps it from looking like an expiry in the stream.
+func (c *Ctx) deleted(n int) {
+	if n > 0 && store.IsAutomatic(c.Args[0]) {
+		c.Propagate(bytes.ToUpper(c.Args[0]))
+		c.propagateMore(c.Args[1:]...)
+	}
 	c.Int(int64(n))
 }
 

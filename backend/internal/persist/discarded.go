@@ -133,7 +133,7 @@ func (d *Discarded) Commit(lost *aof.DiscardedFile) error {
 	d.answered.Add(int64(lost.Acked))
 	switch {
 	case name == "":
-		d.Log.Info("The discarded end of the replication stream contains no writes: this node was ahead of its new master by the given replication offsets, but no data is lost", "from", lost.From, "to", lost.To)
+		d.Log.Info("The discarded end of the replication stream contains no writes of clients: this node was ahead of its new master by the given replication offsets, but no data is lost", "from", lost.From, "to", lost.To)
 		return nil
 	case lost.Missing != "":
 		d.Log.Error("Discarded writes that the master lacks, and NOT ALL of them could be saved: "+lost.Missing,
