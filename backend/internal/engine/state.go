@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/unit"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
@@ -52,6 +53,8 @@ type State struct {
 	Followed     protocol.StreamPoint // up to which a standby has applied its source's stream
 	FollowedAt   time.Time            // when Followed was last replicated
 	StandbyNeeds uint64               // the offset from which the group's standby may ask for the stream
+
+	SourceMemory resp.Info // at a standby's master, its source's last INFO memory
 
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds

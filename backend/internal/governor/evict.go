@@ -2,7 +2,6 @@ package governor
 
 import (
 	"math"
-	"strings"
 	"time"
 
 	"holdfast/backend/internal/role"
@@ -77,15 +76,6 @@ func (g *Governor) overMaxMemory() int64 {
 		over -= g.Uncounted()
 	}
 	return over
-}
-
-// Overfull reports whether enforcing maxmemory now could refuse writes, or evict more than a tenth of the limit. A
-// standby can get there, because it takes all that its source sends. A volatile policy may find nothing to evict.
-func (g *Governor) Overfull() bool {
-	if strings.HasPrefix(g.Config().MaxMemoryPolicy, "allkeys-") {
-		return g.overMaxMemory() > g.limit/10
-	}
-	return g.overMaxMemory() > 0
 }
 
 // BeforeCommand evicts keys before a command, and sets g.Full. Commands inside a script or transaction reuse
