@@ -49,13 +49,15 @@ func TestCopyKeepsExactlyTheLostWrites(t *testing.T) {
 	restartGroup(t, all, 3)
 	m = all[0]
 	file := filepath.Join(m.dir, "lost-1.aof")
-	kept := m.wantKept("19 writes that the source lacks in "+file+" on ", 1)
+	kept := m.wantKept("19 writes that the source lacks in "+file+" on ", 2)
 
 	m.beginCopy(old)
-	m.wantKept(kept, 1)
+	m.wantKept(kept, 2)
 	settle(t, m, all[1])
 	takesOver(t, all[1], 4, m)
-	all[1].wantKept(kept, 0)
+	all[1].wantKept("keys, in "+all[1].dir, 2) // the first master's disk may be lost
+	all[1].node.ChangeSite(func(s *protocol.Site) { s.Replacing, s.Kept = true, "elsewhere" })
+	all[1].wantKept("elsewhere", 2)
 
 	dir := t.TempDir()
 	if err := os.Rename(file, filepath.Join(dir, "appendonly.aof")); err != nil {
@@ -82,7 +84,7 @@ func TestCopyKeepsTheDataUnlessTheLostWritesAreKnown(t *testing.T) {
 		"followed since":  func(m *process, _ *point) { m.putSite(protocol.Site{State: protocol.SiteFollowing}) },
 		"copied since": func(m *process, old *point) {
 			m.beginCopy(*old)
-			m.wantKept("no writes", 0)
+			m.node.ChangeSite(func(s *protocol.Site) { s.Replacing = true })
 			m.putSite(protocol.Site{})
 		},
 	} {

@@ -31,6 +31,9 @@ The flags for those are for this group, which is selected as for "holdfast statu
   holdfast follow 10.0.0.1,10.0.0.2,10.0.0.3 --master-name mymaster
   holdfast follow --stop`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			if o.Force && !o.Replace {
+				return seeHelp(cmd, errors.New("--force needs --replace"))
+			}
 			if !stop {
 				return oneArgument("source")(cmd, args)
 			}
@@ -41,7 +44,8 @@ The flags for those are for this group, which is selected as for "holdfast statu
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.Replace, "replace", false, "replace this group's data, after saving what the source lacks in a file")
+	f.BoolVar(&o.Replace, "replace", false, "replace this group's data, after saving it in a file")
+	f.BoolVar(&o.Force, "force", false, "with --replace, even if the source has no keys")
 	f.StringVar(&o.MasterName, "master-name", "", "SOURCE is Redis Sentinels, by default at port 26379: follow the master of this `name`")
 	f.BoolVar(&stop, "stop", false, "forget the source or the standby, keep the data, and take writes")
 	runOnPair(cmd, func(ctx context.Context, p *sites.Pair, args []string) error {

@@ -45,7 +45,7 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	samePeer := r.Peer.SameName(s.Peer) || r.Peer.Group != "" && r.Peer.Group == s.Peer.Group
 	next := protocol.Site{
 		State: protocol.SiteCopying, Peer: r.Peer, Pair: source.Pair, Turn: source.Turn, Promotion: source.Promotion,
-		Refused: max(nextTurn(s)-1, source.Refused),
+		Refused: max(nextTurn(s)-1, source.Refused), Intact: hasData, AllowEmpty: r.AllowEmpty,
 	}
 	switch {
 	case s.State == protocol.SitePrimary && own.Contact.Connected && !samePeer:
@@ -55,10 +55,11 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:
 		return s, errors.New("this group was promoted after the source, which will stop taking writes: run holdfast follow --replace there; to keep the source's data instead, run holdfast promote --force there, and repeat this command")
 	case s.State == protocol.SiteCopying:
-		next.Replacing, next.Kept = s.Replacing, s.Kept
+		next.Replacing, next.Kept, next.Intact = s.Replacing, s.Kept, s.Intact
+		next.AllowEmpty = r.AllowEmpty || samePeer && s.AllowEmpty
 	case r.Replace:
 	case s.State.HasCopy() && own.Followed.ID != "" && r.Peer.Group == s.Peer.Group:
-		next.State = protocol.SiteFollowing
+		next.State, next.Intact, next.AllowEmpty = protocol.SiteFollowing, false, false
 	case hasData:
 		return s, errors.New("this group has data, which a new copy would replace: add --replace, which first saves it in a file")
 	}
@@ -76,11 +77,11 @@ func Leave(s protocol.Site) (protocol.Site, error) {
 	return protocol.Site{Turn: s.Turn, Refused: s.Refused}, nil
 }
 
-// Stick stops a standby that cannot continue its complete copy.
+// Stick stops a standby that cannot continue its complete copy, or must not replace its intact data.
 func Stick(s protocol.Site, reason string) protocol.Site {
-	if s.State == protocol.SiteFollowing {
+	if s.State == protocol.SiteFollowing || s.State == protocol.SiteCopying && s.Intact {
 		s = Cancel(s, s.Pending)
-		s.State, s.Reason = protocol.SiteStuck, reason
+		s.State, s.Reason, s.Intact = protocol.SiteStuck, reason, false
 	}
 	return s
 }

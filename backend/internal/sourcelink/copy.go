@@ -3,6 +3,7 @@ package sourcelink
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -105,12 +106,12 @@ func (c *copier) receive(in io.Reader) (err error) {
 }
 
 func (c *copier) checkMemory(need, largest int64) error {
-	if limit := c.Config().MaxMemory; limit > 0 && need > limit {
+	c.Mu.Lock()
+	more, sameLimit := need+copiesOfKey*largest-c.Store.ActiveMemory(), c.Memory.MatchesSource()
+	c.Mu.Unlock()
+	if limit := c.Config().MaxMemory; limit > 0 && need > limit && !sameLimit {
 		return fmt.Errorf("the source's data takes %s here: raise maxmemory, which is %s", info.Human(need), info.Human(limit))
 	}
-	c.Mu.Lock()
-	more := need + copiesOfKey*largest - c.Store.ActiveMemory()
-	c.Mu.Unlock()
 	if err := c.Memory.Demand(more); more > 0 && err != nil {
 		return fmt.Errorf("the source's data takes %s here, and its largest key %s: %w", info.Human(need), info.Human(largest), err)
 	}
@@ -120,6 +121,9 @@ func (c *copier) checkMemory(need, largest int64) error {
 // replaceData makes the copy from the spool.
 func (c *copier) replaceData() error {
 	defer c.spool.Close()
+	if err := c.write(c.checkEmpty); err != nil {
+		return err
+	}
 	if err := c.Keep(c.ctx); err != nil {
 		return err
 	}
@@ -135,11 +139,27 @@ func (c *copier) replaceData() error {
 	return c.write(c.complete)
 }
 
+// checkEmpty keeps an empty snapshot from replacing keys. Intact data stays even if the source gets a key later.
+func (c *copier) checkEmpty() error {
+	const reason = "the source has no keys, and only holdfast follow --replace --force empties this group"
+	switch {
+	case c.progress.Keys > 0 || c.Store.Len() == 0 || c.Site.AllowEmpty:
+		return nil
+	case !c.Site.Intact:
+		return errors.New(reason)
+	}
+	c.record(protocol.StreamPoint{}) // the position may be that of another source
+	return c.stick(reason)
+}
+
+// writeUnit makes a unit of the copy. Its empty position keeps it out of a file of lost writes.
 func (c *copier) writeUnit(f func() error) error {
 	return c.write(func() (err error) {
 		c.InUnit(func() {
 			c.Mu.Begin(enginelock.Upkeep) // or a huge key would exceed busy-command-limit at one master after another
-			err = f()
+			if err = f(); !c.Unit.Empty() {
+				c.record(protocol.StreamPoint{})
+			}
 		})
 		return err
 	})
@@ -151,7 +171,9 @@ func (c *copier) clear() error {
 	if err := c.Execute(&repl.Command{Args: [][]byte{[]byte("FUNCTION"), restoreWord, functions, []byte("FLUSH")}}); err != nil {
 		return fmt.Errorf("cannot load the source's functions: %w", err)
 	}
-	c.record(protocol.StreamPoint{})
+	next := c.Site
+	next.Replacing, next.Intact = true, false
+	c.Setup.SetSite(next)
 	return c.Execute(&repl.Command{Args: [][]byte{[]byte("FLUSHALL"), []byte("ASYNC")}})
 }
 
@@ -233,7 +255,7 @@ func (c *copier) complete() error {
 		}
 		c.record(c.lastWrite)
 		c.site = c.Site
-		c.site.State, c.site.Replacing = protocol.SiteFollowing, false
+		c.site.State, c.site.Replacing, c.site.AllowEmpty = protocol.SiteFollowing, false, false
 		c.Setup.SetSite(c.site)
 	})
 	c.noteApplied()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/groupsetup"
@@ -20,13 +21,14 @@ var (
 	errCopyEnded = errors.New("this node no longer makes the copy")
 )
 
-// Replaced saves what a group would lose by a copy of its source. It records that in the group's state before the
-// copy's flush, so a master that has a part of the copy also knows that it need not save it.
+// Replaced saves what a group would lose by a copy of its source. Each master does so until the copy's flush, which
+// sets Site.Replacing: a part of the copy needs no saving.
 type Replaced struct {
 	*persist.Keeper
 	Setup *groupsetup.Setup
 
-	undisturbed bool // the node has been the master of a copying group since Keep began; guarded by the engine lock
+	undisturbed bool   // the node has been the master of a copying group since Keep began; guarded by the engine lock
+	kept        string // what this node has last recorded as Site.Kept
 }
 
 // Refresh is called, with the engine lock held, when the node's role or the group's state may have changed.
@@ -34,7 +36,7 @@ func (r *Replaced) Refresh() { r.undisturbed = r.undisturbed && r.copies() }
 
 func (r *Replaced) copies() bool { return r.Setup.Leads() && r.Site.State == protocol.SiteCopying }
 
-// Keep saves the writes that the source lacks or, if they are not known, all data. Site.Kept then says where they are.
+// Keep saves all data and, if they are known, the writes that the source lacks. Site.Kept then says where they are.
 // Unless it fails, the copy may flush. One goroutine calls it at a time, without the engine lock.
 func (r *Replaced) Keep(ctx context.Context) error {
 	r.Mu.Lock()
@@ -44,17 +46,18 @@ func (r *Replaced) Keep(ctx context.Context) error {
 	switch {
 	case s.State != protocol.SiteCopying:
 		return errCopyEnded
-	case s.Replacing:
+	case s.Replacing, s.Kept != "" && s.Kept == r.kept:
 		return nil
 	}
-	kept, err := r.saveWrites(s.Promotion.Old)
-	if errors.Is(err, errNoFork) {
-		kept, err = r.saveData(ctx)
+	var data string
+	writes, err := r.saveWrites(s.Promotion.Old)
+	if err == nil || errors.Is(err, errNoFork) {
+		data, err = r.saveData(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("the copy waits until the data that it replaces can be saved %s: %w", r.place(r.Config().Dir), err)
 	}
-	return r.record(kept)
+	return r.record(strings.Trim(data+"; "+writes, "; "))
 }
 
 func (r *Replaced) record(kept string) error {
@@ -64,7 +67,7 @@ func (r *Replaced) record(kept string) error {
 		return errCopyEnded
 	}
 	next := r.Site
-	next.Replacing, next.Kept = true, kept
+	next.Kept, r.kept = kept, kept
 	r.Setup.SetSite(next)
 	if kept != "" {
 		r.Log.Warn("Replacing the group's data by a copy of its source: " + kept)

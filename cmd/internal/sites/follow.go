@@ -3,21 +3,26 @@ package sites
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/restore"
 )
 
 // progressInterval is the least time between two lines of progress.
 const progressInterval = time.Second
 
+var errEmptySource = errors.New("the source has no keys, so this group may have the last copy: to keep it, run holdfast follow --stop at the source, if that is a group, and holdfast promote --force here; to save it in a file and empty this group, add --force; nothing was changed")
+
 // FollowOptions are the argument and the flags of `holdfast follow`.
 type FollowOptions struct {
 	Source     string   // a list of addresses
 	MasterName string   // at Redis Sentinel
 	Replace    bool     // a new copy may replace the group's data
+	Force      bool     // even if the source is empty
 	CLI        []string // the command that reaches the group, for the commands that Follow prints
 }
 
@@ -35,7 +40,12 @@ func Follow(ctx context.Context, p *Pair, o FollowOptions) error {
 	// A repeated command must not replace the copy that the first one has made.
 	underway := own.State == protocol.SiteCopying || own.State == protocol.SiteFollowing && own.Followed.ID != ""
 	repeated := underway && s.isPeerOf(own)
-	r := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: s.name, Replace: o.Replace && !repeated}
+	r := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: s.name, Replace: o.Replace && !repeated, AllowEmpty: o.Force}
+	if r.Replace && !o.Force && s.info.KeyCount() == 0 { // the master checks the snapshot too
+		if v, err := p.Own.Do(ctx, "INFO", "keyspace"); err != nil || resp.ParseInfo(v.Text).KeyCount() > 0 {
+			return cmp.Or(err, errEmptySource)
+		}
+	}
 	if err := checkFollow(ctx, p, own, s, r, repeated); err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -91,7 +101,7 @@ func awaitCopy(ctx context.Context, p *Pair) error {
 	case err != nil:
 		return fmt.Errorf("%w; %s", cmp.Or(context.Cause(ctx), err), continues)
 	case own.State == protocol.SiteStuck:
-		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s; holdfast follow --replace now makes a new one", own.Reason)
+		return fmt.Errorf("this group keeps its copy, but cannot continue it: %s; if the source has the right data, holdfast follow --replace now makes a new one", own.Reason)
 	case !own.State.IsStandby():
 		return fmt.Errorf("another command has made this group %s", own.State)
 	case !own.Contact.Connected:
@@ -126,8 +136,10 @@ func Stop(ctx context.Context, p *Pair) error {
 		return err
 	}
 	p.say("This group takes writes independently of %s.", own.Peer)
-	if own.State == protocol.SiteCopying {
-		p.say("Warning: the copy was not complete, so this group may have only a part of the data.")
+	if own.State == protocol.SiteCopying && own.Intact {
+		p.say("The copy had replaced nothing, so this group has its previous data.")
+	} else if own.State == protocol.SiteCopying {
+		p.say("Warning: the copy was not complete, so this group may have only a part of the data. Before the copy: %s.", cmp.Or(own.Kept, "nothing was saved"))
 	}
 	if !own.Peer.IsServer() {
 		p.say("Run holdfast follow --stop at the other group too, if you have not yet.")
