@@ -48,9 +48,9 @@ func (p *poller) poll() error {
 	if err != nil {
 		return err
 	}
-	if p.peer.IsServer() {
+	if err = p.pollMemory(own); err == nil && p.peer.IsServer() {
 		err = p.pollServer(own)
-	} else {
+	} else if err == nil {
 		err = p.pollGroup(own)
 	}
 	if err != nil {

@@ -89,7 +89,7 @@ func firstDifference(a, b string) string {
 }
 
 // trials returns a trial for each seed of the flag, or of the given default.
-func trials(t *testing.T, usual, draws, phrases string) (all []trial) {
+func trials(t *testing.T, usual, phrases string) (all []trial) {
 	from, to, _ := strings.Cut(cmp.Or(*seeds, usual), "-")
 	first, errFirst := strconv.Atoi(from)
 	last, errLast := strconv.Atoi(cmp.Or(to, from))
@@ -97,7 +97,7 @@ func trials(t *testing.T, usual, draws, phrases string) (all []trial) {
 		t.Fatalf("-seeds %s: give a number, or a range such as 1-200", *seeds)
 	}
 	for seed := first; seed <= last; seed++ {
-		all = append(all, trial{seed, *only, draws, phrases})
+		all = append(all, trial{seed, *only, phrases})
 	}
 	return all
 }
