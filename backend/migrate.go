@@ -1,7 +1,11 @@
 package backend
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"net"
+	"slices"
 	"strconv"
 
 	"holdfast/backend/internal/commands"
@@ -31,6 +35,8 @@ type migration struct {
 	pauses    bool   // this migration has paused writes
 	refused   error  // why a key cannot be sent, or the target's first error reply
 	committed uint64 // replication offset just after the migrated keys were deleted here
+
+	dialect rdb.Dialect // of the target; asked only if a key needs it
 }
 
 // migrant is a key that is being migrated.
@@ -39,6 +45,7 @@ type migrant struct {
 	request []string // the RESTORE or DEL to send; nil means there is nothing to send
 	guard   *session // pseudo-client that WATCHes the key, to detect changes after the request was built
 	sent    bool     // the target has acknowledged a request for this key
+	risky   bool     // the request must not be sent before the target's dialect is known
 }
 
 // migrationRounds is the number of attempts to send keys that keep changing. After that, writes are
@@ -55,10 +62,7 @@ func migrateKeys(s *session, x *commands.Ctx) {
 		return
 	}
 	n := s.node
-	for _, k := range m.keys {
-		m.take(k)
-	}
-	m.drop(func(k *migrant) bool { return k.request == nil })
+	m.takeAll()
 	if len(m.keys) == 0 {
 		x.Simple("NOKEY")
 		return
@@ -144,8 +148,8 @@ func (m *migration) take(k *migrant) {
 		}
 		return
 	}
-	payload, err := rdb.AppendDump(nil, v)
-	if err != nil {
+	payload, risky, err := rdb.AppendDumpFor(nil, v, m.dialect)
+	if k.risky = risky; err != nil {
 		m.refused = err
 		return
 	}
@@ -158,6 +162,33 @@ func (m *migration) take(k *migrant) {
 		k.request = append(k.request, "REPLACE")
 	}
 	k.guard.watchKey(dbKey{m.db, k.key})
+}
+
+// takeAll builds all requests, and drops the keys that need none. The engine lock is held.
+func (m *migration) takeAll() {
+	for _, k := range m.keys {
+		m.take(k)
+	}
+	m.drop(func(k *migrant) bool { return k.request == nil })
+}
+
+// adapt asks for the target's version if a payload depends on it, and builds the requests again.
+func (m *migration) adapt() error {
+	i := slices.IndexFunc(m.keys, func(k *migrant) bool { return k.risky })
+	if i < 0 {
+		return nil
+	}
+	m.batch.Requests = [][]string{{"INFO", "server"}}
+	answer, err := m.n.targets.Send(m.n.Tasks.Context(), &m.batch)
+	info := resp.ParseInfo(answer.Text)
+	if m.dialect = rdb.DialectOf(info["redis_version"], info["valkey_version"]); m.dialect == rdb.UnknownDialect {
+		return cmp.Or(err, fmt.Errorf("ERR the form of key %.128q depends on the target's version, which INFO must tell (%w): copy its elements with ordinary commands",
+			m.keys[i].key, cmp.Or(answer.Refused, errors.New("the version is unknown"))))
+	}
+	m.n.Mu.Lock()
+	defer m.n.Mu.Unlock()
+	m.takeAll()
+	return nil
 }
 
 // drop removes finished keys from the migration.
@@ -177,6 +208,9 @@ func (m *migration) drop(done func(*migrant) bool) {
 func (m *migration) run() []byte {
 	defer m.resumeWrites()
 	for round := 1; ; round++ {
+		if err := m.adapt(); err != nil {
+			return resp.AppendError(nil, err.Error())
+		}
 		acknowledged, err := m.send()
 		if !m.settle(acknowledged) {
 			return resp.AppendError(nil, readOnlyText)
@@ -259,10 +293,7 @@ func (m *migration) pauseWrites() {
 	if m.pauses = n.pause.own == 0; m.pauses {
 		n.pause.begin(n.Now + m.batch.Timeout.Milliseconds())
 	}
-	for _, k := range m.keys {
-		m.take(k)
-	}
-	m.drop(func(k *migrant) bool { return k.request == nil })
+	m.takeAll()
 }
 
 func (m *migration) resumeWrites() {

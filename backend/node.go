@@ -234,7 +234,7 @@ func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node
 // prepareContexts sets up the contexts in which command handlers run.
 func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 	for _, x := range n.allContexts() {
-		x.Options = &n.ctx.options
+		x.Options, x.Servers = &n.ctx.options, &n.State
 		x.SetWarn(func(text string) { n.Log.Warn(text) })
 		x.SetWake(n.blocking.keyChanged)
 		if x != &n.ctx.replay { // replayed commands get no memory limit, because a replica must apply every write of its master

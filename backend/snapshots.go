@@ -1,7 +1,9 @@
 package backend
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -58,11 +60,17 @@ type source Node
 
 // Snapshot writes an RDB snapshot of the data, or of the requested part, to w. The snapshot shows the
 // data as of the moment when the begin callback is called.
-func (f *source) Snapshot(ctx context.Context, part repl.Part, begin func() repl.Cut, w io.Writer) error {
+func (f *source) Snapshot(ctx context.Context, part repl.Part, reader rdb.Dialect, begin func() repl.Cut, w io.Writer) error {
 	n := (*Node)(f)
 	cut := func() rdb.Info { return n.snapshotHeader(begin()) }
 	if part == repl.Whole {
-		return n.snapshots.TakeForReplica(ctx, persist.NewEncoder(n.Config()), cut, w)
+		ctx, refuse := context.WithCancelCause(ctx)
+		defer refuse(nil)
+		enc := persist.NewEncoder(n.Config()).For(reader, func(dispute string) {
+			refuse(errors.New("the form that the replica reads is unknown, and " + dispute))
+		})
+		err := n.snapshots.TakeForReplica(ctx, enc, cut, w)
+		return cmp.Or(context.Cause(ctx), err) // after an error the replica gets no end mark, and discards the snapshot
 	}
 	_, err := w.Write(n.withoutKeys(part, cut))
 	return err

@@ -151,11 +151,14 @@ func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 		types.add(e.Type.String(), int64(e.Elements), e.Bytes)
 		r.Keys++
 		r.whole = e.End
+		if e.Disputed {
+			r.Warnings = append(r.Warnings, rdb.Dispute(e.DB, e.Key))
+		}
 		if e.Expires {
 			r.Expires++
 		}
 	})
 	r.created = info.Created
-	r.Version, r.Writer, r.Types, r.Warnings = info.Version, info.RedisVersion, types.list(), info.Warnings
+	r.Version, r.Writer, r.Types, r.Warnings = info.Version, info.RedisVersion, types.list(), append(r.Warnings, info.Warnings...)
 	return at, err
 }

@@ -43,7 +43,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time
 	if r.scope.dryRun {
 		result, err = "Dry run: would write %s with %v.\n", fill(io.Discard)
 	} else {
-		_, err = cli.Save(r.output, cmd.OutOrStdout(), fill)
+		_, err = cli.Save(r.output, cmd.OutOrStdout(), check.WarnOfDisputes(fill, cmd.ErrOrStderr()))
 	}
 	if err == nil {
 		fmt.Fprintf(out, result, r.output, count)

@@ -32,6 +32,7 @@ type Ctx struct {
 
 	// Options are shared by all contexts of a node. They are never nil.
 	Options *Options
+	Servers Servers // may be nil
 
 	// CanWait is false if a blocking command must reply at once.
 	CanWait bool

@@ -15,6 +15,12 @@ var dumpRows = []Row{
 	{"restore-asking", restore},
 }
 
+// Servers stands for the Redis and Valkey servers that may get a payload. See engine.State for the methods.
+type Servers interface {
+	PeerDialect() rdb.Dialect
+	WithholdCommand()
+}
+
 func dump(c *Ctx) {
 	v, ok := c.DB.Value(c.Args[1])
 	if !ok {
@@ -24,7 +30,14 @@ func dump(c *Ctx) {
 	if !c.affordsCopies(2, c.Args[1]) {
 		return
 	}
-	payload, err := rdb.AppendDump(nil, v)
+	reader := rdb.UnknownDialect
+	if c.Servers != nil {
+		reader = c.Servers.PeerDialect()
+	}
+	payload, risky, err := rdb.AppendDumpFor(nil, v, reader)
+	if risky {
+		c.warn("DUMP: " + rdb.Dispute(c.DBNum, c.Args[1]))
+	}
 	if err != nil {
 		c.Err("ERR " + err.Error())
 		return
@@ -107,6 +120,9 @@ func restore(c *Ctx) {
 	}
 	if v.Damaged() {
 		c.warn(fmt.Sprintf("RESTORE: the value of %.128q is damaged; it is stored unchanged but cannot be used", key))
+	}
+	if v.Disputed && c.Servers != nil {
+		c.Servers.WithholdCommand()
 	}
 	c.setAccess(key, o)
 	c.Changed(1)

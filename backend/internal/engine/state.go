@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
@@ -54,7 +55,9 @@ type State struct {
 	FollowedAt   time.Time            // when Followed was last replicated
 	StandbyNeeds uint64               // the offset from which the group's standby may ask for the stream
 
-	SourceMemory resp.Info // at a standby's master, its source's last INFO memory
+	// A master learns these fields from the other site.
+	SourceMemory  resp.Info   // the last INFO memory of a standby's source
+	ServerDialect rdb.Dialect // of a server that is the source or the way back
 
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds
@@ -76,6 +79,21 @@ func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
 // IsPrimary reports whether a master may change the data by itself: for clients, by expiry and by eviction. It is
 // false in a standby and in a fenced group. The engine lock is held.
 func (s *State) IsPrimary() bool { return s.Site.State == protocol.SitePrimary || !s.Role.Managed }
+
+// PeerDialect returns the dialect of the server that the group follows or keeps as its way back. The engine lock is held.
+func (s *State) PeerDialect() rdb.Dialect {
+	if !s.Site.Peer.IsServer() {
+		return rdb.UnknownDialect
+	}
+	return s.ServerDialect
+}
+
+// WithholdCommand keeps the current command from any replicas that are Redis or Valkey. The engine lock is held.
+func (s *State) WithholdCommand() {
+	if s.Feeds != nil {
+		s.Feeds.WithholdCommand()
+	}
+}
 
 // Uptime reads the clock, and returns the nanoseconds since the node's start.
 func (s *State) Uptime() int64 { return int64(time.Since(s.Started)) }

@@ -27,8 +27,9 @@ type Batch struct {
 
 // Answer is the result of a batch.
 type Answer struct {
-	Acknowledged []int // indexes of the requests that the server has executed
-	Refused      error // first error reply of the server, also to AUTH or SELECT; nil: none
+	Acknowledged []int  // indexes of the requests that the server has executed
+	Refused      error  // first error reply of the server, also to AUTH or SELECT; nil: none
+	Text         string // of the last reply
 }
 
 // Send sends a batch and reads all replies, until ctx ends. If the connection fails, it returns
@@ -109,7 +110,8 @@ func (b *Batch) exchange(ctx context.Context, c *target) (a Answer, err error) {
 // a.Refused.
 func (b *Batch) receive(ctx context.Context, c *target, a *Answer) (ok bool, err error) {
 	err = b.within(ctx, func(ctx context.Context) error {
-		_, err := c.Receive(ctx)
+		reply, err := c.Receive(ctx)
+		a.Text = reply.Text
 		return err
 	})
 	if refusal, is := err.(resp.Error); is {

@@ -49,7 +49,7 @@ func (k *Keeper) KeepData(ctx context.Context, dir string) error {
 	}
 	temp := filepath.Join(cfg.Dir, keptTemp)
 	defer os.Remove(temp) // cleans up after an error
-	err := writeSnapshot(ctx, k.Snapshots, cfg, temp, func() rdb.Info { return k.Describe(k.Stream.Here()) })
+	err := writeSnapshot(ctx, k.Snapshots, fileEncoder(cfg, k.Log.Warn), temp, func() rdb.Info { return k.Describe(k.Stream.Here()) })
 	if err == nil {
 		err = aof.OS.MkdirAll(dir)
 	}
@@ -153,12 +153,12 @@ func statOrNil(path string) fs.FileInfo {
 }
 
 // writeSnapshot writes the data to a new file and syncs it. It calls header with the engine lock held.
-func writeSnapshot(ctx context.Context, from *snapshot.Snapshotter, cfg *conf.NodeConfig, name string, header func() rdb.Info) error {
+func writeSnapshot(ctx context.Context, from *snapshot.Snapshotter, enc *rdb.Writer, name string, header func() rdb.Info) error {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}
-	if err = from.Take(ctx, NewEncoder(cfg), header, &snapshot.SyncedWriter{File: f}); err == nil {
+	if err = from.Take(ctx, enc, header, &snapshot.SyncedWriter{File: f}); err == nil {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

@@ -32,6 +32,16 @@ type Deps struct {
 // NewEncoder returns an RDB encoder with the configured compression.
 func NewEncoder(cfg *conf.NodeConfig) *rdb.Writer { return rdb.NewWriter(cfg.RDBCompression) }
 
+// fileEncoder is like NewEncoder, and warns of the first keys that some servers cannot read from the file.
+func fileEncoder(cfg *conf.NodeConfig, warn func(string, ...any)) *rdb.Writer {
+	left := 10
+	return NewEncoder(cfg).For(rdb.UnknownDialect, func(dispute string) {
+		if left--; left >= 0 {
+			warn("In this snapshot, " + dispute + "; holdfast check-rdb lists all such keys")
+		}
+	})
+}
+
 // FullyDurable reports whether cfg guarantees that every write is on disk before the node acknowledges it.
 func FullyDurable(cfg *conf.NodeConfig) bool {
 	return cfg.AppendOnly && cfg.AppendFsync == "always" && cfg.WriteAcksDurable

@@ -243,7 +243,7 @@ func (a *AOF) awaitRotation(ctx context.Context, log *aof.Log, rotated <-chan er
 // baseEncoder returns an encoder for a base of the append-only file.
 func (a *AOF) baseEncoder(preamble bool) snapshot.Encoder {
 	if preamble {
-		return NewEncoder(a.Config())
+		return fileEncoder(a.Config(), a.Log.Warn)
 	}
 	return snapshot.NewCommandWriter(a.Config().AOFTimestamps)
 }

@@ -176,7 +176,7 @@ func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 	cfg := s.Config()
 	temp, name := snapshot.TempFile(cfg.Dir), snapshotPath(cfg)
 	defer os.Remove(temp) // cleans up after an error; does nothing once the file is renamed
-	err = writeSnapshot(ctx, s.Snapshots, cfg, temp, func() rdb.Info {
+	err = writeSnapshot(ctx, s.Snapshots, fileEncoder(cfg, s.Log.Warn), temp, func() rdb.Info {
 		dirty = s.dirty
 		s.began = time.Now()
 		return s.Header()

@@ -16,6 +16,7 @@ type Entry struct {
 	Bytes    int64 // size of the key and its value in the file
 	End      int64 // file offset just after the value
 	Expires  bool
+	Disputed bool // see Dialect
 }
 
 // checkedDatabases is the maximum number of databases that Check accepts in a snapshot. Hardly any
@@ -28,7 +29,7 @@ const checkedDatabases = 1 << 10
 // corrupt listpack is an error here, although a node would load and preserve it.
 func Check(in io.Reader, visit func(Entry)) (info Info, at int64, err error) {
 	return eachKey(in, types.DefaultLimits(), true, func(l *loader, v store.Value, began, expire int64) error {
-		e := Entry{DB: l.db.Index(), Key: l.name, Type: v.Type, Elements: v.Len(), Bytes: l.at - began, End: l.at, Expires: expire != store.NoExpire}
+		e := Entry{DB: l.db.Index(), Key: l.name, Type: v.Type, Elements: v.Len(), Bytes: l.at - began, End: l.at, Expires: expire != store.NoExpire, Disputed: l.disputed}
 		if v.Type == store.String {
 			e.Elements = len(v.Bytes)
 		}
@@ -52,6 +53,7 @@ func eachKey(in io.Reader, limits types.Limits, strict bool, visit func(l *loade
 			return nil // an empty collection; loaders drop it
 		}
 		err := visit(l, scratch.ValueOf(it.kind, it.bytes, it.root), began, expire)
+		l.disputed = false
 		if it.drop(scratch); it.placed {
 			l.db.Delete(l.name)
 		}

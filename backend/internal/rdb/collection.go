@@ -95,7 +95,7 @@ func (l *loader) listNode(list *types.List) error {
 		list.Push(types.Tail, b)
 		return nil
 	case form == nodePacked:
-		return l.damage(b, list.LoadNode(types.WidenListpack(b)))
+		return l.damage(b, list.LoadNode(l.widen(b)))
 	}
 	return l.failf("unknown list node type %d", form)
 }
@@ -126,7 +126,7 @@ func (l *loader) packedSet(enc types.Encoding) (store.Type, types.Root, error) {
 		return store.None, types.Root{}, err
 	}
 	if enc == types.EncodingListpack {
-		b = types.WidenListpack(b)
+		b = l.widen(b)
 	}
 	set, err := l.into.Space().LoadSet(enc, b)
 	if err != nil {
@@ -198,7 +198,7 @@ func (l *loader) packedZSet() (store.Type, types.Root, error) {
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
-	z, err := l.into.Space().LoadZSet(types.WidenListpack(b))
+	z, err := l.into.Space().LoadZSet(l.widen(b))
 	if err != nil {
 		return store.None, types.Root{}, l.damage(b, err)
 	}
@@ -246,7 +246,7 @@ func (l *loader) packedHash() (store.Type, types.Root, error) {
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
-	h, err := l.into.Space().LoadHash(types.WidenListpack(b))
+	h, err := l.into.Space().LoadHash(l.widen(b))
 	if err != nil {
 		return store.None, types.Root{}, l.damage(b, err)
 	}

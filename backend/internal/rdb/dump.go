@@ -23,13 +23,23 @@ const dumpFoot = 10
 // AppendDump appends the reply of DUMP for a value: its type and its encoding as in a snapshot, the
 // version of the format, and a checksum.
 func AppendDump(out []byte, v store.Value) ([]byte, error) {
+	out, _, err := AppendDumpFor(out, v, Wide)
+	return out, err
+}
+
+// AppendDumpFor is like AppendDump for the given reader. If that is unknown and the value is disputed, the payload is
+// risky. It then has version 0, which Valkey 9 refuses. Holdfast, Redis and older versions of Valkey take it.
+func AppendDumpFor(out []byte, v store.Value, reader Dialect) (_ []byte, risky bool, err error) {
 	kind, err := kindOf(&v)
 	if err != nil {
-		return out, err
+		return out, false, err
 	}
-	w := Writer{buf: append(out, kind)}
+	w := Writer{buf: append(out, kind), dialect: reader}
 	w.value(&v)
-	return seal(w.buf, len(out), dumpVersion(kind)), nil
+	if w.disputed && reader == UnknownDialect {
+		return seal(w.buf, len(out), 0), true, nil
+	}
+	return seal(w.buf, len(out), dumpVersion(kind)), false, nil
 }
 
 // Seal appends version and checksum to the body of a payload.
@@ -123,7 +133,7 @@ func Undump(s *store.Store, payload []byte, how Undumping) (Undumped, error) {
 		it.drop(s)
 		return Undumped{}, fmt.Errorf("%w: %w", ErrDumpData, unsound(body[0], err))
 	}
-	return Undumped{it, l.info.Warnings}, nil
+	return Undumped{it, l.info.Warnings, l.disputed}, nil
 }
 
 // dumped reads the value of a payload, given its first byte. The metadata of modules may precede the type.
@@ -146,6 +156,7 @@ func (l *loader) dumped(first byte) (item, error) {
 type Undumped struct {
 	item     item
 	Warnings []string // see Info.Warnings
+	Disputed bool     // only some servers can read the payload (see Dialect)
 }
 
 // HasExpiringFields reports whether the value is a hash in which a field has an expiry time.

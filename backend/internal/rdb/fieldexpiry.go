@@ -89,7 +89,7 @@ func (l *loader) packedExpiringHash() (store.Type, types.Root, error) {
 	if err != nil {
 		return store.None, types.Root{}, err
 	}
-	if b = types.WidenListpack(b); !types.ValidListpack(b, 3) {
+	if b = l.widen(b); !types.ValidListpack(b, 3) {
 		return store.None, types.Root{}, l.failf("the listpack of a hash with expiring fields is corrupt")
 	}
 	h, lp := l.into.Space().NewHash(), types.Listpack(b)

@@ -41,6 +41,7 @@ func (w *Writer) Frozen(k store.FrozenKey) {
 		begin(typeStream2)
 		w.stream(v)
 	}
+	w.endKey(k.DB, k.Key, false)
 }
 
 // frozenString encodes a point-in-time view of a large string, chunk by chunk, in the same format as

@@ -10,9 +10,10 @@ import (
 
 // Key is a key of a snapshot with its value. It is valid only until the visit callback of Keys returns.
 type Key struct {
-	DB     int
-	Name   []byte
-	Expire int64 // Unix ms; math.MaxInt64 if the key has no time to live
+	DB       int
+	Name     []byte
+	Expire   int64 // Unix ms; math.MaxInt64 if the key has no time to live
+	Disputed bool  // see Dialect
 
 	expires bool // math.MaxInt64 is also a valid expiry time
 	value   store.Value
@@ -23,7 +24,7 @@ type Key struct {
 func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
 	var k Key
 	return eachKey(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
-		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, expires: expire != store.NoExpire, value: v}
+		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, Disputed: l.disputed, expires: expire != store.NoExpire, value: v}
 		if !k.expires {
 			k.Expire = math.MaxInt64
 		}

@@ -13,7 +13,7 @@ func (w *Writer) stream(s *types.StreamImage) {
 	s.EachNode(func(master types.StreamID, lp types.Listpack) {
 		w.length(types.StreamIDSize)
 		w.buf = master.AppendRaw(w.buf)
-		w.blob(lp)
+		w.listpack(lp)
 	})
 	w.length(s.Length)
 	w.streamID(s.Last)

@@ -47,7 +47,7 @@ func (l *loader) streamNode(s *types.Stream) error {
 	if err != nil {
 		return err
 	}
-	return l.damage(listpack, s.LoadNode(master, types.WidenListpack(listpack)))
+	return l.damage(listpack, s.LoadNode(master, l.widen(listpack)))
 }
 
 // streamInfo reads a stream's length, boundary IDs and count of added entries. The oldest format

@@ -77,7 +77,7 @@ func (l *loader) ownTemplate() (names template, err error) {
 
 func (l *loader) templateListpack() (types.Listpack, error) {
 	b, err := l.text()
-	b = types.WidenListpack(b)
+	b = l.widen(b)
 	if err == nil && (!types.ValidListpack(b, 1) || types.Listpack(b).Len() == 0) {
 		err = l.failf("a listpack of a hash with a template is corrupt")
 	}

@@ -19,6 +19,10 @@ type Writer struct {
 	most  int    // buffer limit in bytes (see Limit); longer strings are written in parts
 	full  func() // called when the buffer is full (see Limit); may be nil
 
+	dialect  Dialect
+	report   func(string) // see For; may be nil
+	disputed bool         // the current value depends on the dialect
+
 	// Only Seal, which compresses and checksums the output, uses the fields below.
 	sum    uint64  // checksum of all output that Seal has returned so far
 	packer *packer // compresses strings; nil if compression is off
@@ -151,7 +155,10 @@ func (w *Writer) Entry(db int, key []byte, v store.Value, expire int64) error {
 		return err
 	}
 	w.key(db, key, kind, expire)
+	outer := w.disputed
+	w.disputed = false
 	w.value(&v)
+	w.endKey(db, key, outer)
 	return nil
 }
 
@@ -185,6 +192,7 @@ func (w *Writer) selectDB(db int) {
 
 // kindOf returns the RDB type code under which a value is written. RDB version 10 has only one list
 // type and no listpack type for sets, so every set other than an intset is written member by member.
+// So are disputed hashes and sorted sets (see Dialect), which every server then reads.
 func kindOf(v *store.Value) (kind byte, err error) {
 	switch v.Type {
 	case store.String:
@@ -197,7 +205,7 @@ func kindOf(v *store.Value) (kind byte, err error) {
 		}
 		return typeSet, nil
 	case store.ZSet:
-		if z := v.ZSet(); z.Encoding() == types.EncodingListpack {
+		if z := v.ZSet(); z.Encoding() == types.EncodingListpack && !types.Listpack(z.Bytes()).Disputed() {
 			return typeZSetPack, nil
 		}
 		return typeZSet2, nil
@@ -205,7 +213,7 @@ func kindOf(v *store.Value) (kind byte, err error) {
 		switch h := v.Hash(); {
 		case h.NextExpiry() != 0:
 			return typeHashTTL, nil
-		case h.Encoding() == types.EncodingListpack:
+		case h.Encoding() == types.EncodingListpack && !types.Listpack(h.Bytes()).Disputed():
 			return typeHashPack, nil
 		}
 		return typeHash, nil
@@ -252,7 +260,7 @@ func (w *Writer) listNode(lp types.Listpack) {
 		return
 	}
 	w.length(nodePacked)
-	w.blob(lp)
+	w.listpack(lp)
 }
 
 func (w *Writer) set(s types.Set) {
@@ -265,7 +273,7 @@ func (w *Writer) set(s types.Set) {
 }
 
 func (w *Writer) zset(z types.ZSet) {
-	if z.Encoding() == types.EncodingListpack {
+	if z.Encoding() == types.EncodingListpack && !types.Listpack(z.Bytes()).Disputed() {
 		w.blob(z.Bytes())
 		return
 	}
@@ -286,7 +294,7 @@ func (w *Writer) hash(h types.Hash) {
 		h.EachWithExpiry(func(field, value []byte, at int64) bool { write(field, value, at); return true })
 		return
 	}
-	if h.Encoding() == types.EncodingListpack {
+	if h.Encoding() == types.EncodingListpack && !types.Listpack(h.Bytes()).Disputed() {
 		w.blob(h.Bytes())
 		return
 	}

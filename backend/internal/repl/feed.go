@@ -145,6 +145,9 @@ func (f *feed) serve(q Request) error {
 		return err
 	}
 	f.admitToFiller(&q)
+	if f.hello.isServer() && q.Pos < f.m.cfg.Stream.withheldEnd.Load() {
+		q.ID = "?"
+	}
 	resync, stream := f.resync, f.stream
 	if f.hello.Standby != "" {
 		resync, stream = standbyFeed{f}.resync, standbyFeed{f}.stream

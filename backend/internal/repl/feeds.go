@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/backend/internal/rdb"
 )
 
 // DefaultTimeout is the default of repl-timeout.
@@ -22,8 +24,8 @@ type Source interface {
 	// Snapshot writes the selected part of the data to w as an RDB file. It first takes the engine
 	// lock and calls begin once to get the current replication position. The file holds the data as of
 	// that moment, and has the position in its AUX fields. A write to w blocks for as long as the
-	// slowest replica does. Snapshot stops if w fails or ctx is canceled.
-	Snapshot(ctx context.Context, part Part, begin func() Cut, w io.Writer) error
+	// slowest replica does. Snapshot stops if w fails, ctx is canceled, or a key could harm an unknown reader.
+	Snapshot(ctx context.Context, part Part, reader rdb.Dialect, begin func() Cut, w io.Writer) error
 }
 
 // Part is the part of the data that a snapshot contains (REPLCONF rdb-filter-only).
@@ -98,6 +100,7 @@ type Feeds struct {
 	cancel       context.CancelFunc
 	group        sync.WaitGroup
 	snapshotTurn chan struct{} // semaphore of capacity 1, so that only one full resync writes a snapshot at a time
+	refused      atomic.Bool   // see refusalPause
 
 	resyncs resyncLimit
 

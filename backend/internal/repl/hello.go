@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/rdb"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -23,6 +24,10 @@ type Hello struct {
 	RDBOnly bool   // rdb-only: the replica wants the snapshot without the stream
 	Part    Part   // rdb-filter-only: the part of the data that the replica wants
 	User    string // the ACL user that the replica authenticated as; set by the caller
+
+	Valkey      string      // the version, which Valkey sends from 8.0 on
+	Redis8      bool        // capa rdb-channel-repl, which Redis sends from 8.0 on
+	PeerDialect rdb.Dialect // of the server that is the way back; set by the caller
 
 	MastersGroup string            // ID of this node's group, to be sent to the replica; set by the caller
 	MastersClock dataclock.Reading // the time to be sent to the replica; set by the caller
@@ -93,6 +98,9 @@ func (h *Hello) Replconf(out []byte, args [][]byte, runID string, own *History) 
 		case is(name, "capa"):
 			h.EOF = h.EOF || value == "eof"
 			h.PSYNC = h.PSYNC || value == "psync2"
+			h.Redis8 = h.Redis8 || value == "rdb-channel-repl"
+		case is(name, "version"):
+			h.Valkey = value
 		case is(name, "ack"), is(name, "getack"):
 			return out // ACK and GETACK have no effect before PSYNC, and never get a reply
 		case is(name, "rdb-only"):

@@ -37,6 +37,9 @@ type Stream struct {
 	ackedChecked uint64                                      // stream offset at which announceAcked last checked how much all nodes have acknowledged
 
 	messagesEnd, fillerEnd atomic.Uint64 // see MessagesEnd and FillerEnd
+
+	withheldEnd atomic.Uint64 // Redis and Valkey may not resume before this offset (see Feeds.WithholdCommand)
+	withholding bool          // the withheld command is not published yet
 }
 
 // NewStream returns an inactive stream. It records nothing and its offset does not move, so it
@@ -108,6 +111,7 @@ func (s *Stream) Reset(h *History, pos uint64, db int) {
 	s.stamps.reset(pos)
 	s.messagesEnd.Store(0)
 	s.fillerEnd.Store(0)
+	s.withheldEnd.Store(0)
 	s.restart(h, db)
 }
 
@@ -411,6 +415,10 @@ func (s *Stream) Replay(raw []byte, omitted uint64, db int, records ...[]byte) {
 // Publish lets replicas see everything that was appended so far. Call it before releasing the
 // engine lock, and Wake afterwards.
 func (s *Stream) Publish() {
+	if s.withholding && s.Offset() >= s.withheldEnd.Load() {
+		s.withholding = false
+		s.withheldEnd.Store(s.Offset())
+	}
 	s.log.Publish()
 	s.log.markUnitEnd(s.db)
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"holdfast/backend/internal/rdb"
 )
 
 var errNoReceiver = errors.New("no replica is left to receive the snapshot")
@@ -16,6 +18,7 @@ var errNoReceiver = errors.New("no replica is left to receive the snapshot")
 type transfer struct {
 	m     *Feeds
 	part  Part
+	form  rdb.Dialect
 	feeds []*feed // connections of the receiving replicas; guarded by m.mu until the transfer begins
 	cut   Cut
 	mark  string   // random string that ends the snapshot, for replicas that sent "capa eof"
@@ -82,10 +85,10 @@ func (f *feed) retire() bool {
 func (m *Feeds) join(f *feed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	i := slices.IndexFunc(m.pending, func(t *transfer) bool { return t.part == f.hello.Part })
+	i := slices.IndexFunc(m.pending, func(t *transfer) bool { return t.part == f.hello.Part && t.form == f.hello.dialect() })
 	if i < 0 {
 		i = len(m.pending)
-		t := &transfer{m: m, part: f.hello.Part, mark: NewID()}
+		t := &transfer{m: m, part: f.hello.Part, form: f.hello.dialect(), mark: NewID()}
 		m.pending = append(m.pending, t)
 		m.group.Go(t.run)
 	}
@@ -95,6 +98,9 @@ func (m *Feeds) join(f *feed) {
 // run waits for more replicas to join and for any other snapshot transfer to finish. Then it sends the
 // snapshot.
 func (t *transfer) run() {
+	if t.form == rdb.UnknownDialect && t.m.refused.Swap(false) {
+		wait(t.m.ctx, refusalPause)
+	}
 	t.gather()
 	t.m.snapshotTurn <- struct{}{}
 	defer func() { <-t.m.snapshotTurn }()
@@ -106,6 +112,9 @@ func (t *transfer) run() {
 		return
 	}
 	err := t.send()
+	if err != nil && t.form == rdb.UnknownDialect {
+		t.m.refused.Store(true)
+	}
 	if t.spool != nil {
 		t.spool.Close()
 	}
@@ -146,7 +155,7 @@ func (t *transfer) send() error {
 	if err := t.openSpool(); err != nil {
 		return err
 	}
-	if err := t.m.cfg.Source.Snapshot(t.m.ctx, t.part, t.begin, t); err != nil {
+	if err := t.m.cfg.Source.Snapshot(t.m.ctx, t.part, t.form, t.begin, t); err != nil {
 		return fmt.Errorf("snapshot for full resynchronization: %w", err)
 	}
 	t.each(func(f *feed) error {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/check"
 	"holdfast/backend/client"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -48,7 +49,7 @@ func (c *Client) Backup(ctx context.Context, name string, functionsOnly bool) er
 		return fmt.Errorf("%s does not support function-only snapshots: %s", c.opts.Addr, m.refused)
 	}
 	quiet := isStream(name) // the output may be the snapshot
-	size, err := Save(name, c.out, m.snapshot)
+	size, err := Save(name, c.out, check.WarnOfDisputes(m.snapshot, c.errs))
 	if err == nil && !quiet {
 		fmt.Fprintf(c.out, "Transfer finished with success after %d bytes\n", size)
 	}

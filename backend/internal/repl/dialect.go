@@ -1,0 +1,47 @@
+package repl
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"holdfast/backend/internal/rdb"
+	"holdfast/backend/protocol"
+)
+
+// All replicas get the same stream, so the payload of a RESTORE cannot be adapted to each (see rdb.Dialect). Redis and
+// Valkey therefore never get a RESTORE with a disputed payload. They get the key by a full resync, in their own form.
+
+// refusalPause delays the snapshot for an unknown dialect if the last one failed, because a replica retries at once.
+const refusalPause = 10 * time.Second
+
+var errDisputed = errors.New("the replica may be unable to read the payload of a RESTORE, and gets the key by a full resync")
+
+// isServer reports whether the replica may be Redis or Valkey, as opposed to a node or a tool.
+func (h *Hello) isServer() bool { return !h.Native && !h.RDBOnly && (!h.Old || h.Port != 0) }
+
+// dialect returns the form of the replica's snapshot.
+func (h *Hello) dialect() rdb.Dialect {
+	switch {
+	case !h.isServer():
+	case h.Valkey != "":
+		return rdb.DialectOf("", h.Valkey)
+	case strings.HasPrefix(h.User, protocol.WayBackName):
+		return h.PeerDialect
+	case h.Redis8: // 8.6 and 8.8 have the same handshake
+		return rdb.UnknownDialect
+	}
+	return rdb.Wide
+}
+
+// WithholdCommand keeps the command that is being executed from Redis and Valkey. The engine lock is held.
+func (m *Feeds) WithholdCommand() {
+	s := m.cfg.Stream
+	s.withholding = true
+	s.withheldEnd.Store(s.Offset() + 1) // until Stream.Publish knows where the command ends
+	for _, f := range m.all() {
+		if f.hello.isServer() {
+			f.end(errDisputed)
+		}
+	}
+}
