@@ -103,5 +103,8 @@ func (e *evening) strike(d disaster, g *deploy.Group) error {
 		defer e.cutOff(g, bothWays)()
 		defer time.Sleep(4 * time.Second) // a restarted primary waits for its peer for 3
 	}
+	if d.log {
+		g.FinishBootstrap()
+	}
 	return e.pair.AwaitMasters()
 }

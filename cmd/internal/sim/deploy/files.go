@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	"holdfast/conf"
 )
@@ -59,6 +60,20 @@ func (g *Group) Remove(files ...string) {
 func (g *Group) ForgetLog() {
 	g.Remove(LogFiles...)
 	g.resized = false // peers lists the current machines
+}
+
+// FinishBootstrap does what status asks for after ForgetLog. The new sentinels may wait for nodes that do not exist: one
+// at a witness, or the holders that a foreign snapshot names.
+func (g *Group) FinishBootstrap() {
+	before := g.seen.opened
+	for began := time.Now(); g.seen.opened == before && time.Since(began) < time.Minute; time.Sleep(statusEvery) {
+		if time.Since(began) > 20*time.Second {
+			_ = g.send(g.Sentinels()[0], "SENTINEL", "FAILOVER", GroupName, "FORCE")
+		}
+	}
+	if g.Spec.Witness {
+		_ = g.send(g.Sentinels()[0], "SENTINEL", "RESET", GroupName)
+	}
 }
 
 // PutSnapshot gives a snapshot file to a node that does not run.
