@@ -146,6 +146,7 @@ func (a *arrival) resume(l *loop) int {
 	}
 	for _, c := range clients {
 		c.conn.Thaw()
+		a.engine.closeMovedSubscriber(c)
 	}
 	return len(clients)
 }

@@ -81,6 +81,7 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 	if s.NodeQueue != nil {
 		c.adoptQueue(s.NodeQueue, own)
 	}
+	eng.closeMovedSubscriber(c)
 	return c
 }
 

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"net"
+	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
@@ -15,6 +16,7 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
 	eng.masterOnly.otherProcess.Store(true)
 	eng.reload.adopting.Store(true)
 	eng.reload.lastID, eng.reload.otherData, eng.reload.otherKind = w.NextID, otherData, (w.Cluster != nil) != eng.sharded
+	eng.reload.wasFixed = w.Master != ""
 	if w.NextID >= minClientID {
 		eng.nextID.Store(w.NextID)
 	}
@@ -40,6 +42,9 @@ func (eng *Engine) Adopt(from reload.Inbox) {
 		}
 	}
 	eng.awaitAdoptedSubscribers()
+	if eng.reload.wasFixed && eng.leavesSubscribers() {
+		time.AfterFunc(eng.cfg.HoldTimeout, func() { eng.eachLoop(closeAllSubscribers) })
+	}
 	eng.log.Info("took over the clients of the previous process", "clients", n)
 	eng.resumeReplicaReads()
 	eng.reload.adopting.Store(false)

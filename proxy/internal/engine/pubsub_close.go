@@ -34,3 +34,24 @@ func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 		nq.loop.engine.log.Warn("closing subscribers that may have missed messages while the proxy was disconnected from the master; they must reconnect and subscribe again", "clients", len(clients), "reason", reason)
 	}
 }
+
+// leavesSubscribers reports whether rule 7 of package reload applies to the reload that has started this process.
+func (eng *Engine) leavesSubscribers() bool {
+	return eng.reload.otherData && !eng.reload.otherKind && !eng.sharded
+}
+
+// closeMovedSubscriber applies that rule to a client that has just been adopted.
+func (eng *Engine) closeMovedSubscriber(c *client) {
+	if eng.leavesSubscribers() && c.subscriptionCount() > 0 {
+		c.leaving = true
+		c.loop.io.Post(c.closeAfterWrite) // it must not wait for a blocked command
+	}
+}
+
+func closeAllSubscribers(l *loop) {
+	for p := range l.pools {
+		for _, nq := range p.queues() {
+			nq.closeSubscribers("a reload has changed the back end")
+		}
+	}
+}

@@ -3,8 +3,10 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -178,7 +180,8 @@ func (m *move) repoint(proxy *harness.Service, from, to string) {
 	harness.MustRun(m.t, harness.Program(), "reload", strconv.Itoa(proxy.Process.PID))
 }
 
-// underLoad runs a step under verified writers, a script, a blocked client and a subscriber. None may see an error.
+// underLoad runs a step under verified writers, a script, a blocked client and a subscriber. None may see an error,
+// except that a switch closes the subscriber.
 func (m *move) underLoad(name, addr string, step func()) *load.Verified {
 	t := m.t
 	writes, err := load.StartVerified(t.Context(), load.VerifiedOptions{
@@ -205,7 +208,11 @@ func (m *move) underLoad(name, addr string, step func()) *load.Verified {
 	m.do(addr, "RPUSH jobs work")
 	m.receive(blocked, "work")
 	m.do(addr, "PUBLISH news moved")
-	m.receive(subscriber, "moved")
+	if name == "the copy" {
+		m.receive(subscriber, "moved")
+	} else if v, err := subscriber.Receive(t.Context()); !errors.Is(err, io.EOF) {
+		t.Errorf("%s: the subscriber got %s, %v, want a closed connection", name, harness.Flatten(v), err)
+	}
 	subscriber.Close()
 	return writes
 }
