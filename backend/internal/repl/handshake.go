@@ -244,7 +244,7 @@ func (u *upstream) psync() (full bool, err error) {
 	}
 	reply, err := u.line()
 	if err != nil {
-		return false, fmt.Errorf("PSYNC: %w", err)
+		return false, u.failCopy(fmt.Errorf("PSYNC: %w", err))
 	}
 	if answered != nil {
 		u.l.cfg.TakeOver = nil
@@ -272,6 +272,8 @@ func (u *upstream) psync() (full bool, err error) {
 		return false, u.resume(u.from.ID)
 	case len(words) == 2 && words[0] == "+CONTINUE" && len(words[1]) == IDLen:
 		return false, u.resume(words[1])
+	case strings.Contains(reply, "BGSAVE"): // other errors have cost the master nothing
+		return false, u.failCopy(fmt.Errorf("PSYNC: %w", unexpected(reply)))
 	}
 	return false, fmt.Errorf("PSYNC: %w", unexpected(reply))
 }

@@ -31,6 +31,7 @@ type Link struct {
 	applyLock chan struct{}
 	ackNow    chan struct{} // signals that an acknowledgement should be sent at once (see AckNow); capacity 1
 	reading   chan struct{} // signals that the master should hear of a slow read (see TellReading); capacity 1
+	retryNow  chan struct{} // ends the pause before the next attempt (see RetryNow); capacity 1
 
 	retries retries     // reconnection backoff; used only by the Link's goroutine
 	stalled atomic.Bool // status.Stalled, for readers that take no lock
@@ -42,7 +43,7 @@ type Link struct {
 // StartLink begins to follow the master at cfg.Addr. The caller stops the link.
 func StartLink(cfg LinkConfig) *Link {
 	cfg.fill()
-	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
+	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), reading: make(chan struct{}, 1), retryNow: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.status = LinkStatus{State: LinkConnect, Master: Master{Addr: cfg.Addr}, DownSince: time.Now()}
 	l.retries = retries{least: cfg.RetryMin, most: cfg.RetryMax}
@@ -155,7 +156,11 @@ func (l *Link) run() {
 		}
 		pause := l.retries.after(o)
 		l.cfg.Log.Warn("Connection with master lost: "+err.Error(), "master", l.cfg.Addr, "retry-in", pause)
-		wait(l.ctx, pause)
+		select {
+		case <-time.After(pause):
+		case <-l.retryNow:
+		case <-l.ctx.Done():
+		}
 	}
 }
 
@@ -207,7 +212,7 @@ func (l *Link) attempt() error {
 	}
 	if full {
 		if err := u.receive(); err != nil {
-			return err
+			return u.failCopy(err)
 		}
 	}
 	l.set(func(s *LinkStatus) {

@@ -3,11 +3,13 @@ package repl
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"holdfast/backend/resp"
@@ -20,6 +22,29 @@ type StandbyConfig struct {
 	PSYNC func() string // returns the source's name for PSYNC
 	// AcceptResync is called when the source offers a full resync. An error ends the connection.
 	AcceptResync func() error
+}
+
+// errCopyFailed marks the end of an attempt for which a standby's source may have taken a snapshot.
+var errCopyFailed = errors.New("the pauses between copies grow, but holdfast follow tries again at once")
+
+// failCopy marks and explains err if it has ended a standby's copy. A source gives no reason for closing a link.
+func (u *upstream) failCopy(err error) error {
+	if u.l.cfg.Standby == nil || !u.from.Unfit || errors.Is(err, ErrAskAgain) {
+		return err
+	}
+	if refusalIn(err) == nil && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)) {
+		err = errors.New("the source has cut off the copy, probably at its client-output-buffer-limit for replicas: see its log, and raise that")
+	}
+	return fmt.Errorf("%w; %w", err, errCopyFailed)
+}
+
+// RetryNow forgets the last error, and ends the present or next pause between attempts. It does not block.
+func (l *Link) RetryNow() {
+	l.set(func(s *LinkStatus) { s.LastError = "" })
+	select {
+	case l.retryNow <- struct{}{}:
+	default:
+	}
 }
 
 // ackConfirmed sends a standby's acknowledgement. A broken connection is left for a read to report, so that the

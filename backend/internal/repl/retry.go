@@ -39,6 +39,10 @@ const (
 	refusalsExpire = time.Minute
 )
 
+// From a standby's second failed copy on, the pause starts at copyFirst and quadruples up to copyMost. It also lasts
+// twice as long as the attempt, so that a large source is not always taking a snapshot. The first may be a failover.
+const copyFirst, copyMost = 4 * time.Second, 45 * time.Second
+
 // outcome describes an attempt to follow the master that has ended.
 type outcome struct {
 	err      error
@@ -52,11 +56,17 @@ type retries struct {
 
 	lostPause    time.Duration // the last pause after a lost connection
 	refusalPause time.Duration // the last pause after the replica rejected the master's data
+	copyPause    time.Duration // the pause after the next failed copy of a standby
 	full         bool          // the next attempt asks for a full resync
 }
 
 // after returns the pause before the next attempt.
 func (r *retries) after(o outcome) time.Duration {
+	if pause := r.copyPause; errors.Is(o.err, errCopyFailed) {
+		if r.copyPause = min(max(4*pause, copyFirst), copyMost); pause > 0 {
+			return max(pause, 2*o.took)
+		}
+	}
 	if o.streamed > refusalsExpire {
 		r.refusalPause = 0
 	}

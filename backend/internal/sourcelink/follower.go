@@ -54,7 +54,7 @@ func (f follower) acceptResync() error {
 		return errors.New("the source cannot continue after the last heartbeat; trying the last write")
 	}
 	return f.write(func() error {
-		return f.stick("the source cannot continue this copy: it has lost writes that are here, or its backlog no longer has those that are missing")
+		return f.stick("the source cannot continue this copy: it has lost writes that are here, or its backlog no longer has those that are missing (see repl-backlog-size there, and client-output-buffer-limit if it has cut off the link)")
 	})
 }
 

@@ -105,6 +105,9 @@ func (l *Link) Stop() {
 	<-l.link.Done()
 }
 
+// RetryNow ends the pause after a failed copy, because the operator may have removed the cause. It needs no lock.
+func (l *Link) RetryNow() { l.link.RetryNow() }
+
 // Status returns what the Link knows of its source: Connected, Last, Error and Copy. It needs no lock.
 func (l *Link) Status() protocol.SiteContact {
 	s := l.link.Status()
