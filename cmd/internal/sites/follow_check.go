@@ -46,7 +46,9 @@ func checkFollow(ctx context.Context, p *Pair, own protocol.SiteReport, s *sourc
 	}
 	warnOfMachines(p, components.Nodes)
 	if s.name.IsServer() {
-		warnOfBacklog(p, s.info)
+		warnOfServer(ctx, p, s)
+	} else {
+		warnOfCommands(ctx, p, s)
 	}
 	return nil
 }
@@ -108,16 +110,5 @@ func warnOfMachines(p *Pair, nodes []view.Node) {
 		} else if len(lacks) > 0 {
 			p.say("Warning: %s lacks %s, so it may be unable to follow as the master. Add that to its settings, and reload them.", n.Addr, strings.Join(lacks, " and "))
 		}
-	}
-}
-
-// warnOfBacklog asks for a backlog that holds half a minute of a server's input, and some room for bursts.
-func warnOfBacklog(p *Pair, server resp.Info) {
-	const seconds, leastMB = 30, 32
-	kbps, _ := strconv.ParseFloat(server["instantaneous_input_kbps"], 64)
-	size, neededMB := server.Int("repl_backlog_size"), max(int64(kbps)*seconds>>10, leastMB)
-	if size < neededMB<<20 {
-		p.say("Warning: the source's backlog of %s may not outlast a failover, after which this group would need a new copy. At the source and its replicas, run: CONFIG SET repl-backlog-size %dmb",
-			restore.Bytes(size), 2*neededMB)
 	}
 }
