@@ -56,5 +56,6 @@ func TestFailingCopyBacksOff(t *testing.T) {
 			}
 			return strings.Contains(r.Contact.Error, reasons[i])
 		})
+		sources[i].must("FLUSHALL") // ends a slow snapshot, whose process would outlive the server
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -43,7 +44,8 @@ func (eng *Engine) Adopt(from reload.Inbox) {
 	}
 	eng.awaitAdoptedSubscribers()
 	if eng.reload.wasFixed && eng.leavesSubscribers() {
-		time.AfterFunc(eng.cfg.HoldTimeout, func() { eng.eachLoop(closeAllSubscribers) })
+		again := time.AfterFunc(eng.cfg.HoldTimeout, func() { eng.eachLoop(closeAllSubscribers) })
+		context.AfterFunc(eng.tasks.Context(), func() { again.Stop() })
 	}
 	eng.log.Info("took over the clients of the previous process", "clients", n)
 	eng.resumeReplicaReads()
