@@ -86,6 +86,9 @@ func (c *Coordinator) execute(request []byte) ([]byte, error) {
 	if !c.mayChange(next) {
 		return nil, errUnsettled
 	}
+	if r.Action == protocol.SiteFollow && c.term != nil && c.term.link != nil {
+		c.term.link.RetryNow()
+	}
 	c.change(next)
 	return json.Marshal(c.report())
 }

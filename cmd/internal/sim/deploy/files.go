@@ -59,14 +59,14 @@ func (g *Group) Remove(files ...string) {
 // ForgetLog prepares a stopped group for "Most sentinels are lost" of docs/recovery.md.
 func (g *Group) ForgetLog() {
 	g.Remove(LogFiles...)
+	g.forgotten = g.seen.opened
 	g.resized = false // peers lists the current machines
 }
 
 // FinishBootstrap does what status asks for after ForgetLog. The new sentinels may wait for nodes that do not exist: one
 // at a witness, or the holders that a foreign snapshot names.
 func (g *Group) FinishBootstrap() {
-	before := g.seen.opened
-	for began := time.Now(); g.seen.opened == before && time.Since(began) < time.Minute; time.Sleep(statusEvery) {
+	for began := time.Now(); g.seen.opened == g.forgotten && time.Since(began) < time.Minute; time.Sleep(statusEvery) {
 		if time.Since(began) > 20*time.Second {
 			_ = g.send(g.Sentinels()[0], "SENTINEL", "FAILOVER", GroupName, "FORCE")
 		}

@@ -48,15 +48,16 @@ func (s Spec) writeAcks() int {
 type Group struct {
 	Spec Spec
 
-	operator *kernel.Machine
-	report   func(error)
-	machines []*Machine // without those that were removed
-	built    int        // counts all machines
-	resized  bool       // the machines are no longer those that bootstrapped the group
-	removing bool       // `holdfast remove` is running
-	seen     observations
-	users    changeLog
-	settings changeLog
+	operator  *kernel.Machine
+	report    func(error)
+	machines  []*Machine // without those that were removed
+	built     int        // counts all machines
+	resized   bool       // the machines are no longer those that bootstrapped the group
+	forgotten uint64     // the last epoch before ForgetLog
+	removing  bool       // `holdfast remove` is running
+	seen      observations
+	users     changeLog
+	settings  changeLog
 }
 
 // Start boots the machines of a new group, and does not wait for them. The tools run on the operator's machine.

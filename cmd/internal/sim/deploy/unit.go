@@ -111,7 +111,7 @@ func hosts(machines []*Machine) string {
 
 // runWitness keeps a sentinel running as docs/deploy.md describes, once the other machines have formed the group.
 func (m *Machine) runWitness(ctx context.Context) error {
-	for m.group.seen.opened == 0 && poll.Sleep(ctx, pollEvery) {
+	for m.group.seen.opened == m.group.forgotten && poll.Sleep(ctx, pollEvery) {
 	}
 	for ctx.Err() == nil {
 		if err := writeIfMissing(m.Sentinel.file(), m.witnessConfig()); err != nil {
