@@ -26,6 +26,7 @@ type site struct {
 	number    int
 	namespace string // the ID of a process that keeps it alive
 	dir       string
+	program   string // of holdfast
 	machines  []*machine
 }
 
@@ -40,7 +41,7 @@ func betweenSites(t *testing.T, play func(t *testing.T, a, b *site, line *wan)) 
 }
 
 func newSite(t *testing.T, number int) *site {
-	s := &site{t: t, number: number, dir: t.TempDir()}
+	s := &site{t: t, number: number, dir: t.TempDir(), program: harness.Program()}
 	cmd := exec.Command("sleep", "infinity")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	keeper, err := child.Start(cmd)
@@ -105,7 +106,7 @@ func (s *site) serve(n int, peer *site, flags ...string) {
 		flags = append([]string{"--write-acks-policy", "strict"}, flags...)
 	}
 	for range n {
-		s.addMachine(slices.Concat([]string{harness.Program(), "serve", "--peers", s.hosts(n), "--password-file", s.passwordFile(),
+		s.addMachine(slices.Concat([]string{s.program, "serve", "--peers", s.hosts(n), "--password-file", s.passwordFile(),
 			"--source-password-file", peer.passwordFile(), "--enable-debug-command", "yes"}, flags, []string{"--address"})...)
 	}
 }
@@ -121,7 +122,7 @@ func serveSites(a, b *site, n int, flags ...string) {
 // tool prepares a subcommand of holdfast on a machine that runs.
 func (s *site) tool(ctx context.Context, args ...string) *exec.Cmd {
 	m := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.process.Running() })]
-	return s.command(ctx, slices.Concat([]string{harness.Program()}, args, []string{"--dir", m.dir})...)
+	return s.command(ctx, slices.Concat([]string{s.program}, args, []string{"--dir", m.dir})...)
 }
 
 func (s *site) try(args ...string) (string, error) {
