@@ -66,17 +66,6 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	return next, nil
 }
 
-// Leave ends a pair at one of its groups, which then takes writes independently of the other.
-func Leave(s protocol.Site) (protocol.Site, error) {
-	switch {
-	case s.State == protocol.SiteFenced:
-		return s, errors.New("this group is fenced: run holdfast follow --replace to follow its successor, or holdfast promote --force if that is lost")
-	case s.Pending != 0:
-		return s, errSwitching
-	}
-	return protocol.Site{Turn: s.Turn, Refused: s.Refused}, nil
-}
-
 // Stick stops a standby that cannot continue its complete copy, or must not replace its intact data.
 func Stick(s protocol.Site, reason string) protocol.Site {
 	if s.State == protocol.SiteFollowing || s.State == protocol.SiteCopying && s.Intact {

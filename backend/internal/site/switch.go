@@ -121,6 +121,20 @@ func Force(s protocol.Site, p protocol.SitePromotion) (protocol.Site, error) {
 	return promote(s, nextTurn(s), p), nil
 }
 
+// Leave ends a pair at one of its groups, which then takes writes independently of the other. Only a primary keeps
+// the time of its promotion: it shows holdfast promote that the writes had moved here.
+func Leave(s protocol.Site) (protocol.Site, error) {
+	switch {
+	case s.State == protocol.SiteFenced:
+		return s, errors.New("this group is fenced: run holdfast follow --replace to follow its successor, or holdfast promote --force if that is lost")
+	case s.Pending != 0:
+		return s, errSwitching
+	case s.State.IsStandby():
+		s.Promotion = protocol.SitePromotion{}
+	}
+	return protocol.Site{Turn: s.Turn, Refused: s.Refused, Promotion: protocol.SitePromotion{Time: s.Promotion.Time}}, nil
+}
+
 func asks(s protocol.Site, turn uint64) bool {
 	return s.State == protocol.SiteFollowing && turn != 0 && s.Pending == turn
 }
