@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +31,18 @@ Run it where "holdfast follow" can run.`,
 	f.BoolVar(&o.Back, "back", false, "return the writes to the Redis or Valkey server that follows this group")
 	cmd.MarkFlagsMutuallyExclusive("force", "back", "no-way-back")
 	cmd.MarkFlagsMutuallyExclusive("force", "back", "writers-stopped")
-	runOnPair(cmd, func(ctx context.Context, p *sites.Pair, _ []string) error { return sites.Promote(ctx, p, o) })
+	reached := false
+	runOnPair(cmd, func(ctx context.Context, p *sites.Pair, _ []string) error {
+		reached = true
+		return sites.Promote(ctx, p, o)
+	})
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := run(cmd, args)
+		if err != nil && o.Back && !reached {
+			return fmt.Errorf("%w\n%s", err, sites.WayBackByHand)
+		}
+		return err
+	}
 	return cmd
 }

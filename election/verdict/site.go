@@ -76,11 +76,15 @@ func (s Site) summary(m *node) string {
 // trouble returns the pair's most serious condition, with what to do.
 func (s Site) trouble(m *node) (cs protocol.Conditions) {
 	const lags = "%s is %.0f s behind, and a forced promotion would lose those writes: check the network between the sites, and the standby's load"
-	failure := m.Info["holdfast_site_error"]
+	failure, unfinished := m.Info["holdfast_site_error"], m.Info["holdfast_site_unfinished"]
 	why, behind := cmp.Or(failure, "no stream flows"), s.LagSeconds > farBehind.Seconds()
 	switch {
 	case m.Info["holdfast_site_conflict"] == "1":
 		cs.Problemf("two-primaries", "both this group and %s take writes: send all clients to one side, and run holdfast follow --replace at the other; if the other is a Redis that you no longer need, run holdfast follow --stop here", s.Peer)
+	case unfinished != "" && s.is(protocol.SiteFenced):
+		cs.Problemf("site-fenced", "the switch to %s is unfinished, and %s", s.Peer, unfinished)
+	case unfinished != "":
+		cs.Problemf("switch-unfinished", "a switch with %s is unfinished; %s", s.Peer, unfinished)
 	case s.is(protocol.SiteFenced) && m.Info["holdfast_site_switching"] == "1":
 		cs.Problemf("site-fenced", "this group takes no writes during the switch to %s: repeat the holdfast promote that began it; only if that side is lost, run holdfast promote --force here", s.Peer)
 	case s.is(protocol.SiteFenced):

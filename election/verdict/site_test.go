@@ -35,6 +35,8 @@ func TestSite(t *testing.T) {
 		{"stuck", "connected=0", "standby of far:1: stuck", "standby-stuck", "follow --replace", true, false, false},
 		{"fenced", "", "fenced", "site-fenced", "follow --replace far:1 here", false, false, false},
 		{"fenced", "switching=1", "fenced", "site-fenced", "repeat", false, false, false},
+		{"fenced", "switching=1 unfinished=advice", "fenced", "site-fenced", "advice", false, false, false},
+		{"following", "unfinished=advice", "following", "switch-unfinished", "advice", true, false, false},
 		{"primary", "", "primary with standby far:1: connected, 0.2 s behind", "", "", true, true, true},
 		{"primary", "error=WRONGPASS", "connected", "site-unreachable", "WRONGPASS", true, true, true},
 		{"primary", "connected=0", "disconnected", "standby-disconnected", "follow --stop", true, true, false},

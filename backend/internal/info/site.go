@@ -31,6 +31,7 @@ func (s *Site) print(b *text) {
 	b.field("holdfast_site_last_contact_time", unixOrZero(c.Last))
 	b.field("holdfast_site_forced_time", unixOrZero(s.forcedAt()))
 	b.field("holdfast_site_error", oneLine(cmp.Or(s.Reason, c.Error)))
+	b.field("holdfast_site_unfinished", c.Unfinished)
 	if s.State == protocol.SiteCopying {
 		b.field("holdfast_site_copy_bytes", c.Copy.Received)
 		b.field("holdfast_site_copy_keys", c.Copy.Keys)

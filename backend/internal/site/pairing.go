@@ -50,7 +50,7 @@ func Follow(own protocol.SiteReport, r protocol.SiteRequest, hasData bool) (prot
 	switch {
 	case s.State == protocol.SitePrimary && own.Contact.Connected && !samePeer:
 		return s, fmt.Errorf("%s follows this group, and a standby cannot have a standby: run holdfast follow --stop first", s.Peer)
-	case s.State.HasCopy() && s.Pending != 0:
+	case s.State.HasCopy() && s.Pending != 0 && !s.Peer.IsServer():
 		return s, errSwitching
 	case s.Pair != "" && s.Pair == source.Pair && s.Turn > source.Turn:
 		return s, errors.New("this group was promoted after the source, which will stop taking writes: run holdfast follow --replace there; to keep the source's data instead, run holdfast promote --force there, and repeat this command")

@@ -21,6 +21,7 @@ type observation struct {
 	lag      lagMeter
 	wayBack  bool // the peer is a server, and replicates this group
 	conflict bool
+	upstream string // the master of a server, as of the last poll in the group's current state
 }
 
 func (t *term) contact() (c protocol.SiteContact) {
@@ -37,7 +38,7 @@ func (t *term) contact() (c protocol.SiteContact) {
 		c.Connected = fed && (feed.State != repl.FeedOnline || feed.Lag < silenceLimit)
 	}
 	c.Last, c.Lag, c.LagBytes = t.seen.last, t.seen.lag.lag(time.Now()), t.seen.lag.bytes
-	c.Error, c.Conflict = cmp.Or(t.seen.err, c.Error), t.seen.conflict
+	c.Error, c.Conflict, c.Unfinished = cmp.Or(t.seen.err, c.Error), t.seen.conflict, t.unfinished()
 	if failing := c.Error != "" || t.Site.State == protocol.SiteStuck; failing && !c.Last.IsZero() {
 		c.Lag = max(c.Lag, time.Since(c.Last)) // the silence may be older than this term
 	}

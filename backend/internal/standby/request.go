@@ -105,6 +105,9 @@ func (c *Coordinator) decide(r protocol.SiteRequest) (protocol.Site, error) {
 	case protocol.SiteFollow:
 		return site.Follow(own, r, c.HasData())
 	case protocol.SiteLeave:
+		if own.Contact.Conflict && r.Turn == 0 { // the peer may have the writes; holdfast promote names the turn if not
+			own.Promotion = protocol.SitePromotion{}
+		}
 		return site.Leave(own.Site)
 	case protocol.SiteAsk:
 		return site.Ask(own)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
+	"holdfast/backend/acl"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -54,6 +56,7 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 		next.Peer.Nodes = []string{p.addr}
 		p.change(next)
 	}
+	p.seen.upstream = net.JoinHostPort(info["master_host"], info["master_port"])
 	offset := uint64(info.Int("master_repl_offset"))
 	p.seen.wayBack = info["master_link_status"] == "up" && info["master_replid"] == own.End.ID && peer.CheckApplied(info) == nil
 	p.seen.conflict = own.State == protocol.SitePrimary && info["role"] == "master"
@@ -68,6 +71,26 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 	}
 }
 
+// unfinished returns how a switch with a server was left, and what finishes or undoes it. At a primary, keepWayBack
+// reports that. The engine lock is held.
+func (t *term) unfinished() string {
+	isWayBack := func(u *acl.User) bool { return strings.HasPrefix(u.Name()+":", protocol.WayBackName+":") }
+	switch s, fenced := t.Site, peer.IsFence(t.seen.upstream); {
+	case !s.Peer.IsServer() || s.State == protocol.SitePrimary:
+	case s.State == protocol.SiteFenced:
+		return "this group takes no writes: repeat holdfast promote --back; only if the server is lost, run holdfast promote --force"
+	case fenced && t.seen.upstream != peer.Fence(t.Role.Group):
+		return "neither side takes writes, and the server's fence does not name this group: if no other group has taken over, " + peer.LiftFence
+	case fenced && s.State != protocol.SiteFollowing:
+		return "neither side takes writes, and this group cannot take over: " + peer.LiftFence
+	case fenced || s.Pending != 0:
+		return "both sides may refuse writes: repeat holdfast promote; to undo the switch instead, " + peer.LiftFence
+	case s.State == protocol.SiteFollowing && s.Turn != 0 && slices.ContainsFunc(t.Setup.Users.All(), isWayBack):
+		return "the server has taken over, but may lack its own masteruser and masterauth: repeat holdfast promote --back"
+	}
+	return ""
+}
+
 // keepWayBack points the server at this master if it replicates another node of the group. Any other server may have
 // data that the group lacks, and is left alone.
 func (p *poller) keepWayBack(own protocol.SiteReport, info resp.Info) (err error) {
@@ -76,8 +99,8 @@ func (p *poller) keepWayBack(own protocol.SiteReport, info resp.Info) (err error
 		p.Log.Info("Pointing the server that is the way back at this master", "server", p.addr, "was", upstream)
 		host, port, _ := net.SplitHostPort(own.Master)
 		_, err = p.conn.Do(p.ctx, "REPLICAOF", host, port)
-	case upstream != own.Master && info["master_replid"] != own.End.ID:
-		err = errors.New("the server does not replicate this group: repeat holdfast promote, which replaces its data, or give up the way back with holdfast follow --stop")
+	case peer.IsFence(upstream), upstream != own.Master && info["master_replid"] != own.End.ID:
+		err = errors.New("the server does not replicate this group: finish the switch with holdfast promote")
 	default:
 		err = cmp.Or(peer.CheckApplied(info), peer.CheckLink(info))
 	}

@@ -78,6 +78,7 @@ func (c *Coordinator) recover(committed protocol.Site) {
 	c.Unit.Begin()
 	if !continues {
 		c.Setup.SetFollowed(protocol.StreamPoint{})
+		c.lockOutWayBack()
 	}
 	c.replicate(next)
 	c.Unit.End()

@@ -61,7 +61,7 @@ func (t *term) stateChanged() {
 		t.askedAt = time.Now()
 	}
 	if t.Site.State != t.state.State {
-		t.seen.lag.ahead, t.seen.conflict = nil, false // the offsets may be those of another stream
+		t.seen.lag.ahead, t.seen.conflict, t.seen.upstream = nil, false, "" // the offsets may be those of another stream
 	}
 	t.state = t.Site
 	t.superviseNow.Send()
@@ -106,8 +106,11 @@ func (t *term) supervise() {
 	}
 }
 
+// expireAsk gives up a switch that makes no progress. One with a server stays for as long as that may have this
+// group's fence, which only a command lifts.
 func (t *term) expireAsk() {
-	if t.Site.State.IsStandby() && t.Site.Pending != 0 && time.Since(t.askedAt) > askTimeout {
+	stays := t.peer.IsServer() && (t.seen.err != "" || t.seen.upstream == peer.Fence(t.Role.Group))
+	if !stays && t.Site.State.IsStandby() && t.Site.Pending != 0 && time.Since(t.askedAt) > askTimeout {
 		t.Log.Warn("Canceling the planned switch, because the source has not handed over in time", "timeout", askTimeout)
 		t.change(site.Cancel(t.Site, t.Site.Pending))
 	}

@@ -4,22 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 )
 
 // force promotes the group without its source. Repeated, it prints the same report.
 func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
+	if err := checkRival(ctx, p, own); err != nil {
+		return err
+	}
 	if own.State == protocol.SitePrimary && own.Contact.Connected {
 		p.say("This group is the primary already, and its standby follows it.")
 		return nil
 	}
 	if own.State != protocol.SitePrimary {
-		if err := checkForce(ctx, p, own); err != nil {
-			return err
-		}
 		if own, err = p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteForce}); err != nil {
 			return err
 		}
@@ -32,21 +35,51 @@ func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
 	return nil
 }
 
-// checkForce refuses a needless loss. It asks the other side, because a link to a dead site looks connected for a while.
-func checkForce(ctx context.Context, p *Pair, own protocol.SiteReport) error {
-	following := own.State == protocol.SiteFollowing && own.Contact.Connected
-	if !following && own.State != protocol.SiteFenced {
-		return nil
-	}
-	other, err := askPeer(ctx, p, own)
-	switch {
-	case err != nil || other.State != protocol.SitePrimary: // it is lost, or takes no writes
-	case !following:
+// checkRival returns an error if the other side has the writes. It asks that side, because a link to a dead site looks
+// connected for a while, and one to a running site may be down.
+func checkRival(ctx context.Context, p *Pair, own protocol.SiteReport) error {
+	other, info, err := askPeer(ctx, p, own)
+	switch primary := own.State == protocol.SitePrimary; {
+	case !primary && isAnswer(err):
+		return fmt.Errorf("%s runs, and may take writes: %w; correct that, or stop it first", own.Peer, err)
+	case err != nil && !own.Contact.Conflict, err == nil && !isRival(own, other, info):
+		return ctx.Err()
+	case primary:
+		return fmt.Errorf("%s takes writes too: see holdfast status", own.Peer)
+	case own.State == protocol.SiteFenced:
 		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", own.Peer)
-	case other.Obstacle == "":
-		return errors.New("the source runs, and a planned switch loses nothing: leave out --force, or stop the source first")
 	}
-	return ctx.Err()
+	return errors.New("the source runs, and a planned switch loses nothing: correct what holdfast status reports and leave out --force, or stop the source first")
+}
+
+// isAnswer reports whether a request failed because the other side refused it. The search for a group's master keeps
+// only the texts of its errors.
+func isAnswer(err error) bool {
+	return errors.As(err, new(resp.Error)) || strings.Contains(fmt.Sprint(err), "cannot log in")
+}
+
+// isRival decides from the other side's answers whether it has writes that the group would leave behind. A source that
+// has lost its data has none.
+func isRival(own, other protocol.SiteReport, info resp.Info) bool {
+	server, master := own.Peer.IsServer(), masterOf(info)
+	switch {
+	case peer.IsFence(master):
+		ahead := own.State == protocol.SiteFollowing && hasPoint(info, own.Followed) && info.Int("master_repl_offset") > int64(own.Followed.Offset)
+		return ahead || master != peer.Fence(own.Group) && master != peer.AnonymousFence
+	case info["role"] != "master":
+		return info["master_link_status"] == "up" && !slices.Contains(own.Nodes, master)
+	case other.State != protocol.SitePrimary:
+		return false
+	case own.State == protocol.SitePrimary && server:
+		return !own.Promotion.Forced || hasPoint(info, own.Promotion.Old) && info.KeyCount() > 0
+	case own.State == protocol.SitePrimary:
+		return other.Pair == own.Pair && other.Turn >= own.Turn
+	case own.State == protocol.SiteFenced:
+		return server || other.Peer.Group == own.Group
+	case own.State == protocol.SiteStuck:
+		return hasPoint(info, own.Followed) && info.KeyCount() > 0
+	}
+	return hasPoint(info, own.Followed) || info.KeyCount() > 0
 }
 
 func sayForced(p *Pair, own protocol.SiteReport) {

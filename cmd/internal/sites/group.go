@@ -57,6 +57,11 @@ func (g *Group) Do(ctx context.Context, args ...string) (resp.Value, error) {
 	return atMaster(ctx, g, func() (resp.Value, error) { return g.conn.Do(ctx, args...) })
 }
 
+func (g *Group) readInfo(ctx context.Context) (resp.Info, error) {
+	v, err := g.Do(ctx, "INFO")
+	return resp.ParseInfo(v.Text), err
+}
+
 // atMaster connects g and calls request, until a master takes or refuses it.
 func atMaster[T any](ctx context.Context, g *Group, request func() (T, error)) (reply T, _ error) {
 	var cause error

@@ -19,11 +19,13 @@ const peerTime = 3 * time.Second
 func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 	own, err := p.Own.Report(ctx)
 	switch {
+	case err != nil && o.Back:
+		return fmt.Errorf("%w\n%s", err, WayBackByHand)
 	case err != nil:
 		return err
 	case o.Back:
 		return promoteBack(ctx, p, own)
-	case !own.Peer.Exists() && own.Turn == 0: // success would tell a script to send the clients here
+	case !own.Peer.Exists() && own.Promotion.Time.IsZero(): // success would tell a script to send the clients here
 		return errors.New("this group is not a standby: run holdfast follow first")
 	case !own.Peer.Exists():
 		p.say("This group is the primary already: it follows no source.")
@@ -35,6 +37,9 @@ func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 	case o.WritersStopped:
 		return errors.New("the source is a group, which fences itself: leave out --writers-stopped")
 	case own.State == protocol.SitePrimary:
+		if err := checkRival(ctx, p, own); err != nil {
+			return err
+		}
 		p.say("This group is the primary already.")
 	default:
 		if own, err = switchGroups(ctx, p, own, o); err != nil {
@@ -78,7 +83,10 @@ func awaitReady(ctx context.Context, p *Pair, own protocol.SiteReport, o Promote
 	soon, cancel := context.WithTimeout(ctx, peerTime)
 	defer cancel()
 	return poll.Until(soon, 5*pollPause, func() error {
-		source, err := askPeer(ctx, p, own)
+		source, _, err := askPeer(ctx, p, own)
+		if err == nil && source.Peer.Group != own.Group {
+			err = errors.New("it no longer has this group as its standby: repeat holdfast follow")
+		}
 		if err != nil {
 			return fmt.Errorf("cannot ask the source: %w; if it is lost, holdfast promote --force lets this group take writes", err)
 		}
@@ -101,23 +109,16 @@ func checkAsk(ctx context.Context, g *Group) error {
 	return err
 }
 
-// askPeer returns the report of the other side, if that answers soon. A server counts as a primary if it is a master.
-func askPeer(ctx context.Context, p *Pair, own protocol.SiteReport) (r protocol.SiteReport, err error) {
+// askPeer returns the report and the INFO of the other side, if that answers soon. A server has no report.
+func askPeer(ctx context.Context, p *Pair, own protocol.SiteReport) (r protocol.SiteReport, info resp.Info, err error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTime)
 	defer cancel()
 	other := p.other(own.Peer)
 	defer other.Close()
-	if own.Peer.IsServer() {
-		v, err := other.Do(ctx, "INFO", "replication")
-		if resp.ParseInfo(v.Text)["role"] != "master" {
-			r.State = protocol.SiteFenced
-		}
-		return r, err
+	if info, err = other.readInfo(ctx); err == nil && !own.Peer.IsServer() {
+		r, err = other.Report(ctx)
 	}
-	if r, err = other.Report(ctx); err == nil && r.Peer.Group != own.Group {
-		err = errors.New("it no longer has this group as its standby: repeat holdfast follow")
-	}
-	return r, err
+	return r, info, err
 }
 
 // awaitWayBack only warns of a failure, because the exit status tells a script where to send the clients.

@@ -15,18 +15,17 @@ import (
 	"holdfast/backend/resp"
 )
 
-const (
-	// nowhere is the master of a fenced server. As its replica, the server refuses writes and keeps its data.
-	nowhere = "127.0.0.1:0"
-	// wayBack names the connections that may change the server's role, and its user at the group.
-	wayBack = protocol.WayBackName
-)
+// wayBack names the connections that may change the server's role, and its user at the group.
+const wayBack = protocol.WayBackName
+
+var errUnreachable = errors.New("cannot reach the server")
 
 // server is the Redis or Valkey server at the other side of a pair. A command opens one connection to it, and never
 // another. So it cannot act on what it knew before a restart of the server, or before another command's excludeOthers.
 type server struct {
 	conn    *client.Conn
 	addr    string
+	fence   string    // the one that names the group
 	info    resp.Info // as of the last inspect
 	unsaved error     // why the configuration file lacks the last change
 }
@@ -36,12 +35,12 @@ func openServer(ctx context.Context, p *Pair, own protocol.SiteReport) (*server,
 	addr := own.Peer.ServerAddr()
 	conn, err := peer.Connect(ctx, p.Node, addr)
 	if err != nil && own.State == protocol.SitePrimary {
-		return nil, fmt.Errorf("cannot reach the server %s: %w; this group takes the writes, and holdfast follow --stop gives up the way back", addr, err)
+		return nil, fmt.Errorf("%w %s: %w; this group takes the writes, and holdfast follow --stop gives up the way back", errUnreachable, addr, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the server %s: %w; if it is lost, holdfast promote --force lets this group take writes", addr, err)
+		return nil, fmt.Errorf("%w %s: %w; if it is lost, holdfast promote --force lets this group take writes", errUnreachable, addr, err)
 	}
-	s := &server{conn: conn, addr: addr}
+	s := &server{conn: conn, addr: addr, fence: peer.Fence(own.Group)}
 	if _, err = s.do(ctx, "CLIENT", "SETNAME", wayBack); err == nil {
 		err = cmp.Or(s.checkNoSentinel(ctx), s.inspect(ctx))
 	}
@@ -85,17 +84,35 @@ func (s *server) setting(ctx context.Context, name string) (string, error) {
 
 func (s *server) isMaster() bool { return s.info["role"] == "master" }
 
-func (s *server) isFenced() bool { return s.master() == nowhere }
+// isFenced reports whether the server has this group's fence.
+func (s *server) isFenced() bool { return s.master() == s.fence }
 
-// obeys reports whether the server is fenced, or follows the group.
+// obeys reports whether the server follows the group, or has a fence that names no other.
 func (s *server) obeys(group protocol.SiteReport) bool {
-	return s.isFenced() || slices.Contains(group.Nodes, s.master())
+	return s.isFenced() || s.master() == peer.AnonymousFence || slices.Contains(group.Nodes, s.master())
 }
 
 func (s *server) master() string { return masterOf(s.info) }
 
 func (s *server) end() protocol.StreamPoint {
 	return protocol.StreamPoint{ID: s.info["master_replid"], Offset: uint64(s.info.Int("master_repl_offset"))}
+}
+
+// hasPoint reports whether the stream of a server or node, according to its INFO, has passed through p.
+func hasPoint(info resp.Info, p protocol.StreamPoint) bool {
+	return p.ID == info["master_replid"] && int64(p.Offset) <= info.Int("master_repl_offset") ||
+		p.ID == info["master_replid2"] && int64(p.Offset) < info.Int("second_repl_offset")
+}
+
+// isCoveredBy reports whether the group, whose master has this INFO, provably has every write that the server has.
+func (s *server) isCoveredBy(group resp.Info, p protocol.SitePromotion) bool {
+	handedOver := s.end().ID == p.Old.ID && s.end().Offset <= p.Old.Offset && hasPoint(group, p.New)
+	return handedOver || hasPoint(group, s.end()) || s.info.KeyCount() == 0 && s.info["loading"] == "0"
+}
+
+// keepAdvice says how to continue with the server's data in place of the group's. The last command restores its login.
+func (s *server) keepAdvice() string {
+	return fmt.Sprintf("%s, and here holdfast follow --replace %s and holdfast promote --back", peer.LiftFence, s.addr)
 }
 
 // excludeOthers closes the connections of other commands and of the group's masters. A REPLICAOF on which they have
@@ -149,7 +166,7 @@ func (s *server) checkFence(ctx context.Context) error {
 	if readOnly == "no" {
 		return errors.New(s.addr + " takes writes even as a replica: run CONFIG SET replica-read-only yes there")
 	}
-	for _, harmless := range [][]string{{"MULTI"}, {"EXEC"}, {"CLIENT", "LIST", "TYPE", "master"}, {"CLIENT", "KILL", "ADDR", nowhere}} {
+	for _, harmless := range [][]string{{"MULTI"}, {"EXEC"}, {"CLIENT", "LIST", "TYPE", "master"}, {"CLIENT", "KILL", "ADDR", s.fence}} {
 		if err == nil {
 			_, err = s.do(ctx, harmless...)
 		}

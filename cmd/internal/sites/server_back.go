@@ -12,6 +12,13 @@ import (
 	"holdfast/cmd/internal/poll"
 )
 
+// WayBackByHand is the advice for a holdfast promote --back that cannot reach its group.
+const WayBackByHand = `If the group is lost, keep all its machines stopped, and run these commands at the server. It may lack the last writes.
+Between the quotes put its former login, if it had one:
+  CONFIG SET masteruser "" masterauth ""
+  REPLICAOF NO ONE
+  CONFIG REWRITE`
+
 // promoteBack returns the writes to the server that follows the group, or finishes such a switch.
 //
 //  1. The server is promoted only when it has the group's stream up to the fence, and only by a command that was
@@ -57,29 +64,27 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 	if err := s.excludeOthers(ctx); err != nil {
 		return fenced, err
 	}
-	promoted := s.info["master_replid2"] == fenced.End.ID
-	switch {
-	case s.isFenced() && promoted:
-		return fenced, fmt.Errorf("%[1]s was promoted and fenced again, and may have taken writes: keep the server's data with REPLICAOF NO ONE and CONFIG REWRITE there and holdfast follow --replace %[1]s, or keep this group's with holdfast promote --force", s.addr)
-	case s.obeys(fenced):
-		return cancelYield(ctx, g, s, fenced)
+	group, err := g.readInfo(ctx)
+	if err != nil {
+		return fenced, err
 	}
 	// A server that became a master by a restart may have older data of the same history, but has lost its login.
 	_, attached, _ := formerUser(ctx, s)
-	if !s.isMaster() || !attached || !promoted {
-		return fenced, fmt.Errorf("%[1]s may have taken writes, and one side has restarted or failed over during the switch: keep the server's data with holdfast follow --replace %[1]s, or stop it and keep this group's with holdfast promote --force", s.addr)
+	promoted := s.info["master_replid2"] == fenced.End.ID
+	// A restart hides the server's position. It still has the role that this group gave it, and no more keys.
+	restarted := !promoted && s.master() != peer.AnonymousFence && s.info["loading"] == "0" && s.info.KeyCount() <= group.KeyCount()
+	switch {
+	case s.obeys(fenced) && (restarted || s.isCoveredBy(group, fenced.Promotion)):
+		return g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: fenced.Pending})
+	case s.isMaster() && attached && promoted:
+		return resume(ctx, g, s, fenced.Pending)
 	}
-	return resume(ctx, g, s, fenced.Pending)
+	return fenced, fmt.Errorf("%s may have writes that this group lacks (keys: %d there, %d here), because one side has restarted or changed its role during the switch: if the server has kept its data and no other group has taken over, %s; otherwise stop it, and run holdfast promote --force",
+		s.addr, s.info.KeyCount(), group.KeyCount(), s.keepAdvice())
 }
 
 func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
-	// A canceled switch may have left the server fenced. With another replication ID, it may have writes of its own.
-	if s.isFenced() && s.end().ID == own.End.ID {
-		if err := s.follow(ctx, own.Master); err != nil {
-			return err
-		}
-	}
-	if err := checkFollows(ctx, s, own); err != nil {
+	if err := checkFollows(ctx, g, s, own); err != nil {
 		return fmt.Errorf("this group takes the writes, because %s cannot take over: %w", s.addr, err)
 	}
 	const unfinished = "the switch is unfinished, and this group may be fenced; repeat the command: %w"
@@ -91,10 +96,8 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 		return fmt.Errorf(unfinished, err)
 	}
 	if failure := detachAt(ctx, g, s, fenced.End); failure != nil {
-		if s.obeys(fenced) {
-			if own, _ := cancelYield(ctx, g, s, fenced); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
-				return fmt.Errorf("the switch is canceled, and this group takes the writes: %w", failure)
-			}
+		if own, _ := settleYield(ctx, g, s, fenced); own.Refused == fenced.Pending && own.State == protocol.SitePrimary {
+			return fmt.Errorf("the switch is canceled, and this group takes the writes: %w", errors.Join(failure, attach(ctx, g, s, own)))
 		}
 		return fmt.Errorf(unfinished, failure)
 	}
@@ -112,13 +115,13 @@ func detachAt(ctx context.Context, g *Group, s *server, end protocol.StreamPoint
 	if err := awaitPoint(ctx, s, end); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.follow(ctx, nowhere), s.excludeOthers(ctx)); err != nil {
+	if err := cmp.Or(s.follow(ctx, s.fence), s.excludeOthers(ctx)); err != nil {
 		return err
 	}
 	if !s.isFenced() || s.end().ID != end.ID {
 		return errors.New("the group has failed over")
 	}
-	return cmp.Or(peer.CheckApplied(s.info), checkKeyCount(ctx, g, s))
+	return cmp.Or(peer.CheckApplied(s.info), checkKeyCount(ctx, g, s), checkServerRoom(s.info))
 }
 
 func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error {
@@ -133,17 +136,6 @@ func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error 
 		}
 	}
 	return cmp.Or(peer.CheckLink(s.info), fmt.Errorf("the server did not catch up with this group within %v; see its log and holdfast status", catchUpTime))
-}
-
-// cancelYield returns the writes to the group. A fenced server with another history stays fenced, because following
-// would erase any writes of its own.
-func cancelYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteReport) (protocol.SiteReport, error) {
-	own, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: fenced.Pending})
-	diverged := s.isFenced() && s.end().ID != fenced.End.ID && s.end().ID != own.End.ID
-	if err == nil && own.State == protocol.SitePrimary && !diverged {
-		err = s.follow(ctx, own.Master)
-	}
-	return own, err
 }
 
 // resume makes the group follow the server from the point of its promotion.

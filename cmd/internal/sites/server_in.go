@@ -1,11 +1,14 @@
 package sites
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
@@ -19,9 +22,14 @@ const catchUpTime = 5 * time.Second
 //  1. The group takes over only when it has the server's stream up to the fence.
 //  2. The fence is lifted only after the group has confirmed that it will not take over.
 //  3. Between ASK and the fence the command excludes all others, which might be about to lift an earlier fence.
+//  4. The command neither relies on, replaces nor lifts a fence that does not name the group.
 func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) error {
 	ctx = context.WithoutCancel(ctx) // every wait is short, and stopping half-way would leave both sides fenced
 	s, err := openServer(ctx, p, own)
+	if errors.Is(err, errUnreachable) && !isAnswer(err) && own.State == protocol.SitePrimary && !own.Contact.Conflict && !o.NoWayBack {
+		p.say("This group is the primary already.\nWarning: %v.", err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -30,32 +38,52 @@ func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o 
 		return err
 	}
 	if own.State == protocol.SitePrimary {
+		if err := checkRetired(ctx, s, own, o); err != nil {
+			return err
+		}
 		p.say("This group is the primary already.")
-		return retireServer(ctx, p, s, own, o)
+	} else {
+		if own, err = takeOver(ctx, p, s, own, o); err != nil {
+			return err
+		}
+		p.say("This group is the primary now, and has every write of %s.", s.addr)
 	}
-	if err := checkTakeOver(ctx, p, s, own, o); err != nil {
-		return err
-	}
-	if own, err = takeOver(ctx, p, s, o); err != nil {
-		return err
-	}
-	p.say("This group is the primary now, and has every write of %s.", s.addr)
 	if err := retireServer(ctx, p, s, own, o); err != nil { // the exit status tells a script where to send the clients
-		p.say("Warning: the server may not stay fenced or follow: %v. Repeat the command.", err)
+		p.say("Warning: the switch is unfinished until a repeated command gets past this: %v.", err)
 	}
 	return nil
 }
 
+// checkRetired returns an error if the server of a primary may have the writes.
+func checkRetired(ctx context.Context, s *server, own protocol.SiteReport, o PromoteOptions) error {
+	switch {
+	case s.obeys(own):
+		return nil
+	case o.WritersStopped && s.isMaster() && s.end().ID == own.Promotion.Old.ID:
+		return checkNoWrites(ctx, s)
+	}
+	return fmt.Errorf("%s is no longer fenced by this group, and may have writes that it lacks: if this group has the right data, run REPLICAOF 127.0.0.1 0 and CONFIG REWRITE there, and repeat the command; otherwise %s", s.addr, s.keepAdvice())
+}
+
+// checkUnclaimed applies rule 4.
+func checkUnclaimed(s *server) error {
+	switch {
+	case s.isMaster() || s.isFenced():
+		return nil
+	case peer.IsFence(s.master()):
+		return fmt.Errorf("the fence of %s does not name this group: if no other group has taken over, %s, and repeat the command", s.addr, peer.LiftFence)
+	}
+	return fmt.Errorf("%s is a replica of %s: run holdfast follow with its master", s.addr, s.master())
+}
+
 func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteReport, o PromoteOptions) error {
-	if err := checkAsk(ctx, p.Own); err != nil {
+	if err := cmp.Or(checkAsk(ctx, p.Own), checkUnclaimed(s)); err != nil {
 		return err
 	}
 	switch {
-	case s.isFenced() && (own.Followed.ID != s.end().ID || own.Followed.Offset > s.end().Offset):
-		return fmt.Errorf("%s is fenced, but has restarted, so this group may lack its last writes: either run holdfast promote --force, or run REPLICAOF NO ONE and CONFIG REWRITE there, and holdfast follow --replace here", s.addr)
-	case s.isFenced(): // by an interrupted command
-	case !s.isMaster():
-		return fmt.Errorf("%s is a replica of %s: run holdfast follow with its master", s.addr, s.master())
+	case s.isFenced() && !hasPoint(s.info, own.Followed):
+		return fmt.Errorf("%s is fenced, but has restarted, so this group may lack its last writes: if the server has kept its data, as with appendonly, %s, and here holdfast follow --replace %[1]s; otherwise run holdfast promote --force", s.addr, peer.LiftFence)
+	case s.isFenced() && strings.HasPrefix(own.Obstacle, "the standby is "): // disconnected or behind: a fenced server refuses the link
 	case own.Obstacle != "":
 		return fmt.Errorf("this group cannot take over now: %s", own.Obstacle)
 	}
@@ -86,14 +114,17 @@ func checkNoWrites(ctx context.Context, s *server) error {
 }
 
 // takeOver promotes the group, or else returns the writes to the server.
-func takeOver(ctx context.Context, p *Pair, s *server, o PromoteOptions) (protocol.SiteReport, error) {
+func takeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteReport, o PromoteOptions) (protocol.SiteReport, error) {
+	if err := checkTakeOver(ctx, p, s, own, o); err != nil {
+		return own, err
+	}
 	asked, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteAsk})
 	if err != nil {
 		return asked, err
 	}
 	failure := fenceAndTake(ctx, p.Own, s, asked.Pending, o)
 	// CANCEL changes nothing once the turn is taken, so its reply gives the outcome in either case.
-	own, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: asked.Pending})
+	own, err = p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: asked.Pending})
 	switch {
 	case err != nil:
 	case own.State == protocol.SitePrimary && own.Turn == asked.Pending:
@@ -101,7 +132,7 @@ func takeOver(ctx context.Context, p *Pair, s *server, o PromoteOptions) (protoc
 	case own.State == protocol.SitePrimary || own.Turn != asked.Turn || own.Pending != 0:
 		err = errors.New("another command has intervened")
 	default:
-		if err = s.inspect(ctx); err == nil && s.isFenced() {
+		if err = cmp.Or(s.inspect(ctx), checkUnclaimed(s)); err == nil && s.isFenced() {
 			err = s.promote(ctx)
 		}
 	}
@@ -113,9 +144,9 @@ func takeOver(ctx context.Context, p *Pair, s *server, o PromoteOptions) (protoc
 
 func fenceAndTake(ctx context.Context, g *Group, s *server, turn uint64, o PromoteOptions) error {
 	if !o.WritersStopped {
-		err := s.excludeOthers(ctx)
+		err := cmp.Or(s.excludeOthers(ctx), checkUnclaimed(s))
 		if err == nil {
-			err = s.follow(ctx, nowhere)
+			err = s.follow(ctx, s.fence)
 		}
 		if err != nil {
 			return withFenceAdvice(err)
@@ -149,13 +180,10 @@ func retireServer(ctx context.Context, p *Pair, s *server, own protocol.SiteRepo
 	switch {
 	case o.WritersStopped && !s.obeys(own):
 		p.say("%s is not fenced, and does not follow: shut it down before anything writes to it.", s.addr)
-		return leave(ctx, p.Own, own)
-	case own.Promotion.Forced:
-		return fmt.Errorf("the promotion was forced, so %s may have writes that this group lacks: save them, shut it down, and run holdfast follow --stop", s.addr)
-	case !s.obeys(own):
-		return fmt.Errorf("%s is no longer fenced, and may have writes that this group lacks: run REPLICAOF 127.0.0.1 0 there, save what you need, and repeat the command, which replaces its data", s.addr)
+		_, err := p.Own.Send(ctx, protocol.SiteRequest{Action: protocol.SiteLeave, Turn: own.Turn})
+		return err
 	case o.NoWayBack || o.WritersStopped:
-		if err := s.follow(ctx, nowhere); err != nil {
+		if err := s.follow(ctx, s.fence); err != nil {
 			return err
 		}
 		sayFence(p, s)
@@ -165,7 +193,7 @@ func retireServer(ctx context.Context, p *Pair, s *server, own protocol.SiteRepo
 		p.say("It does not follow this group, so there is no way back.")
 		return leave(ctx, p.Own, own)
 	}
-	if err := attach(ctx, p.Own, s, own.Master); err != nil {
+	if err := attach(ctx, p.Own, s, own); err != nil {
 		return err
 	}
 	sayFence(p, s)

@@ -7,12 +7,16 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"holdfast/backend/client"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/restore"
 	"holdfast/cmd/internal/view"
 )
 
@@ -67,18 +71,53 @@ func checkTransport(ctx context.Context, g *Group, s *server, master string) err
 	return nil
 }
 
-// checkFollows returns an error unless the server is a faithful replica of the group, and close behind.
-func checkFollows(ctx context.Context, s *server, own protocol.SiteReport) error {
-	if s.isFenced() { // by an interrupted command
-		return errors.New("it does not follow this group, and may have writes of its own: holdfast promote makes it follow, and replaces its data")
+// checkFollows returns an error unless the server is a faithful replica of the group, close behind, and fit for writes.
+func checkFollows(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
+	if s.obeys(own) && s.info["master_link_status"] != "up" { // as after an interrupted command
+		if err := attach(ctx, g, s, own); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(s.checkFence(ctx), peer.CheckApplied(s.info), awaitPoint(ctx, s, own.End))
+	if err := cmp.Or(s.checkFence(ctx), peer.CheckApplied(s.info), awaitPoint(ctx, s, own.End)); err != nil {
+		return err
+	}
+	// After a copy, the server's files lack its data until this rewrite ends.
+	for began := time.Now(); s.info.Int("aof_rewrite_in_progress")+s.info.Int("aof_rewrite_scheduled") > 0; poll.Sleep(ctx, pollPause) {
+		if err := s.inspect(ctx); err != nil || time.Since(began) > catchUpTime {
+			return cmp.Or(err, errors.New("the server is rewriting its append-only file: repeat the command afterwards"))
+		}
+	}
+	_, err := s.do(ctx, "PING") // fails while a failed save stops writes
+	return cmp.Or(err, checkServerRoom(s.info))
+}
+
+// checkServerRoom returns an error if a server would reach its maxmemory, which it ignores as a replica.
+func checkServerRoom(server resp.Info) error {
+	used, limit := server.Int("used_memory")-server.Int("mem_not_counted_for_evict"), server.Int("maxmemory")
+	if limit > 0 && used > limit-limit/50 { // its clients need buffers
+		return fmt.Errorf("the server uses %s, and its maxmemory is %s, so it would evict keys or refuse writes: delete keys here, or run CONFIG SET maxmemory %dmb there",
+			restore.Bytes(used), restore.Bytes(limit), (used+used/10)>>20+1)
+	}
+	return nil
+}
+
+// checkReplaceable returns an error if a copy of the group might erase writes that only the server has. A server that
+// follows the group with a valid login copies it in any case. A group that has lost its data has lost that login too.
+func checkReplaceable(ctx context.Context, g *Group, s *server, own protocol.SiteReport, user string) error {
+	users, usersErr := g.Do(ctx, "ACL", "USERS")
+	group, err := g.readInfo(ctx)
+	follows := !peer.IsFence(s.master()) && slices.Contains(users.Strings(), user)
+	if err := cmp.Or(usersErr, err); err != nil || follows || s.isCoveredBy(group, own.Promotion) {
+		return err
+	}
+	return fmt.Errorf("the server keeps its data, because it may have writes that this group lacks (keys: %d there, %d here): if this group has the right data, run SHUTDOWN SAVE there, move its data files aside, start it, and repeat the command; otherwise stop the writers, %s",
+		s.info.KeyCount(), group.KeyCount(), s.keepAdvice())
 }
 
 // checkKeyCount compares the two fenced sides. It finds keys that the server has evicted, or skipped before a restart.
 func checkKeyCount(ctx context.Context, g *Group, s *server) error {
-	keyspace, err := g.Do(ctx, "INFO", "keyspace")
-	if want, got := resp.ParseInfo(keyspace.Text).KeyCount(), s.info.KeyCount(); got < want {
+	group, err := g.readInfo(ctx)
+	if want, got := group.KeyCount(), s.info.KeyCount(); got < want {
 		return fmt.Errorf("the server has only %d of %d keys: restart it without its data files, so that it copies this group again", got, want)
 	}
 	return err
@@ -86,13 +125,16 @@ func checkKeyCount(ctx context.Context, g *Group, s *server) error {
 
 // attach makes the server follow the group, as a user that may only replicate. That user's password is the server's
 // masterauth, and its name ends with the former masteruser. So the server itself keeps what revokeLogin restores.
-func attach(ctx context.Context, g *Group, s *server, master string) error {
+func attach(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
 	former, _, userErr := formerUser(ctx, s)
 	password, err := s.setting(ctx, "masterauth")
 	if err := cmp.Or(userErr, err); err != nil {
 		return err
 	}
 	user, password := strings.TrimSuffix(wayBack+":"+former, ":"), cmp.Or(password, wayBack+rand.Text())
+	if err := checkReplaceable(ctx, g, s, own, user); err != nil {
+		return err
+	}
 	hash := fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
 	if _, err := g.Do(ctx, "ACL", "SETUSER", user, "reset", "on", hash, "+psync", "+replconf", "+ping"); err != nil {
 		return err
@@ -100,10 +142,11 @@ func attach(ctx context.Context, g *Group, s *server, master string) error {
 	if _, err := s.do(ctx, "CONFIG", "SET", "masteruser", user, "masterauth", password); err != nil {
 		return err
 	}
-	return s.follow(ctx, master)
+	return s.follow(ctx, own.Master)
 }
 
-// revokeLogin deletes the user of attach, if any, and restores the server's own login.
+// revokeLogin restores the server's own login. It deletes the user of attach last, because status reports the switch
+// as unfinished until then.
 func revokeLogin(ctx context.Context, g *Group, s *server) error {
 	former, attached, userErr := formerUser(ctx, s)
 	password, err := s.setting(ctx, "masterauth")
@@ -113,11 +156,13 @@ func revokeLogin(ctx context.Context, g *Group, s *server) error {
 	if strings.HasPrefix(password, wayBack) {
 		password = ""
 	}
-	if err = deleteWayBackUsers(ctx, g); err == nil && attached {
-		_, err = s.do(ctx, "CONFIG", "SET", "masteruser", former, "masterauth", password)
+	if attached {
+		if _, err := s.do(ctx, "CONFIG", "SET", "masteruser", former, "masterauth", password); err != nil {
+			return err
+		}
 	}
 	s.save(ctx)
-	return err
+	return deleteWayBackUsers(ctx, g)
 }
 
 // deleteWayBackUsers also disconnects a server that replicates the group.

@@ -148,8 +148,8 @@ func (s *source) read(ctx context.Context, p *Pair) error {
 	case !s.name.IsServer():
 		s.report, err = s.Report(ctx)
 		s.name.Nodes = s.report.Nodes
-	case masterOf(s.info) == nowhere:
-		err = errors.New("holdfast promote has fenced it; if no group has taken over, REPLICAOF NO ONE there lifts the fence")
+	case peer.IsFence(masterOf(s.info)):
+		err = errors.New("holdfast promote has fenced it; if no group has taken over, " + peer.LiftFence)
 	case s.info["role"] != "master":
 		err = fmt.Errorf("it is a replica: name its master, %s", masterOf(s.info))
 	case s.name.MasterName != "":

@@ -25,7 +25,7 @@ func TestMoveMeetsFaults(t *testing.T) {
 	for _, fault := range sized([]string{"kill"}, []string{"kill", "second", "failover", "restart", "kill,failover", "kill,restart"}) {
 		t.Run(fault, func(t *testing.T) {
 			m := &steppedMove{move: startMove(t, "appendonly yes"), steps: make(chan chan bool)}
-			m.startRelay()
+			m.relay = m.startRelay(m.forward)
 			m.run("follow "+m.relay, 0, "is following")
 			for step, more := 1, true; more; step++ {
 				more = m.interrupt("promote", step, fault)
@@ -61,19 +61,20 @@ func TestMoveBackKeepsTheServersOwnWrites(t *testing.T) {
 	for _, request := range []string{"REPLICAOF NO ONE", "SET only here", "REPLICAOF 127.0.0.1 0"} {
 		m.await(old, request, "OK")
 	}
-	m.run("promote --back", 1, "replaces its data")
+	m.run("promote --back", 1, "keeps its data")
+	m.run("promote", 0, "keeps its data")
 	m.await(old, "GET only", "here")
 
 	m.await(m.group.Master().Addr, `HOLDFAST SITE {"action":"yield"}`, "fenced")
 	m.run("follow --stop", 1, "is fenced")
 	m.await(endpoint, "ACL DRYRUN holdfast-way-back PING", "OK")
-	m.run("promote --back", 1, "was promoted and fenced again")
+	m.run("promote --back", 1, "may have writes that this group lacks")
 	m.await(endpoint, "SET k v", "READONLY")
 
 	m.await(old, "DEBUG CHANGE-REPL-ID", "OK") // nothing shows the promotion any more, as after a restart
-	m.run("promote --back", 1, "replaces its data")
+	m.run("promote --back", 1, "may have writes that this group lacks")
 	m.await(old, "GET only", "here")
-	m.await(endpoint, "SET k v", "OK")
+	m.await(endpoint, "SET k v", "READONLY")
 }
 
 func TestMoveIsNotForcedPastAnObstacleOfTheStandby(t *testing.T) {
@@ -99,12 +100,11 @@ type steppedMove struct {
 
 var changesServer = regexp.MustCompile(`\n(REPLICAOF|REWRITE|SET|EXEC)\r`)
 
-func (m *steppedMove) startRelay() {
+func (m *move) startRelay(forward func(from, to net.Conn)) (addr string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.relay = listener.Addr().String()
 	var running sync.WaitGroup
 	m.t.Cleanup(func() { listener.Close(); m.server.Kill(); running.Wait() })
 	running.Go(func() {
@@ -115,9 +115,10 @@ func (m *steppedMove) startRelay() {
 				continue
 			}
 			running.Go(func() { io.Copy(from, to); from.Close() })
-			running.Go(func() { m.forward(from, to); to.Close() })
+			running.Go(func() { forward(from, to); to.Close() })
 		}
 	})
+	return listener.Addr().String()
 }
 
 // forward also holds the request after a change of the role, of which the group does not know yet.
@@ -208,15 +209,16 @@ func (m *steppedMove) finish(command, primary, standby string) {
 		stdout, stderr, status := harness.Execute(m.t, time.Minute, m.args(command)...)
 		m.t.Logf("repeated:\n%s%s", stdout, stderr)
 		m.write()
+		if mayCopy && strings.Contains(stdout+stderr, "move its data files aside") {
+			m.emptyServer()
+			return fmt.Errorf("%s%s", stdout, stderr)
+		}
 		if status == 0 {
 			return nil
 		}
 		if mayCopy && (strings.Contains(stderr, "follow --replace") || strings.Contains(stderr, "stuck")) {
 			m.await(m.server.Addr, "REPLICAOF NO ONE", "OK")
 			m.copyAgain()
-		}
-		if mayCopy && strings.Contains(stderr, "holdfast promote makes it follow") {
-			m.run("promote", 0, "tries to copy this group")
 		}
 		return fmt.Errorf("%s", stderr)
 	})

@@ -297,6 +297,8 @@ func TestMoveRefusals(t *testing.T) {
 	m.run("promote", 1, "no longer fenced")
 	m.run("promote --back", 1, "does not follow")
 	m.await(old, "REPLICAOF 127.0.0.1 0", "OK")
+	m.await(old, "CONFIG REWRITE", "OK")
+	m.emptyServer()
 	m.run("promote", 0, "made the fence durable")
 	m.awaitCopy(endpoint, old)
 
@@ -320,6 +322,7 @@ func TestMoveRefusals(t *testing.T) {
 	stopWriter()
 	m.await(old, "SET last write", "OK")
 	m.run("promote --writers-stopped", 0, "is not fenced")
+	m.run("promote --writers-stopped", 0, "primary already")
 	m.await(endpoint, "GETDEL last", "write")
 }
 
