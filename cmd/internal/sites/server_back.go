@@ -74,7 +74,8 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 	// A restart hides the server's position. It still has the role that this group gave it, and no more keys.
 	restarted := !promoted && s.master() != peer.AnonymousFence && s.info["loading"] == "0" && s.info.KeyCount() <= group.KeyCount()
 	switch {
-	case s.obeys(fenced) && (restarted || s.isCoveredBy(group, fenced.Promotion)):
+	case fenced.InDoubt:
+	case s.obeys(fenced) && (restarted && !fenced.Diverged || s.isCoveredBy(group, fenced.Promotion)):
 		return g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteCancel, Turn: fenced.Pending})
 	case s.isMaster() && attached && promoted:
 		return resume(ctx, g, s, fenced.Pending)

@@ -46,17 +46,18 @@ func TestRemedyForAnotherGroupsFence(t *testing.T) {
 	m.await(m.node, "CONFIG SET maxmemory 9", "OK")
 	m.run("promote", 1, "exceeds maxmemory")
 	m.await(m.node, "CONFIG SET maxmemory 0", "OK")
-	m.obey(m.advice("status", 1, "to undo"), 0)
+	undo, _, _ := strings.Cut(m.advice("status", 1, "to undo"), "\n")
+	m.obey(undo, 0)
 	m.awaitCopy(m.server.Addr, m.node)
 
 	m.await(m.server.Addr, "REPLICAOF 127.0.0.1 0", "OK") // as release 0.3.0 leaves it
 	m.await(m.server.Addr, "CONFIG REWRITE", "OK")
 	m.obey(m.advice("promote", 1, "does not name this group"), 0)
 	m.checkServerLeads("write")
-	m.awaitCopy(m.server.Addr, m.node)
+	m.repair()
 	m.run("promote --no-way-back", 0, "is the primary now")
 	m.run("promote --no-way-back", 0, "primary already")
-	other.run("promote", 1, "does not name this group")
+	other.run("promote --force", 1, "the source runs")
 }
 
 func TestRemedyForAFullServer(t *testing.T) {
@@ -141,6 +142,7 @@ func TestRemedyForAGroupThatRestartsEmpty(t *testing.T) {
 			m := startWatchedMove(t, "")
 			m.run("promote", 0, "is the primary now")
 			m.repair()
+			m.await(m.node, "CONFIG REWRITE", "OK") // the server's login then outlives the data
 			m.killAt("promote --back", step)
 			dir := m.group.Master().Dir
 			m.group.KillEverything()
