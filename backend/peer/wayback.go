@@ -15,7 +15,7 @@ func CheckLink(server resp.Info) error {
 	case server["master_sync_in_progress"] == "1":
 		return errors.New("the server is still copying this group")
 	}
-	return fmt.Errorf("the server has no link to port %s of %s; its log says whether it cannot connect, log in or load the data", server["master_port"], server["master_host"])
+	return fmt.Errorf("the server has no link to port %s of %s; its log says whether it cannot connect, log in or load the data; holdfast promote renews its login", server["master_port"], server["master_host"])
 }
 
 // CheckApplied returns an error if a server's INFO shows that it has skipped commands. Its offset includes those.

@@ -74,7 +74,6 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 // unfinished returns how a switch with a server was left, and what finishes or undoes it. At a primary, keepWayBack
 // reports that. The engine lock is held.
 func (t *term) unfinished() string {
-	isWayBack := func(u *acl.User) bool { return strings.HasPrefix(u.Name()+":", protocol.WayBackName+":") }
 	switch s, fenced := t.Site, peer.IsFence(t.seen.upstream); {
 	case !s.Peer.IsServer() || s.State == protocol.SitePrimary:
 	case s.State == protocol.SiteFenced:
@@ -89,6 +88,20 @@ func (t *term) unfinished() string {
 		return "the server has taken over, but may lack its own masteruser and masterauth: repeat holdfast promote --back"
 	}
 	return ""
+}
+
+func isWayBack(u *acl.User) bool { return strings.HasPrefix(u.Name()+":", protocol.WayBackName+":") }
+
+// lockOutWayBack deletes the server's login at a group that has lost data. The server may have the last copy, which a
+// full resync would replace. The engine lock is held.
+func (c *Coordinator) lockOutWayBack() {
+	for _, u := range c.Setup.Users.All() {
+		if isWayBack(u) {
+			before := c.Setup.BeforeUsers(u.Name())
+			c.Setup.UserDeleted(c.Setup.Users.Delete(u.Name()))
+			c.Setup.ShareChanges(before)
+		}
+	}
 }
 
 // keepWayBack points the server at this master if it replicates another node of the group. Any other server may have

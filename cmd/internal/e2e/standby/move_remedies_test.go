@@ -3,6 +3,7 @@ package standby
 import (
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -97,7 +98,10 @@ func TestRemedyForADeadGroup(t *testing.T) {
 	m.run("promote --force", 1, "takes writes too")
 	m.run("promote --writers-stopped", 1, "no longer fenced")
 	m.await(m.server.Addr, "SET first later", "OK")
-	m.obey(m.advice("promote", 1, "otherwise"), 0)
+	advice = m.advice("promote", 1, "otherwise")
+	m.run("follow --stop", 0, "independently")
+	m.run("promote", 1, "not a standby")
+	m.obey(advice, 0)
 	m.await(m.node, "GET first", "later")
 	m.checkServerLeads("later")
 }
@@ -144,10 +148,11 @@ func TestRemedyForAGroupThatRestartsEmpty(t *testing.T) {
 			m.repair()
 			m.await(m.node, "CONFIG REWRITE", "OK") // the server's login then outlives the data
 			m.killAt("promote --back", step)
-			dir := m.group.Master().Dir
-			m.group.KillEverything()
-			m.removeData(dir)
-			m.startGroup()
+			node := m.group.Master()
+			harness.Signal(node.PID, syscall.SIGSTOP)
+			m.removeData(node.Dir)
+			m.group.Kill(node)
+			m.group.AwaitRestart(node)
 			harness.Execute(t, time.Minute, m.args("promote")...)
 			advice := m.advice("promote --back", 1, "there, 0 here")
 			m.obey(advice[strings.Index(advice, "REPLICAOF NO ONE"):], 0)
