@@ -71,13 +71,13 @@ type watchedMove struct {
 	watch       atomic.Pointer[func() (pass bool)] // is called before each request of holdfast promote
 }
 
-const oneMachine = harness.Fast + "--nodes 1 --sentinels 1"
+const oneMachine = harness.Fast + "--nodes 1 --sentinels 1 "
 
-func startWatchedMove(t *testing.T, config string) *watchedMove {
+func startWatchedMove(t *testing.T, config string, flags ...string) *watchedMove {
 	testkit.Long(t)
 	t.Parallel()
 	server := startOldServer(t, "masteruser copier\nmasterauth former\nloglevel warning\n"+config)
-	m := &watchedMove{move: &move{t, server, harness.StartCluster(t, oneMachine)}}
+	m := &watchedMove{move: &move{t, server, harness.StartCluster(t, oneMachine+strings.Join(flags, " "))}}
 	m.node, m.relay = m.group.Master().Addr, m.startRelay(m.forward)
 	m.await(server.Addr, "SET first write", "OK")
 	m.run("follow "+m.relay, 0, "is following")

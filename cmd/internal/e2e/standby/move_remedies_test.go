@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -143,10 +144,12 @@ func TestRemedyForAGroupThatRestartsEmpty(t *testing.T) {
 	t.Parallel()
 	for name, step := range sized(map[string]int{"fenced": 1}, map[string]int{"primary": 0, "fenced": 1, "both fenced": fenceSaved}) {
 		t.Run(name, func(t *testing.T) {
-			m := startWatchedMove(t, "")
+			users := filepath.Join(t.TempDir(), "users.acl")
+			harness.MustRun(t, "touch", users)
+			m := startWatchedMove(t, "", "--node.aclfile", users)
 			m.run("promote", 0, "is the primary now")
 			m.repair()
-			m.await(m.node, "CONFIG REWRITE", "OK") // the server's login then outlives the data
+			harness.MustDo(t, m.node, "ACL", "SAVE") // the server's login then outlives the data
 			m.killAt("promote --back", step)
 			node := m.group.Master()
 			harness.Signal(node.PID, syscall.SIGSTOP)
