@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"bytes"
+
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/resp"
 )
@@ -12,9 +14,9 @@ func nativeSite(s *session, x *commands.Ctx) {
 		x.Err("NOPERM A proxy cannot run the 'holdfast|site' command")
 		return
 	}
-	await := n.standby.Answer(x.Args[2])
+	request := bytes.Clone(x.Args[2])
 	n.blocking.waitFor(s, nil, func(func() bool) []byte {
-		report, err := await()
+		report, err := n.standby.Answer(request)
 		if err != nil {
 			return resp.AppendError(nil, err.Error())
 		}

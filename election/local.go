@@ -46,6 +46,9 @@ func (lc local) Verdict(name string) (v health.Verdict) {
 	lc.s.loop.do(func(l *loop) {
 		if g := l.machine.State().Groups[name]; g != nil {
 			v = l.verdict(g, time.Now())
+			if m := l.groups[name]; m != nil && m.nodes[g.Master.Addr] != nil {
+				m.nodes[g.Master.Addr].probe.ProbeNow()
+			}
 		}
 	})
 	return v

@@ -132,7 +132,7 @@ type SiteContact struct {
 	Conflict  bool          `json:"conflict,omitzero"` // both sides take writes, and neither will give way
 	Copy      SiteCopy      `json:"copy,omitzero"`
 
-	Unfinished string `json:"unfinished,omitzero"` // how a switch with a server was left, and what finishes or undoes it
+	Unfinished string `json:"unfinished,omitzero"` // how a switch was left, and what finishes or undoes it
 }
 
 // SiteCopy is the progress of a standby's copy.

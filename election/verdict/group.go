@@ -53,7 +53,7 @@ func readGroup(f Facts) *group {
 		g.replicas = append(g.replicas, take(r))
 	}
 	g.dropRepeats()
-	g.site, g.siteConditions = readSite(&g.master)
+	g.site, g.siteConditions = readSite(&g.master, g.Group)
 	for _, n := range unlisted {
 		g.outside = append(g.outside, node{Node: n})
 	}

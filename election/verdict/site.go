@@ -34,7 +34,7 @@ func (s Site) is(state protocol.SiteState) bool { return s.State == state.String
 func (s Site) isStandby() bool { return protocol.SiteState(s.State).IsStandby() }
 
 // readSite returns what the master m reports about its pair, and the conditions that follow from it.
-func readSite(m *node) (Site, protocol.Conditions) {
+func readSite(m *node, group string) (Site, protocol.Conditions) {
 	s := Site{
 		State: m.Info["holdfast_site_state"], Peer: m.Info["holdfast_site_peer"],
 		Connected: m.Info["holdfast_site_connected"] == "1", LagSeconds: float64(m.Info.Int("holdfast_site_lag_ms")) / 1000,
@@ -45,6 +45,9 @@ func readSite(m *node) (Site, protocol.Conditions) {
 	cs := s.trouble(m)
 	if at := m.Info.Int("holdfast_site_forced_time"); at != 0 && m.since(at) < recentForce {
 		cs.Noticef("forced-promotion", "this group was promoted by force %v ago, and may lack writes that %s had acknowledged", m.since(at), s.Peer)
+	}
+	if m.Info["holdfast_site_version"] == "0" {
+		cs.Noticef("site-unprotected", "only the data says which site takes writes, so both may after a restore, a start without files, or a failover with write-acks 0: once this group is upgraded and need not go back to 0.3.0, send its sentinels SENTINEL SET %s feature-level 3", group)
 	}
 	s.Summary, s.Problem = s.summary(m), cs.Err() != nil
 	return s, cs
@@ -77,10 +80,13 @@ func (s Site) summary(m *node) string {
 func (s Site) trouble(m *node) (cs protocol.Conditions) {
 	const lags = "%s is %.0f s behind, and a forced promotion would lose those writes: check the network between the sites, and the standby's load"
 	failure, unfinished := m.Info["holdfast_site_error"], m.Info["holdfast_site_unfinished"]
+	intact := m.Info["holdfast_site_copy_intact"] == "1"
 	why, behind := cmp.Or(failure, "no stream flows"), s.LagSeconds > farBehind.Seconds()
 	switch {
 	case m.Info["holdfast_site_conflict"] == "1":
 		cs.Problemf("two-primaries", "both this group and %s take writes: send all clients to one side, and run holdfast follow --replace at the other; if the other is a Redis that you no longer need, run holdfast follow --stop here", s.Peer)
+	case m.Info["holdfast_site_in_doubt"] == "1":
+		cs.Problemf("site-fenced", "this group has lost its sentinels' log and its data, and takes no writes while %s may have taken over: if that side takes writes, run holdfast follow --replace %[1]s here; if not, holdfast promote --force", s.Peer)
 	case unfinished != "" && s.is(protocol.SiteFenced):
 		cs.Problemf("site-fenced", "the switch to %s is unfinished, and %s", s.Peer, unfinished)
 	case unfinished != "":
@@ -91,12 +97,16 @@ func (s Site) trouble(m *node) (cs protocol.Conditions) {
 		cs.Problemf("site-fenced", "this group takes no writes, because %s was promoted: send the clients there, and run holdfast follow --replace %[1]s here", s.Peer)
 	case s.is(protocol.SiteStuck):
 		cs.Problemf("standby-stuck", "this group keeps its copy, but cannot continue it (%s): if the source has the right data, run holdfast follow --replace with its address; if not, holdfast promote --force", why)
+	case !s.Connected && s.is(protocol.SiteCopying) && !intact:
+		cs.Problemf("source-disconnected", "this group has no complete copy of %s (%s): check the source, the network and the source-* settings; only if the source is lost, run holdfast follow --stop, and restore any unused data or a backup", s.Peer, why)
 	case !s.Connected && s.isStandby():
 		cs.Problemf("source-disconnected", "this group gets no writes from %s (%s): check the source, the network and the source-* settings; only if the source is lost, run holdfast promote --force", s.Peer, why)
 	case !s.Connected && m.Info.Int("holdfast_site_forced_time") != 0:
 		cs.Problemf(standbyDisconnected, "the old primary %s does not follow (%s), and may take writes until it hears of the promotion: keep clients away from it, and run holdfast status there when it returns; if it never will, run holdfast follow --stop here", s.Peer, why)
 	case !s.Connected:
 		cs.Problemf(standbyDisconnected, "the standby %s does not follow (%s): check it and the network; if you no longer need it, run holdfast follow --stop here", s.Peer, why)
+	case intact:
+		cs.Noticef("standby-copying", "this group serves its previous data until the snapshot of %s has arrived", s.Peer)
 	case s.is(protocol.SiteCopying):
 		cs.Noticef("standby-copying", "reads miss keys, and this group cannot be promoted, until its copy of %s is complete", s.Peer)
 	case behind && s.isStandby():

@@ -297,6 +297,9 @@ func (g *Setup) apply(content []byte) {
 	g.closeDeleted(changes)
 	for _, c := range changes {
 		g.applyChange(c)
+		if c.Key == siteKey && group != g.Role.NewestID() { // the original of a clone still counts its versions under that ID
+			g.Site.Version = 0
+		}
 	}
 	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Key == siteKey }) {
 		g.restoreLocal(true)

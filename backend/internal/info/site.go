@@ -23,6 +23,8 @@ func (s *Site) print(b *text) {
 	}
 	b.field("holdfast_site_peer", oneLine(s.Peer.String()))
 	b.field("holdfast_site_turn", s.Turn)
+	b.field("holdfast_site_version", s.Version)
+	b.flag("holdfast_site_in_doubt", s.InDoubt)
 	b.flag("holdfast_site_switching", s.Pending != 0)
 	b.flag("holdfast_site_connected", c.Connected)
 	b.flag("holdfast_site_conflict", c.Conflict)
@@ -36,6 +38,7 @@ func (s *Site) print(b *text) {
 		b.field("holdfast_site_copy_bytes", c.Copy.Received)
 		b.field("holdfast_site_copy_keys", c.Copy.Keys)
 		b.field("holdfast_site_copy_restored", c.Copy.Restored)
+		b.flag("holdfast_site_copy_intact", s.Intact)
 	}
 }
 

@@ -21,6 +21,7 @@ type observation struct {
 	lag      lagMeter
 	wayBack  bool // the peer is a server, and replicates this group
 	conflict bool
+	halted   bool   // the peer is a group, and may be refusing writes
 	upstream string // the master of a server, as of the last poll in the group's current state
 }
 
@@ -96,10 +97,11 @@ func (t *term) meet(from protocol.SiteReport) {
 	if len(from.Nodes) > 0 && checkAddrs(from.Nodes) == nil {
 		next.Peer.Nodes = from.Nodes
 	}
-	if !t.mayChange(next) {
+	if t.IsPrimary() && next.Pending != 0 && !t.Recorder.ready() {
 		t.pollNow.Send()
 		return
 	}
 	t.change(next)
+	t.seen.halted = next.Pending != 0 || from.State != protocol.SitePrimary
 	t.seen.conflict = next.State == protocol.SitePrimary && from.State == protocol.SitePrimary && next.Turn == from.Turn
 }

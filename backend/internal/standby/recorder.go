@@ -168,7 +168,7 @@ func (r *Recorder) save(s member.Site) {
 }
 
 // ready announces a change, and reports whether the sentinels are waiting for it. A fence that was set before would stop
-// the writes until the next regular probe, or in vain if the sentinels have no leader.
+// the writes until the next regular probe. Without a leader, any change of the role would keep all reports from the peer.
 func (r *Recorder) ready() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

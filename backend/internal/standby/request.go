@@ -23,22 +23,31 @@ const (
 	maxAddrs   = 128
 )
 
-// settleLimit is how long a reply waits for rule 1. It is shorter than the callers wait for the reply.
+// settleLimit is how long a request waits for the sentinels and the holders. Its callers wait longer.
 const settleLimit = 4 * time.Second
 
-var errUnsettled = errors.New("TRYAGAIN the group's replicas and a majority of its sentinels have not confirmed its role: see holdfast status there")
+var (
+	errUnwatched = errors.New("TRYAGAIN a group changes its role only while a majority of its sentinels runs: see holdfast status there")
+	errUnsettled = errors.New("TRYAGAIN the group's replicas and a majority of its sentinels have not confirmed its role: see holdfast status there")
+)
 
-// Answer executes HOLDFAST SITE. It returns a function that waits for the reply, without the engine lock. An error
-// begins with its code, which is ERR unless the request may succeed later or at another node.
-func (c *Coordinator) Answer(request []byte) (await func() ([]byte, error)) {
-	report, err := c.execute(request)
-	leads, settled := c.leads(), c.settled()
-	return func() ([]byte, error) {
-		if leads && !awaitTrue(c.Tasks.Context(), settleLimit, settled) { // a refusal reveals the state too
-			return nil, errUnsettled
+// Answer executes HOLDFAST SITE, and takes the engine lock itself. An error begins with its code, which is ERR unless
+// the request may succeed later or at another node.
+func (c *Coordinator) Answer(request []byte) (report []byte, err error) {
+	ctx, began := c.Tasks.Context(), time.Now()
+	var settled func() bool
+	awaitTrue(ctx, settleLimit, func() bool {
+		c.Mu.Lock()
+		defer c.PublishAndUnlock()
+		if report, err = c.execute(request); c.leads() && err != errUnwatched { // a refusal reveals the state too
+			settled = c.settled()
 		}
-		return report, err
+		return err != errUnwatched
+	})
+	if settled != nil && !awaitTrue(ctx, settleLimit-time.Since(began), settled) {
+		return nil, errUnsettled
 	}
+	return report, err
 }
 
 // awaitTrue reports whether a condition comes true within limit.
@@ -73,6 +82,7 @@ func (c *Coordinator) execute(request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ERR %w", err)
 	}
+	ready := site.SameRole(c.Site, next) || c.Recorder.ready() // a dry run announces the change
 	if r.DryRun {
 		report := c.report()
 		report.Site = next
@@ -83,8 +93,8 @@ func (c *Coordinator) execute(request []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if !c.mayChange(next) {
-		return nil, errUnsettled
+	if !ready {
+		return nil, errUnwatched
 	}
 	if r.Action == protocol.SiteFollow && c.term != nil && c.term.link != nil {
 		c.term.link.RetryNow()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/internal/rdb"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -52,6 +53,7 @@ func (p *poller) pollServer(own protocol.SiteReport) error {
 // noteServer takes a server's INFO. The engine lock is held.
 func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.Time) {
 	p.found(p.addr)
+	p.ServerDialect = rdb.DialectOf(info["redis_version"], info["valkey_version"])
 	if next := p.Site; asksSentinels(next) {
 		next.Peer.Nodes = []string{p.addr}
 		p.change(next)
@@ -71,10 +73,12 @@ func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.
 	}
 }
 
-// unfinished returns how a switch with a server was left, and what finishes or undoes it. At a primary, keepWayBack
+// unfinished returns how a switch was left, and what finishes or undoes it. At a primary, keepWayBack
 // reports that. The engine lock is held.
 func (t *term) unfinished() string {
 	switch s, fenced := t.Site, peer.IsFence(t.seen.upstream); {
+	case !s.Peer.IsServer() && s.State == protocol.SiteFollowing && t.seen.halted:
+		return "both sides may refuse writes: see holdfast status there, and repeat holdfast promote; only if that side is lost, add --force"
 	case !s.Peer.IsServer() || s.State == protocol.SitePrimary:
 	case s.State == protocol.SiteFenced:
 		return "this group takes no writes: repeat holdfast promote --back; only if the server is lost, run holdfast promote --force"

@@ -75,6 +75,9 @@ func (c *Coordinator) Refresh() {
 // recover gives the committed state to a group whose data has lost it.
 func (c *Coordinator) recover(committed protocol.Site) {
 	next, continues := site.Recover(committed, c.Site, c.HasData())
+	if !next.State.IsStandby() && next.Promotion.New.Offset > c.Stream.Offset() { // the backlog would be kept only from there on
+		next.Promotion.New = protocol.StreamPoint{}
+	}
 	c.Unit.Begin()
 	if !continues {
 		c.Setup.SetFollowed(protocol.StreamPoint{})
@@ -122,11 +125,6 @@ func (c *Coordinator) report() protocol.SiteReport {
 func (c *Coordinator) settled() func() bool {
 	end, committed := c.Stream.Offset(), c.Recorder.receipt()
 	return func() bool { return c.Confirmed() >= end && committed() }
-}
-
-// mayChange reports whether the group can take a step now. Only the fence of a planned switch has to wait.
-func (c *Coordinator) mayChange(next protocol.Site) bool {
-	return !c.IsPrimary() || next.Pending == 0 || c.Recorder.ready()
 }
 
 // change replicates the group's next state, if it is new.

@@ -58,7 +58,7 @@ func beginTerm(c *Coordinator) *term {
 
 func (t *term) stateChanged() {
 	if t.Site.Pending != t.state.Pending {
-		t.askedAt = time.Now()
+		t.askedAt, t.seen.halted = time.Now(), true
 	}
 	if t.Site.State != t.state.State {
 		t.seen.lag.ahead, t.seen.conflict, t.seen.upstream = nil, false, "" // the offsets may be those of another stream

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"holdfast/backend/client"
@@ -13,6 +14,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 const (
@@ -24,6 +26,10 @@ const (
 type Group struct {
 	dialMaster func(context.Context) (*client.Conn, error)
 	conn       *client.Conn // nil until a request needs it
+
+	// Only the operator's own group has these.
+	name      string
+	sentinels []string
 }
 
 // OpenGroup connects to the group that the sentinels monitor. ctx and the contexts of later calls carry its
@@ -33,7 +39,7 @@ func OpenGroup(ctx context.Context, name string, sentinels []string) (*Group, er
 	if err != nil {
 		return nil, err
 	}
-	g := &Group{dialMaster: func(ctx context.Context) (*client.Conn, error) {
+	g := &Group{name: name, sentinels: sentinels, dialMaster: func(ctx context.Context) (*client.Conn, error) {
 		t, err := view.AskTopology(ctx, sentinels, name)
 		if err != nil {
 			return nil, err
@@ -99,6 +105,24 @@ func (g *Group) Send(ctx context.Context, r protocol.SiteRequest) (protocol.Site
 		err = errors.New(strings.TrimPrefix(err.Error(), "ERR "))
 	}
 	return report, err
+}
+
+// sendUrgently is like Send for a change of the role while clients are waiting already. The master makes it only when
+// the leading sentinel has heard that it will, so the sentinels are prompted to probe the master.
+func (g *Group) sendUrgently(ctx context.Context, r protocol.SiteRequest) (protocol.SiteReport, error) {
+	announcement := r
+	announcement.DryRun = true
+	if own, err := g.Send(ctx, announcement); err != nil {
+		return own, err
+	}
+	var prompting sync.WaitGroup
+	defer prompting.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, addr := range g.sentinels {
+		prompting.Go(func() { _, _ = view.Do(ctx, conf.Sentinel, addr, "HOLDFAST", "VERDICT", g.name, "") })
+	}
+	return g.Send(ctx, r)
 }
 
 // Report returns the group's confirmed state.

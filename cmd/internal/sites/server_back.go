@@ -89,7 +89,7 @@ func handBack(ctx context.Context, g *Group, s *server, own protocol.SiteReport)
 		return fmt.Errorf("this group takes the writes, because %s cannot take over: %w", s.addr, err)
 	}
 	const unfinished = "the switch is unfinished, and this group may be fenced; repeat the command: %w"
-	fenced, err := g.Send(ctx, protocol.SiteRequest{Action: protocol.SiteYield})
+	fenced, err := g.sendUrgently(ctx, protocol.SiteRequest{Action: protocol.SiteYield})
 	if err == nil {
 		err = s.excludeOthers(ctx)
 	}

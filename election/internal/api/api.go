@@ -69,7 +69,7 @@ type Sentinel struct {
 type Local interface {
 	// Snapshot returns this sentinel's observations, including those of the named groups.
 	Snapshot(groups ...string) *Snapshot
-	// Verdict returns this sentinel's current opinion on whether the named group's master is down.
+	// Verdict returns this sentinel's current opinion on whether the named group's master is down, and probes it again.
 	Verdict(name string) health.Verdict
 	// WhyLeaderless explains why there has been no leader for some time, or returns "". It does not block.
 	WhyLeaderless() string
