@@ -83,12 +83,11 @@ func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
 	t.Parallel()
 	a, b := startBarePair(t, 1, 2)
 	master, replica := b.roles()
-	b.awaitReply("OK", "CONFIG", "SET", "write-acks-timeout", "2s") // longer than a poll in each direction
 	replica.Freeze(t)
 	force := testkit.DialRaw(t, harness.Local(master.Port))
 	force.Request(siteCommand(protocol.SiteRequest{Action: protocol.SiteForce})...)
 	master.AwaitLog(t, "The group is now primary")
-	force.Expect("-NOACKS")
+	force.Expect("-TRYAGAIN") // after more than a poll in each direction
 	if r := a.act(protocol.SiteGet); r.State != protocol.SitePrimary {
 		t.Errorf("an unconfirmed promotion has made the source %v", r.State)
 	}

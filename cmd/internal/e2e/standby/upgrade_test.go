@@ -29,7 +29,7 @@ func TestPairOfTheLastReleaseKeepsRunning(t *testing.T) {
 			s.upgrade()
 			switchSites()
 			s.awaitNotice("site-unprotected", true)
-			s.run("cli", "-p", "26379", "sentinel", "set", "mymaster", "feature-level", "3")
+			s.shell(fmt.Sprintf("%s cli -h %s -p 26379 -a %s sentinel set mymaster feature-level 3", s.program, s.ip(1), s.password()))
 			s.awaitNotice("site-unprotected", false)
 			switchSites()
 		}
