@@ -9,22 +9,24 @@ func (g *Governor) MatchesSource() bool {
 }
 
 // Overfull reports whether a standby, which takes all that its source sends, would serve worse than the source once it
-// enforces maxmemory. Two servers never use quite the same memory, so the copy of a full one may exceed an equal limit.
+// enforces maxmemory. Two servers never use quite the same memory, so the copy of a full one may exceed an equal limit:
+// by a tenth, and by the node's own overhead, which matters under a small limit.
 func (g *Governor) Overfull() bool {
-	over, source := g.overMaxMemory(), g.SourceMemory
-	sourceFull := source.Int("used_memory")-source.Int("mem_not_counted_for_evict") >= source.Int("maxmemory")/20*19
+	over, source, allKeys := g.overMaxMemory(), g.SourceMemory, strings.HasPrefix(g.Config().MaxMemoryPolicy, "allkeys-")
+	sourceRoom := source.Int("maxmemory") - source.Int("used_memory") + source.Int("mem_not_counted_for_evict")
 	switch {
-	case strings.HasPrefix(g.Config().MaxMemoryPolicy, "allkeys-"):
-		return over > g.limit/10 && !g.MatchesSource()
 	case !g.MatchesSource(): // even a volatile policy may find nothing to evict
-		return over > 0
+		return over > g.limit/10 || over > 0 && !allKeys
+	case over > g.limit/10+min(g.Overhead(), 4<<20):
+		return true
+	case allKeys, sourceRoom <= min(g.limit/50, 1<<20): // the source is full, but for buffers that come and go
+		return false
 	case !g.evicts:
-		return over > 0 && !sourceFull
+		return over > 0
 	}
 	volatile := 0
 	for db := range g.Store.Databases() {
 		volatile += g.Store.DB(db).Expires()
 	}
-	evictable := g.Store.UsedMemory() / int64(max(g.Store.Len(), 1)) * int64(volatile) // an estimate
-	return over > evictable && (!sourceFull || over > g.limit/10)
+	return over > g.Store.UsedMemory()/int64(max(g.Store.Len(), 1))*int64(volatile) // about what can be evicted
 }
