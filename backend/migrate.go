@@ -148,8 +148,8 @@ func (m *migration) take(k *migrant) {
 		}
 		return
 	}
-	payload, risky, err := rdb.AppendDumpFor(nil, v, m.dialect)
-	if k.risky = risky; err != nil {
+	payload, disputed, err := rdb.AppendDumpFor(nil, v, m.dialect)
+	if k.risky = disputed && m.dialect == rdb.UnknownDialect; err != nil {
 		m.refused = err
 		return
 	}

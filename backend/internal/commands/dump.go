@@ -34,8 +34,8 @@ func dump(c *Ctx) {
 	if c.Servers != nil {
 		reader = c.Servers.PeerDialect()
 	}
-	payload, risky, err := rdb.AppendDumpFor(nil, v, reader)
-	if risky {
+	payload, disputed, err := rdb.AppendDumpFor(nil, v, reader)
+	if disputed {
 		c.warn("DUMP: " + rdb.Dispute(c.DBNum, c.Args[1]))
 	}
 	if err != nil {

@@ -27,17 +27,16 @@ func AppendDump(out []byte, v store.Value) ([]byte, error) {
 	return out, err
 }
 
-// AppendDumpFor is like AppendDump for the given reader. If that is unknown and the value is disputed, the payload is
-// risky. It then has version 0, which Valkey 9 refuses. Holdfast, Redis and older versions of Valkey take it.
-func AppendDumpFor(out []byte, v store.Value, reader Dialect) (_ []byte, risky bool, err error) {
+// AppendDumpFor is like AppendDump for the given reader. It also reports whether the value is disputed.
+func AppendDumpFor(out []byte, v store.Value, reader Dialect) (_ []byte, disputed bool, err error) {
 	kind, err := kindOf(&v)
 	if err != nil {
 		return out, false, err
 	}
 	w := Writer{buf: append(out, kind), dialect: reader}
 	w.value(&v)
-	if w.disputed && reader == UnknownDialect {
-		return seal(w.buf, len(out), 0), true, nil
+	if w.disputed {
+		return seal(w.buf, len(out), uint16(reader)), true, nil
 	}
 	return seal(w.buf, len(out), dumpVersion(kind)), false, nil
 }

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"fmt"
 	"io"
 	"math"
 
@@ -10,10 +11,9 @@ import (
 
 // Key is a key of a snapshot with its value. It is valid only until the visit callback of Keys returns.
 type Key struct {
-	DB       int
-	Name     []byte
-	Expire   int64 // Unix ms; math.MaxInt64 if the key has no time to live
-	Disputed bool  // see Dialect
+	DB     int
+	Name   []byte
+	Expire int64 // Unix ms; math.MaxInt64 if the key has no time to live
 
 	expires bool // math.MaxInt64 is also a valid expiry time
 	value   store.Value
@@ -24,7 +24,7 @@ type Key struct {
 func Keys(in io.Reader, limits types.Limits, visit func(*Key) error) (info Info, at int64, err error) {
 	var k Key
 	return eachKey(in, limits, false, func(l *loader, v store.Value, _, expire int64) error {
-		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, Disputed: l.disputed, expires: expire != store.NoExpire, value: v}
+		k = Key{DB: l.db.Index(), Name: l.name, Expire: expire, expires: expire != store.NoExpire, value: v}
 		if !k.expires {
 			k.Expire = math.MaxInt64
 		}
@@ -64,6 +64,17 @@ func (k *Key) Text() (text []byte, ok bool) { return k.value.Bytes, k.value.Type
 
 // AppendDump appends the value as DUMP returns it.
 func (k *Key) AppendDump(out []byte) ([]byte, error) { return AppendDump(out, k.value) }
+
+// AppendDumpFor is like AppendDump for the server with the given INFO. It fails if the payload might crash that server.
+func (k *Key) AppendDumpFor(out []byte, server map[string]string) ([]byte, error) {
+	reader := DialectOf(server["redis_version"], server["valkey_version"])
+	out, disputed, err := AppendDumpFor(out, k.value, reader)
+	if disputed && reader == UnknownDialect {
+		err = fmt.Errorf("the encoding of key %.128q in database %d depends on the server's version, which Holdfast does not know, "+
+			"and the wrong one crashes the server: restore into a node, and copy that key's elements with ordinary commands", k.Name, k.DB)
+	}
+	return out, err
+}
 
 // Memory returns the bytes that the key takes in a node, as MEMORY USAGE does.
 func (k *Key) Memory() int { return k.value.MemoryAt(k.Name, k.expires) }

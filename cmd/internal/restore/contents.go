@@ -67,7 +67,8 @@ type contents struct {
 		key  string
 		size int64
 	}
-	payload []byte // a buffer
+	payload []byte            // a buffer
+	target  map[string]string // the server's INFO
 }
 
 type sample struct {
@@ -101,7 +102,7 @@ func isEncodingLimit(setting string) bool {
 }
 
 func (j *job) countContents(ctx context.Context) (err error) {
-	c := contents{at: j.server.now(), perDB: keyCounts{}, samples: map[byte]sample{}}
+	c := contents{at: j.server.now(), perDB: keyCounts{}, samples: map[byte]sample{}, target: j.server.info}
 	model := modelOf(&j.server)
 	c.Extras, err = j.source.read(ctx, "Verifying "+j.source.name, func(k *check.Key) error { return c.add(k, model) })
 	c.payload = nil
@@ -134,7 +135,7 @@ func (c *contents) noteValue(k *check.Key) (size int64, err error) {
 	if text, ok := k.Text(); ok && c.samples[stringFormat].payload != "" {
 		return int64(len(text) + stringOverhead), nil
 	}
-	if c.payload, err = k.AppendDump(c.payload[:0]); err != nil {
+	if c.payload, err = k.AppendDumpFor(c.payload[:0], c.target); err != nil {
 		return 0, err
 	}
 	if c.expiringFields == nil && k.HasExpiringFields() {

@@ -100,7 +100,7 @@ func (l *loader) send(ctx context.Context, k *check.Key) (err error) {
 	} else if text, ok := k.Text(); ok && l.access.mset {
 		return l.addString(ctx, k, text)
 	}
-	if l.payload, err = k.AppendDump(l.payload[:0]); err != nil {
+	if l.payload, err = k.AppendDumpFor(l.payload[:0], l.server.info); err != nil {
 		return err
 	}
 	return l.pipe.add(ctx, k.DB, request{string(k.Name), 1}, func(b []byte) []byte { return appendRestore(b, k, l.payload, !l.KeepExisting) })
