@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
@@ -32,7 +33,7 @@ type DiscardedRange struct {
 
 // DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a
 // standalone append-only file: Redis and a node can load it, and check-aof reads it. It begins with
-// four comment lines (see head). The writes follow unchanged and in order, with SELECT where needed.
+// four comment lines (see head). The writes follow in order, with SELECT where needed (see also spareLiveKey).
 // Only clients' writes are saved: replaying an expiry or an eviction would delete a key that may be
 // live at the new master. If nothing remains, no file is created.
 //
@@ -48,7 +49,9 @@ type DiscardedFile struct {
 	dir      string
 	file     File
 	pending  []byte
-	db       int // selected database at the end of the file
+	recent   []heldWrite // they follow pending
+	held     int         // their size in bytes
+	db       int         // selected database at the end of the file
 	position uint64
 }
 
@@ -95,12 +98,21 @@ func (f *DiscardedFile) Unit(u *Unit) error {
 	if f.position <= f.Answered {
 		f.Acked++
 	}
-	f.selectDB(u.Commands[0].DB)
-	if slices.ContainsFunc(u.Commands, isLeftOut) {
-		f.addFiltered(u)
-	} else {
-		f.db = u.DB
-		f.pending = append(f.pending, u.Raw...)
+	wrap := len(u.Commands) > 1
+	if wrap {
+		f.add(u.Commands[0].DB, "MULTI")
+	}
+	for _, c := range u.Commands {
+		if !isLeftOut(c) {
+			words := make([]string, len(c.Args))
+			for i, arg := range c.Args {
+				words[i] = string(arg)
+			}
+			f.add(c.DB, spareLiveKey(c.DB, words, f.recent, time.Now().UnixMilli())...)
+		}
+	}
+	if wrap {
+		f.add(f.recent[len(f.recent)-1].db, "EXEC")
 	}
 	if len(f.pending) < 64<<10 {
 		return nil
@@ -108,23 +120,25 @@ func (f *DiscardedFile) Unit(u *Unit) error {
 	return f.flush()
 }
 
-func (f *DiscardedFile) selectDB(db int) {
-	if db != f.db {
-		f.db = db
-		f.pending = resp.AppendCommand(f.pending, "SELECT", fmt.Sprint(db))
+// add appends a command. The last ones are held back, because spareLiveKey may still change them.
+func (f *DiscardedFile) add(db int, words ...string) {
+	for len(f.recent) >= 1000 || f.held > 4<<20 {
+		f.encodeOldest()
 	}
+	w := heldWrite{db: db, words: words}
+	for _, word := range words {
+		w.size += len(word) + 16
+	}
+	f.recent, f.held = append(f.recent, w), f.held+w.size
 }
 
-// addFiltered adds the transaction u without its messages, expiries and evictions.
-func (f *DiscardedFile) addFiltered(u *Unit) {
-	f.pending = resp.AppendCommand(f.pending, "MULTI")
-	for _, c := range u.Commands {
-		if !isLeftOut(c) {
-			f.selectDB(c.DB)
-			f.pending = resp.AppendRequest(f.pending, c.Args)
-		}
+func (f *DiscardedFile) encodeOldest() {
+	w := f.recent[0]
+	if w.db != f.db {
+		f.db, f.pending = w.db, resp.AppendCommand(f.pending, "SELECT", fmt.Sprint(w.db))
 	}
-	f.pending = resp.AppendCommand(f.pending, "EXEC")
+	f.recent[0] = heldWrite{}
+	f.pending, f.recent, f.held = resp.AppendCommand(f.pending, w.words...), f.recent[1:], f.held-w.size
 }
 
 func isMessage(c Command) bool { return repl.IsMessage(c.Args[0]) }
@@ -147,6 +161,9 @@ func (f *DiscardedFile) Commit() (name string, err error) {
 	defer f.Drop()
 	if f.Writes == 0 && f.Missing == "" {
 		return "", nil
+	}
+	for len(f.recent) > 0 {
+		f.encodeOldest()
 	}
 	if err = f.flush(); err == nil {
 		err = f.file.Sync()
