@@ -17,7 +17,6 @@ import (
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/unit"
 	"holdfast/backend/protocol"
-	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
@@ -56,7 +55,7 @@ type State struct {
 	StandbyNeeds uint64               // the offset from which the group's standby may ask for the stream
 
 	// A master learns these fields from the other site.
-	SourceMemory  resp.Info   // the last INFO memory of a standby's source
+	SourceMemory  MemoryLimit // of a standby's source
 	ServerDialect rdb.Dialect // of a server that is the source or the way back
 
 	Began   time.Time // when the node began to execute the current batch of requests
@@ -71,6 +70,12 @@ type State struct {
 	Counters     info.Counters
 	Latency      latency.Monitor
 	ClientMemory atomic.Int64 // bytes used by all clients
+}
+
+// MemoryLimit describes the maxmemory of another master.
+type MemoryLimit struct {
+	Max, Used int64
+	Policy    string
 }
 
 // Config returns the current configuration. It is safe for concurrent use.

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"holdfast/backend/internal/engine"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
@@ -15,6 +16,10 @@ func (p *poller) pollMemory(own protocol.SiteReport) error {
 		p.disconnect()
 		return err
 	}
-	p.locked(func() { p.SourceMemory = resp.ParseInfo(reply.Text) })
+	info := resp.ParseInfo(reply.Text)
+	used := info.Int("used_memory") - info.Int("mem_not_counted_for_evict")
+	p.locked(func() {
+		p.SourceMemory = engine.MemoryLimit{Max: info.Int("maxmemory"), Used: used, Policy: info["maxmemory_policy"]}
+	})
 	return nil
 }

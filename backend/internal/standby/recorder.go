@@ -7,7 +7,6 @@ import (
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/site"
 	"holdfast/backend/protocol"
@@ -33,9 +32,9 @@ type Recorder struct {
 	Level     func() protocol.FeatureLevel
 
 	mu        sync.Mutex
-	inherited member.Site // the file at the node's start
-	committed member.Site
-	saved     member.Site
+	inherited storedRecord // the file at the node's start
+	committed storedRecord
+	saved     storedRecord
 	saving    bool
 	master    masterRecord
 	reviewing bool
@@ -57,7 +56,7 @@ type masterRecord struct {
 // Load reads the node's file, before any other call.
 func (r *Recorder) Load() {
 	var err error
-	if r.inherited, err = member.ReadSite(r.Config().Dir); err != nil {
+	if r.inherited, err = readRecord(r.Config().Dir); err != nil {
 		r.Log.Warn("The node relies on its sentinels and its data to know whether its group is a standby", "err", err)
 	}
 	r.saved = r.inherited
@@ -78,7 +77,7 @@ func (r *Recorder) Latest() protocol.Site {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	latest := r.Site
-	later := func(s member.Site) bool { return s.Group == r.Role.GroupID() && s.Version > latest.Version }
+	later := func(s storedRecord) bool { return s.Group == r.Role.GroupID() && s.Version > latest.Version }
 	if later(r.committed) {
 		latest = groupsetup.ParseSite(r.committed.SiteRecord)
 	}
@@ -138,7 +137,7 @@ func (r *Recorder) Probe(q *protocol.Request) (p protocol.SiteProposal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if q.Site.Version > r.committed.Version || q.Group != r.committed.Group {
-		r.committed = member.Site{Group: q.Group, SiteRecord: q.Site}
+		r.committed = storedRecord{Group: q.Group, SiteRecord: q.Site}
 	}
 	if c := r.committed; !r.saving && c.Version > 0 && (c.Version > r.saved.Version || c.Group != r.saved.Group) {
 		r.saving = true
@@ -158,8 +157,8 @@ func (r *Recorder) Probe(q *protocol.Request) (p protocol.SiteProposal) {
 }
 
 // save writes the file. After a failure, which the node's own check of its disk reports, the next probe tries again.
-func (r *Recorder) save(s member.Site) {
-	err := s.Write(r.Config().Dir)
+func (r *Recorder) save(s storedRecord) {
+	err := s.write(r.Config().Dir)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.saving = false; err == nil {

@@ -85,9 +85,9 @@ func (t *term) unfinished() string {
 	case fenced && t.seen.upstream != peer.Fence(t.Role.Group):
 		return "neither side takes writes, and the server's fence does not name this group: if no other group has taken over, " + peer.LiftFence
 	case fenced && s.State != protocol.SiteFollowing:
-		return "neither side takes writes, and this group cannot take over: " + peer.LiftFence
+		return "neither side takes writes, and this group cannot take over: if the server has the data, " + peer.LiftFence + "; if not, holdfast promote --force"
 	case fenced || s.Pending != 0:
-		return "both sides may refuse writes: repeat holdfast promote; to undo the switch instead, " + peer.LiftFence
+		return "both sides may refuse writes: repeat holdfast promote; to undo the switch instead, if the server has not restarted, " + peer.LiftFence
 	case s.State == protocol.SiteFollowing && s.Turn != 0 && slices.ContainsFunc(t.Setup.Users.All(), isWayBack):
 		return "the server has taken over, but may lack its own masteruser and masterauth: repeat holdfast promote --back"
 	}

@@ -40,7 +40,7 @@ func force(ctx context.Context, p *Pair, own protocol.SiteReport) (err error) {
 func checkRival(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 	other, info, err := askPeer(ctx, p, own)
 	switch primary := own.State == protocol.SitePrimary; {
-	case !primary && isAnswer(err):
+	case !primary && err != nil && (isAnswer(err) || stillHeard(ctx, p.Own)):
 		return fmt.Errorf("%s runs, and may take writes: %w; correct that, or stop it first", own.Peer, err)
 	case err != nil && !own.Contact.Conflict, err == nil && !isRival(own, other, info):
 		return ctx.Err()
@@ -48,8 +48,22 @@ func checkRival(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 		return fmt.Errorf("%s takes writes too: see holdfast status", own.Peer)
 	case own.State == protocol.SiteFenced:
 		return fmt.Errorf("%s has taken over and runs, so its writes would be lost: follow it instead (see holdfast status), or stop it first", own.Peer)
+	case own.State != protocol.SiteFollowing:
+		return errors.New("the source runs, and may have writes that this group lacks: if this group has the right data, stop the source, and repeat the command")
 	}
 	return errors.New("the source runs, and a planned switch loses nothing: correct what holdfast status reports and leave out --force, or stop the source first")
+}
+
+// stillHeard reports whether the group's master still hears a source that the command has asked in vain.
+// The command may run with other settings than the master, or in another network.
+func stillHeard(ctx context.Context, g *Group) bool {
+	before, _ := g.Report(ctx)
+	ctx, cancel := context.WithTimeout(ctx, peerTime/2) // the master asks every second
+	defer cancel()
+	own, err := g.Await(ctx, func(r protocol.SiteReport) bool {
+		return !r.Contact.Connected || r.Contact.Last.After(before.Contact.Last)
+	})
+	return err == nil && own.Contact.Connected
 }
 
 // isAnswer reports whether a request failed because the other side refused it. The search for a group's master keeps
@@ -75,7 +89,7 @@ func isRival(own, other protocol.SiteReport, info resp.Info) bool {
 	case own.State == protocol.SitePrimary:
 		return other.Pair == own.Pair && other.Turn >= own.Turn
 	case own.State == protocol.SiteFenced:
-		return server || other.Peer.Group == own.Group
+		return server && (info.KeyCount() > 0 || info["loading"] == "1") || other.Peer.Group == own.Group
 	case own.State == protocol.SiteStuck:
 		return hasPoint(info, own.Followed) && info.KeyCount() > 0
 	}

@@ -26,7 +26,7 @@ func Promote(ctx context.Context, p *Pair, o PromoteOptions) error {
 	case o.Back:
 		return promoteBack(ctx, p, own)
 	case !own.Peer.Exists() && own.Promotion.Time.IsZero(): // success would tell a script to send the clients here
-		return errors.New("this group is not a standby: run holdfast follow first")
+		return errors.New("this group is not a standby, and has no record of taking over from its last source: if it should get another side's data, run holdfast follow first")
 	case !own.Peer.Exists():
 		p.say("This group is the primary already: it follows no source.")
 		return nil

@@ -14,7 +14,7 @@ import (
 
 // WayBackByHand is the advice for a holdfast promote --back that cannot reach its group.
 const WayBackByHand = `If the group is lost, keep all its machines stopped, and run these commands at the server. It may lack the last writes.
-Between the quotes put its former login, if it had one:
+First raise any maxmemory there above its used_memory. Between the quotes put its former login, if it had one:
   CONFIG SET masteruser "" masterauth ""
   REPLICAOF NO ONE
   CONFIG REWRITE`
@@ -71,8 +71,8 @@ func settleYield(ctx context.Context, g *Group, s *server, fenced protocol.SiteR
 	// A server that became a master by a restart may have older data of the same history, but has lost its login.
 	_, attached, _ := formerUser(ctx, s)
 	promoted := s.info["master_replid2"] == fenced.End.ID
-	// A restart hides the server's position. It still has the role that this group gave it, and no more keys.
-	restarted := !promoted && s.master() != peer.AnonymousFence && s.info["loading"] == "0" && s.info.KeyCount() <= group.KeyCount()
+	// A restart hides the server's position. It still has the role and the login that this group gave it, and no more keys.
+	restarted := attached && !promoted && s.master() != peer.AnonymousFence && s.info["loading"] == "0" && s.info.KeyCount() <= group.KeyCount()
 	switch {
 	case fenced.InDoubt:
 	case s.obeys(fenced) && (restarted && !fenced.Diverged || s.isCoveredBy(group, fenced.Promotion)):

@@ -42,6 +42,9 @@ func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o 
 			return err
 		}
 		p.say("This group is the primary already.")
+		if o.NoWayBack { // this ends a move, and moves no clients
+			return retireServer(ctx, p, s, own, o)
+		}
 	} else {
 		if own, err = takeOver(ctx, p, s, own, o); err != nil {
 			return err

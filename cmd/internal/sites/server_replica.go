@@ -102,13 +102,21 @@ func checkServerRoom(server resp.Info) error {
 }
 
 // checkReplaceable returns an error if a copy of the group might erase writes that only the server has. A server that
-// follows the group with a valid login copies it in any case. A group that has lost its data has lost that login too.
-func checkReplaceable(ctx context.Context, g *Group, s *server, own protocol.SiteReport, user string) error {
+// follows the group with a valid login copies it in any case. A group that has lost its data has lost that login too,
+// and so has a server that has restarted with its old configuration.
+func checkReplaceable(ctx context.Context, g *Group, s *server, own protocol.SiteReport) error {
+	user, userErr := s.setting(ctx, "masteruser")
 	users, usersErr := g.Do(ctx, "ACL", "USERS")
 	group, err := g.readInfo(ctx)
-	follows := !peer.IsFence(s.master()) && slices.Contains(users.Strings(), user)
-	if err := cmp.Or(usersErr, err); err != nil || follows || s.isCoveredBy(group, own.Promotion) {
+	if err := cmp.Or(userErr, usersErr, err); err != nil {
 		return err
+	}
+	if err := checkFormats(s.info, group); err != nil { // it would drop its data, and then fail to load the copy
+		return fmt.Errorf("%w; or run holdfast promote --no-way-back", err)
+	}
+	follows := !peer.IsFence(s.master()) && strings.HasPrefix(user, wayBack) && slices.Contains(users.Strings(), user)
+	if follows || s.isCoveredBy(group, own.Promotion) {
+		return nil
 	}
 	return fmt.Errorf("the server keeps its data, because it may have writes that this group lacks (keys: %d there, %d here): if this group has the right data, run SHUTDOWN SAVE there, move its data files aside, start it, and repeat the command; otherwise stop the writers, %s",
 		s.info.KeyCount(), group.KeyCount(), s.keepAdvice())
@@ -132,7 +140,7 @@ func attach(ctx context.Context, g *Group, s *server, own protocol.SiteReport) e
 		return err
 	}
 	user, password := strings.TrimSuffix(wayBack+":"+former, ":"), cmp.Or(password, wayBack+rand.Text())
-	if err := checkReplaceable(ctx, g, s, own, user); err != nil {
+	if err := checkReplaceable(ctx, g, s, own); err != nil {
 		return err
 	}
 	hash := fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))

@@ -32,7 +32,7 @@ func TestUpgradeFromAnOldRelease(t *testing.T) {
 			s.goBackTo(previous)
 		}
 		s.installProgram(released)
-		s.do(docpage.Procedure(t, "upgrade.md", "Go back to 0.1.0"))
+		s.do(docpage.Procedure(t, "internals/releases.md", "Steps back to 0.1.0"))
 		s.wantDataAt(released)
 	})
 }

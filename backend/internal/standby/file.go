@@ -1,4 +1,4 @@
-package member
+package standby
 
 import (
 	"encoding/json"
@@ -13,28 +13,28 @@ import (
 
 const siteFile = "site"
 
-// Site is a node's copy of what its sentinels have committed about the group's role in a pair of sites, stored in
+// storedRecord is a node's copy of what its sentinels have committed about the group's role in a pair of sites, stored in
 // dir/site. Without it, a standby that keeps no data files would take writes once its sentinels have lost their log.
-type Site struct {
+type storedRecord struct {
 	Group string `json:"group"`
 	protocol.SiteRecord
 }
 
-// ReadSite loads the Site in dir. It is zero if there is none.
-func ReadSite(dir string) (s Site, _ error) {
+// readRecord loads the record in dir. It is zero if there is none.
+func readRecord(dir string) (s storedRecord, _ error) {
 	name := filepath.Join(dir, siteFile)
 	text, err := conf.ReadText(name)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &s)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Site{}, fmt.Errorf("cannot read %s: %w", name, err)
+		return storedRecord{}, fmt.Errorf("cannot read %s: %w", name, err)
 	}
 	return s, nil
 }
 
-// Write stores s in dir.
-func (s Site) Write(dir string) error {
+// write stores s in dir.
+func (s storedRecord) write(dir string) error {
 	b, _ := json.Marshal(s) // no field can fail to marshal
 	return conf.WriteAtomic(filepath.Join(dir, siteFile), append(b, '\n'), 0o600)
 }
