@@ -74,3 +74,27 @@ func TestPrimaryWithAStandbyFollowsNoThirdSide(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAStandbyAtRestEndsADoubt(t *testing.T) {
+	_, source, standby := newPair("a", 0)
+	own := source.report()
+	own.Site = site.Doubt(own.Site)
+	for _, c := range []struct {
+		peer          protocol.SiteState
+		turn, pending uint64
+		want          protocol.SiteState
+		inDoubt       bool
+	}{
+		{protocol.SiteFollowing, 0, 0, protocol.SitePrimary, false},
+		{protocol.SiteStuck, 0, 0, protocol.SitePrimary, false},
+		{protocol.SiteFollowing, 0, 1, protocol.SiteFenced, true},
+		{protocol.SiteFenced, 0, 0, protocol.SiteFenced, true},
+		{protocol.SitePrimary, 1, 0, protocol.SiteFenced, false},
+	} {
+		peer := standby.report()
+		peer.State, peer.Turn, peer.Pending = c.peer, c.turn, c.pending
+		if got := site.Meet(own, peer); got.State != c.want || got.InDoubt != c.inDoubt {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

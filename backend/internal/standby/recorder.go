@@ -51,6 +51,7 @@ type masterRecord struct {
 
 	announced time.Time // when a change was last expected
 	watched   bool      // the leading sentinel has heard of that
+	done      bool      // the change is made, and no switch is pending
 }
 
 // Load reads the node's file, before any other call.
@@ -99,7 +100,7 @@ func (r *Recorder) note(leads bool) {
 	case m.epoch != r.Role.ActedEpoch:
 		*m = masterRecord{epoch: r.Role.ActedEpoch, due: r.Site.Version}
 	case !site.SameRole(m.state, r.Site):
-		m.due, m.announced = r.Site.Version, time.Now()
+		m.due, m.announced, m.done = r.Site.Version, time.Now(), r.Site.Pending == 0
 	}
 	m.state = r.Site
 	r.reviewIfDue()
@@ -151,7 +152,7 @@ func (r *Recorder) Probe(q *protocol.Request) (p protocol.SiteProposal) {
 	if m.proposal.Version > q.Site.Version && r.Confirmed() >= m.end {
 		p.Record = m.proposal
 	}
-	m.watched = m.state.Version > 0 && time.Since(m.announced) < changingFor
+	m.watched = m.state.Version > 0 && time.Since(m.announced) < changingFor && !(m.done && r.has(m.due))
 	p.Changing = m.watched
 	return p
 }
@@ -173,7 +174,7 @@ func (r *Recorder) ready() bool {
 	defer r.mu.Unlock()
 	m := &r.master
 	m.watched = m.watched && time.Since(m.announced) < changingFor
-	m.announced = time.Now()
+	m.announced, m.done = time.Now(), false
 	return m.watched || m.state.Version == 0
 }
 

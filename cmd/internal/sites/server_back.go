@@ -126,7 +126,7 @@ func detachAt(ctx context.Context, g *Group, s *server, end protocol.StreamPoint
 }
 
 func awaitPoint(ctx context.Context, s *server, end protocol.StreamPoint) error {
-	for began := time.Now(); time.Since(began) < catchUpTime; poll.Sleep(ctx, pollPause) {
+	for began := time.Now(); time.Since(began) < catchUpTime; poll.Sleep(ctx, catchUpPause) {
 		switch err := s.inspect(ctx); {
 		case err != nil:
 			return err

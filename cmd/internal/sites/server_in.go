@@ -14,8 +14,10 @@ import (
 	"holdfast/cmd/internal/poll"
 )
 
-// catchUpTime is for how long writes stay stopped while the side that is to take over lacks some.
-const catchUpTime = 5 * time.Second
+const (
+	catchUpTime  = 5 * time.Second // for how long writes stay stopped while the side that is to take over lacks some
+	catchUpPause = 2 * time.Millisecond
+)
 
 // promoteFromServer moves the writes from a server to the group that follows it, or finishes such a move.
 //
@@ -155,7 +157,7 @@ func fenceAndTake(ctx context.Context, g *Group, s *server, turn uint64, o Promo
 			return withFenceAdvice(err)
 		}
 	}
-	for began := time.Now(); time.Since(began) < catchUpTime; poll.Sleep(ctx, pollPause) {
+	for began := time.Now(); time.Since(began) < catchUpTime; poll.Sleep(ctx, catchUpPause) {
 		if err := s.inspect(ctx); err != nil {
 			return err
 		}

@@ -48,10 +48,11 @@ func (a *attempts) end(ticket int) bool {
 	return ticket == a.ticket
 }
 
-// backoff counts a failure, and returns how long to pause.
+// backoff counts a failure, and returns how long to pause. The pause doubles only at every third failure, because
+// requests are held until the next attempt, and nothing announces that a fixed master takes writes again.
 func (a *attempts) backoff() time.Duration {
 	a.failures++
-	return min(firstRetry<<min(a.failures-1, 10), lastRetry)
+	return min(firstRetry<<min((a.failures-1)/3, 10), lastRetry)
 }
 
 // forget abandons the attempt or pause, so that a new master is tried immediately.

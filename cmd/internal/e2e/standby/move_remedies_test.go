@@ -122,6 +122,25 @@ func TestRemedyForAServerWithItsOwnWrites(t *testing.T) {
 	m.checkServerLeads("changed")
 }
 
+// A copy would erase the data of a server that cannot load it, or whose own configuration has made it a replica again.
+func TestRepeatedCommandsEraseNoServer(t *testing.T) {
+	m := startWatchedMove(t, "")
+	m.killAt("promote", fenceSaved+1)
+	m.do(m.node, "HSETEX fields EX 999 FIELDS 1 f v")
+	m.run("promote", 0, "or run holdfast promote --no-way-back")
+	m.await(m.node, "DEL fields", "1")
+	m.repair()
+
+	m.killAt("promote --back", fenceSaved+1)
+	for _, request := range []string{"SET first changed", "CONFIG SET masteruser copier", "REPLICAOF " + strings.Replace(m.node, ":", " ", 1), "CONFIG REWRITE"} {
+		m.await(m.server.Addr, request, "OK")
+	}
+	m.shutDownServer()
+	m.server.Restart(t)
+	m.obey(m.advice("promote --back", 1, "may have writes that this group lacks"), 0)
+	m.await(m.node, "GET first", "changed")
+}
+
 func TestRemedyForAFencedServerThatRestartsEmpty(t *testing.T) {
 	m := startWatchedMove(t, "")
 	m.await(m.server.Addr, "ACL SETUSER default -psync", "OK")
