@@ -60,7 +60,7 @@ func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 	if err := psyncAsOlder(t, c.Master().Addr); err == nil || !strings.Contains(err.Error(), "feature level 1") {
 		t.Errorf("an older replica got %v", err)
 	}
-	testkit.AwaitReply(t, sentinel, "must be between 0 and 2", "SENTINEL SET mymaster feature-level 3")
+	testkit.AwaitReply(t, sentinel, "must be between 0 and 3", "SENTINEL SET mymaster feature-level 4")
 	testkit.AwaitReply(t, sentinel, "cannot be combined", "SENTINEL SET mymaster feature-level 0 quorum 2")
 	harness.MustDo(t, c.Proxy(), "DEL", "h")
 	testkit.AwaitReply(t, sentinel, "OK", "SENTINEL SET mymaster feature-level 0")
