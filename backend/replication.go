@@ -109,6 +109,7 @@ func psync(s *session, x *commands.Ctx) {
 	n.backup.UploadNow() // the replica may have restarted from a snapshot of its own
 	s.replica.hello.User, s.replica.hello.Client = s.user.Name(), s
 	s.replica.hello.Loop, s.replica.hello.PeerDialect = s.conn.Loop(), n.PeerDialect()
+	s.replica.hello.TooNewForPeer = n.Store.ExpiringHashes() > 0 && !n.ServerFields
 	s.replica.detached = true
 }
 

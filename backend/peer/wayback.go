@@ -25,3 +25,11 @@ func CheckApplied(server resp.Info) error {
 	}
 	return nil
 }
+
+// ReadsExpiringFields reports whether a server with this INFO loads a node's snapshot in which hash fields expire. Valkey,
+// which does not, calls itself Redis 7.2.
+func ReadsExpiringFields(server resp.Info) bool {
+	var major, minor int
+	fmt.Sscanf(server["redis_version"], "%d.%d", &major, &minor)
+	return major > 7 || major == 7 && minor >= 4
+}

@@ -86,7 +86,7 @@ func (s Site) trouble(m *node) (cs protocol.Conditions) {
 	case m.Info["holdfast_site_conflict"] == "1":
 		cs.Problemf("two-primaries", "both this group and %s take writes: send all clients to one side, and run holdfast follow --replace at the other; if the other is a Redis that you no longer need, run holdfast follow --stop here", s.Peer)
 	case m.Info["holdfast_site_in_doubt"] == "1" && unfinished == "": // beside a server, the command that unfinished names compares the data
-		cs.Problemf("site-fenced", "this group has lost its sentinels' log and its data, and takes no writes while %s may have taken over: if that side takes writes, run holdfast follow --replace %[1]s here; if it is a standby, restore the contact; if it is lost or fenced too, run holdfast promote --force", s.Peer)
+		cs.Problemf("site-fenced", "this group has lost its sentinels' log and its data, and takes no writes while %s may have taken over: if that side takes writes, run holdfast follow --replace %[1]s here; if it is a standby, restore the contact; if it is lost or fenced too, run holdfast promote --force at the side that has the data", s.Peer)
 	case unfinished != "" && s.is(protocol.SiteFenced):
 		cs.Problemf("site-fenced", "the switch to %s is unfinished, and %s", s.Peer, unfinished)
 	case unfinished != "":

@@ -57,6 +57,7 @@ type State struct {
 	// A master learns these fields from the other site.
 	SourceMemory  MemoryLimit // of a standby's source
 	ServerDialect rdb.Dialect // of a server that is the source or the way back
+	ServerFields  bool        // that server loads hash fields that expire
 
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds

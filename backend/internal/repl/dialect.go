@@ -17,6 +17,10 @@ const refusalPause = 10 * time.Second
 
 var errDisputed = errors.New("the replica may be unable to read the payload of a RESTORE, and gets the key by a full resync")
 
+var errTooNew = errors.New("hash fields expire, and only Redis 7.4 or later reads those from this group's snapshots: HPERSIST them")
+
+func (h *Hello) isWayBack() bool { return strings.HasPrefix(h.User, protocol.WayBackName) }
+
 // isServer reports whether the replica may be Redis or Valkey, as opposed to a node or a tool.
 func (h *Hello) isServer() bool { return !h.Native && !h.RDBOnly && (!h.Old || h.Port != 0) }
 
@@ -26,7 +30,7 @@ func (h *Hello) dialect() rdb.Dialect {
 	case !h.isServer():
 	case h.Valkey != "":
 		return rdb.DialectOf("", h.Valkey)
-	case strings.HasPrefix(h.User, protocol.WayBackName):
+	case h.isWayBack():
 		return h.PeerDialect
 	case h.Redis8: // 8.6 and 8.8 have the same handshake
 		return rdb.UnknownDialect

@@ -170,6 +170,10 @@ func (f *feed) serve(q Request) error {
 			return errors.New("the standby cannot continue: " + why)
 		}
 	}
+	if f.hello.isWayBack() && f.hello.TooNewForPeer { // it would drop its data before it finds that out
+		_ = f.write([]byte("-ERR " + errTooNew.Error() + "\r\n"))
+		return errTooNew
+	}
 	f.m.full.Add(1)
 	f.m.cfg.Log.Info("Partial resynchronization not possible: "+why, "replica", f.name())
 	if err := resync(); err != nil {

@@ -53,6 +53,7 @@ func (p *poller) pollServer(own protocol.SiteReport) error {
 // noteServer takes a server's INFO. The engine lock is held.
 func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.Time) {
 	p.found(p.addr)
+	p.ServerFields = peer.ReadsExpiringFields(info)
 	p.ServerDialect = rdb.DialectOf(info["redis_version"], info["valkey_version"])
 	if next := p.Site; asksSentinels(next) {
 		next.Peer.Nodes = []string{p.addr}

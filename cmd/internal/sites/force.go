@@ -54,16 +54,15 @@ func checkRival(ctx context.Context, p *Pair, own protocol.SiteReport) error {
 	return errors.New("the source runs, and a planned switch loses nothing: correct what holdfast status reports and leave out --force, or stop the source first")
 }
 
-// stillHeard reports whether the group's master still hears a source that the command has asked in vain.
+// stillHeard reports whether the group's master still hears a peer that the command has asked in vain.
 // The command may run with other settings than the master, or in another network.
 func stillHeard(ctx context.Context, g *Group) bool {
 	before, _ := g.Report(ctx)
 	ctx, cancel := context.WithTimeout(ctx, peerTime/2) // the master asks every second
 	defer cancel()
-	own, err := g.Await(ctx, func(r protocol.SiteReport) bool {
-		return !r.Contact.Connected || r.Contact.Last.After(before.Contact.Last)
-	})
-	return err == nil && own.Contact.Connected
+	heard := func(r protocol.SiteReport) bool { return r.Contact.Last.After(before.Contact.Last) }
+	own, _ := g.Await(ctx, func(r protocol.SiteReport) bool { return heard(r) || !r.Contact.Connected && r.Contact.Error != "" })
+	return heard(own)
 }
 
 // isAnswer reports whether a request failed because the other side refused it. The search for a group's master keeps

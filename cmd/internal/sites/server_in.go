@@ -28,7 +28,7 @@ const (
 func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) error {
 	ctx = context.WithoutCancel(ctx) // every wait is short, and stopping half-way would leave both sides fenced
 	s, err := openServer(ctx, p, own)
-	if errors.Is(err, errUnreachable) && !isAnswer(err) && own.State == protocol.SitePrimary && !own.Contact.Conflict && !o.NoWayBack {
+	if errors.Is(err, errUnreachable) && !isAnswer(err) && own.State == protocol.SitePrimary && !own.Contact.Conflict {
 		p.say("This group is the primary already.\nWarning: %v.", err)
 		return nil
 	}
@@ -44,9 +44,6 @@ func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o 
 			return err
 		}
 		p.say("This group is the primary already.")
-		if o.NoWayBack { // this ends a move, and moves no clients
-			return retireServer(ctx, p, s, own, o)
-		}
 	} else {
 		if own, err = takeOver(ctx, p, s, own, o); err != nil {
 			return err

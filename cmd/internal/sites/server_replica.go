@@ -35,15 +35,15 @@ func checkCanFollow(ctx context.Context, g *Group, s *server, master string) err
 	return cmp.Or(checkFormats(s.info, resp.ParseInfo(keyspace.Text)), checkTransport(ctx, g, s, master))
 }
 
-// checkFormats returns why a server could not load the snapshot of a keyspace. Valkey calls itself Redis 7.2.
+// checkFormats returns why a server could not load the snapshot of a keyspace.
 func checkFormats(server, keyspace resp.Info) error {
-	var major, minor int
-	fmt.Sscanf(server["redis_version"], "%d.%d", &major, &minor)
+	var major int
+	fmt.Sscanf(server["redis_version"], "%d.", &major)
 	if major < 7 {
 		return errors.New("only Redis 7.0 or later reads the group's snapshots: upgrade the server")
 	}
 	for db := range keyspace {
-		if keyspace.Sub(db).Int("subexpiry") > 0 && major == 7 && minor < 4 {
+		if keyspace.Sub(db).Int("subexpiry") > 0 && !peer.ReadsExpiringFields(server) {
 			return fmt.Errorf("hash fields in %s expire, and only Redis 7.4 or later reads those from the group's snapshots: HPERSIST them", db)
 		}
 	}

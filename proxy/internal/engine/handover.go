@@ -121,10 +121,19 @@ func (h *handover) repeat(deadline time.Time, step func(*loop) int) error {
 	})
 }
 
-// Repoint replaces a fixed master during a handover. It first closes the subscribers, by rule 7 of package reload.
+// Repoint replaces a fixed master during a handover. It returns when the subscribers have moved, because a publisher
+// would not wait for them once it is in the next process.
 func (eng *Engine) Repoint(t *topology.Topology) {
-	eng.eachLoop(closeAllSubscribers)
 	eng.Install(discovery.Map{Shards: []*topology.Topology{t}})
+	awaits := func(l *loop) int {
+		if l.shards[0].resubscription != nil {
+			return 1
+		}
+		return 0
+	}
+	for eng.tasks.Context().Err() == nil && eng.sumLoops(awaits) > 0 {
+		time.Sleep(arrivalRetry)
+	}
 }
 
 // HoldsRequests reports whether requests wait because a master has refused them or cannot be reached.

@@ -33,8 +33,7 @@ func TestAnotherBackEndClosesSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, held := range []bool{false, true} {
 		t.Run(fmt.Sprint("held=", held), func(t *testing.T) {
-			t.Parallel()
-			old, next := redistest.Start(t), redistest.Start(t)
+			next, old := startSentinelGroup(t, 1), redistest.Start(t)
 			p, addr := startProxy(t, "--master", old.Addr, "--hold-timeout", "5m")
 			subscribers, writer := everySubscriber(t, addr, func(f func(*loop)) { runOnLoops(p, f) }), connect(t, addr)
 			if held {
@@ -42,7 +41,7 @@ func TestAnotherBackEndClosesSubscribers(t *testing.T) {
 			}
 			writer.post("INCR n")
 			testkit.Eventually(t, "the write is held", func() bool { return !held || p.HoldsRequests() })
-			replace(t, p, addr, "--master", next.Addr, "--hold-timeout", "5m")
+			replace(t, p, addr, next.flags("--hold-timeout", "5m")...)
 			for _, c := range subscribers {
 				c.wantEnd()
 			}
@@ -54,9 +53,9 @@ func TestAnotherBackEndClosesSubscribers(t *testing.T) {
 
 // Subscribers that return at once miss what another proxy still publishes at the old master.
 func TestSubscribersAreClosedAgainAfterAFixedMaster(t *testing.T) {
-	t.Parallel()
+	next := startSentinelGroup(t, 1)
 	p, addr := startProxy(t, "--master", redistest.Start(t).Addr)
-	p = replace(t, p, addr, "--master", redistest.Start(t).Addr, "--hold-timeout", "3s")
+	p = replace(t, p, addr, next.flags("--hold-timeout", "3s")...)
 	for _, c := range everySubscriber(t, addr, func(f func(*loop)) { runOnLoops(p, f) }) {
 		c.wantEnd()
 	}

@@ -20,5 +20,5 @@
 //     of the next process. Otherwise their clients could not move before hold-timeout.
 //  7. If the back end changes, subscribers are closed, because other processes may have published there already.
 //     A former fixed master takes PUBLISH even as a replica, so they are closed again after hold-timeout, by when
-//     the other proxies must have left it. To or from a cluster, subscriber-gaps decides.
+//     the other proxies must have left it. Between fixed masters, and to or from a cluster, subscriber-gaps decides.
 package reload

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -139,6 +141,23 @@ func TestRepeatedCommandsEraseNoServer(t *testing.T) {
 	m.server.Restart(t)
 	m.obey(m.advice("promote --back", 1, "may have writes that this group lacks"), 0)
 	m.await(m.node, "GET first", "changed")
+}
+
+func TestWayBackGetsNoSnapshotThatItCannotLoad(t *testing.T) {
+	m := startWatchedMove(t, "enable-debug-command yes")
+	m.run("promote", 0, "is the primary now")
+	m.repair()
+	m.do(m.node, "HSETEX fields EX 999 FIELDS 1 f v")
+	m.await(m.server.Addr, "DEBUG CHANGE-REPL-ID", "OK")
+	before := resp.ParseInfo(m.do(m.node, "INFO stats")).Int("sync_partial_err")
+	m.shutDownServer()
+	m.server.Restart(t)
+	testkit.Eventually(t, "the server asks twice for a copy", func() bool {
+		return resp.ParseInfo(m.do(m.node, "INFO stats")).Int("sync_partial_err") >= before+2
+	})
+	m.await(m.server.Addr, "GET first", "write")
+	m.await(m.node, "HPERSIST fields FIELDS 1 f", "1")
+	m.await(m.server.Addr, "HGET fields f", "v")
 }
 
 func TestRemedyForAFencedServerThatRestartsEmpty(t *testing.T) {

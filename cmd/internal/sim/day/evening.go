@@ -47,7 +47,6 @@ func (e *evening) takeSnapshots() error {
 }
 
 func (e *evening) run() error {
-	e.pair.ExpectLosses()
 	for range 1 + e.r.IntN(2) {
 		if err := e.survive(oneOf(e.r, disasters...), e.choose(oneIn(e.r, 2))); err != nil {
 			return err
@@ -58,6 +57,13 @@ func (e *evening) run() error {
 
 // survive checks that a disaster changes no role unless a switch was under way, and that the manual repairs the pair.
 func (e *evening) survive(d disaster, g *deploy.Group) error {
+	loser := g
+	if d.files == nil {
+		loser = nil
+	}
+	if err := e.pair.Mark(loser); err != nil {
+		return err
+	}
 	before, command := e.pair.Roles(), oneOf(e.r, "nothing", "promote", "promote")
 	say("evening: %s at %s, during %s", d.name, g.Spec.Name, command)
 	var operating sync.WaitGroup

@@ -31,7 +31,10 @@ type Pair struct {
 
 	stuckAt time.Time  // when the standby was first seen stuck; zero if it is not
 	copies  []Interval // of `holdfast follow --replace`
-	lossy   bool       // see ExpectLosses
+
+	// Once the sites begin to lose their files, a standby may need a new copy at any time.
+	mark    string // a key that they had before
+	keepers []site // those that must still have it
 
 	r *rand.Rand
 }
@@ -65,9 +68,6 @@ func (p *Pair) follow(replace bool) error {
 	}
 	return p.standby.follow(p.primary, replace, Patience)
 }
-
-// ExpectLosses says that from now on whole sites lose their data, so that a standby may need a new copy at any time.
-func (p *Pair) ExpectLosses() { p.lossy = true }
 
 // Roles describes a pair that has settled.
 func (p *Pair) Roles() string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"holdfast/backend"
@@ -25,7 +26,7 @@ func (p *Pair) Settle() error {
 	if err := poll.Until(ctx, settleEvery, p.repair); err != nil {
 		return fmt.Errorf("sites: %v and %v are no working pair %v after the faults: %w", p.primary, p.standby, settleLimit, err)
 	}
-	return nil
+	return p.checkMark()
 }
 
 // AwaitMasters waits until both sites have a master again.
@@ -40,7 +41,7 @@ func (p *Pair) AwaitMasters() error {
 
 // repair takes the next step, and returns nil if none is left.
 func (p *Pair) repair() error {
-	if s := p.standby.state(); p.noteStuck() || p.lossy && s.State == protocol.SiteFenced && s.Pending == 0 && !s.InDoubt {
+	if s := p.standby.state(); p.noteStuck() || p.mark != "" && s.State == protocol.SiteFenced && s.Pending == 0 && !s.InDoubt {
 		if err := p.replaceCopy(); err != nil {
 			return err
 		}
@@ -72,6 +73,10 @@ func (p *Pair) replaceCopy() error {
 	if n := p.standby.master(); !p.mayNeedCopy(n) {
 		return fmt.Errorf("the standby is stuck at offset %d for none of the manual's reasons: %s", n.Followed.Offset, n.Site.Reason)
 	}
+	if err := p.checkMark(); err != nil {
+		return err
+	}
+	p.keepers = slices.DeleteFunc(p.keepers, func(s site) bool { return s == p.standby })
 	began := time.Now()
 	err := p.follow(true)
 	p.stuckAt, p.copies = time.Time{}, append(p.copies, Interval{began, time.Now()})
@@ -84,7 +89,7 @@ func (p *Pair) replaceCopy() error {
 func (p *Pair) mayNeedCopy(standby *backend.Node) bool {
 	at, source := standby.Followed, p.primary.retained
 	lostItsOwn := at.ID == "" && len(p.standby.AnnouncedLosses()) > 0
-	return p.lossy || lostItsOwn || source.Excuses(at.Offset, standby.FollowedAt, p.stuckAt) || source.Lost(at)
+	return p.mark != "" || lostItsOwn || source.Excuses(at.Offset, standby.FollowedAt, p.stuckAt) || source.Lost(at)
 }
 
 // checkFollowing returns nil if the standby receives the stream of the primary's current master.

@@ -2,6 +2,7 @@ package pair
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"holdfast/backend"
@@ -54,25 +55,42 @@ func (s site) takesWrite() bool {
 	return m != nil && s.write(m.NodeAddr()) == nil
 }
 
-// awaitUnreportedOutage returns only if neither site is the primary for a second, and status exits 0 at one of them.
+// silenceNoticed is how long a standby may take to notice that its source no longer answers.
+const silenceNoticed = 12 * time.Second
+
+// awaitUnreportedOutage returns only if neither site has been the primary for a second, and status exits 0 at one.
 func (p *Pair) awaitUnreportedOutage() error {
 	a, b := p.primary, p.standby
-	outage := func() (versions [2]uint64) {
-		if a.state().State != protocol.SitePrimary && b.state().State != protocol.SitePrimary {
-			versions = [2]uint64{a.state().Version, b.state().Version}
+	var served, silent time.Time // when there last was a primary, and a site without a master
+	glance := func() {
+		if a.isPrimary() || b.isPrimary() {
+			served = time.Now()
 		}
-		return versions
+		if a.master() == nil || b.master() == nil {
+			silent = time.Now()
+		}
 	}
+	glance()
+	go func() {
+		for range time.Tick(20 * time.Millisecond) {
+			glance()
+		}
+	}()
 	for {
-		before := outage()
 		time.Sleep(time.Second)
 		for _, s := range []site{a, b} {
-			if before == [2]uint64{} || outage() != before {
+			since := served
+			if age := time.Since(since); age < time.Second || age < silenceNoticed && !silent.Before(since) {
 				break
 			}
-			if v, _ := s.Status(); v.Healthy && outage() == before {
+			v, _ := s.Status()
+			if glance(); v.Healthy && served.Equal(since) {
 				return fmt.Errorf("sites: neither %v nor %v takes writes, and status exits 0 at %v:\n%s", a, b, s, v.Text)
 			}
 		}
 	}
+}
+
+func (s site) isPrimary() bool {
+	return slices.ContainsFunc(s.Machines(), func(m *deploy.Machine) bool { return serves(m) && m.Backend().IsPrimary() })
 }
