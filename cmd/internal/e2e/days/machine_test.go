@@ -110,7 +110,7 @@ func (m *machine) shell(script string, args ...string) (string, error) {
 	defer cancel()
 	script = `holdfast() { "$0" "$@"; }; chown() { :; }; ` + script // one user owns all files
 	cmd := m.command(ctx, append([]string{"bash", "-euo", "pipefail", "-c", script, harness.Program()}, args...)...)
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), "REDISCLI_AUTH="+m.password), time.Second
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "REDISCLI_AUTH="+m.password), 10*time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("on %s: %w\n%s", m, err, out)

@@ -185,7 +185,7 @@ func (m *machine) shell(ctx context.Context, commands string) *exec.Cmd {
 		"GOMAXPROCS=1", // all machines share the host's processors, so spinning threads would only waste time
 		"MACHINES=" + m.site.dir, "JOURNAL=" + m.journal(), "UNITS=" + filepath.Join(harness.Repository(m.t), "conf/systemd"),
 	}
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = 10 * time.Second
 	return cmd
 }
 
