@@ -215,7 +215,7 @@ func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	for addr, w := range m.nodes {
 		r := protocol.Request{
 			Command: protocol.Probe, Group: g.ID, Term: term, Epoch: g.Epoch, HoldersVersion: g.Holders.Version, Founding: g.Founding,
-			Grant: g.Grant(), Site: g.Site,
+			Grant: g.Grant(), Site: m.answers.Site(g),
 		}
 		switch {
 		case leased && addr == lease.Addr:

@@ -20,6 +20,10 @@ type storedRecord struct {
 	protocol.SiteRecord
 }
 
+func (s storedRecord) replaces(old storedRecord) bool {
+	return s.Version > old.Version || s.Group != old.Group
+}
+
 // readRecord loads the record in dir. It is zero if there is none.
 func readRecord(dir string) (s storedRecord, _ error) {
 	name := filepath.Join(dir, siteFile)

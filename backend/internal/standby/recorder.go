@@ -32,7 +32,7 @@ type Recorder struct {
 	Level     func() protocol.FeatureLevel
 
 	mu        sync.Mutex
-	inherited storedRecord // the file at the node's start
+	inherited storedRecord // the file at the node's start, or a later one of another node
 	committed storedRecord
 	saved     storedRecord
 	saving    bool
@@ -137,15 +137,13 @@ func (r *Recorder) Probe(q *protocol.Request) (p protocol.SiteProposal) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.Site.Version > r.committed.Version || q.Group != r.committed.Group {
-		r.committed = storedRecord{Group: q.Group, SiteRecord: q.Site}
-	}
-	if c := r.committed; !r.saving && c.Version > 0 && (c.Version > r.saved.Version || c.Group != r.saved.Group) {
-		r.saving = true
-		r.Tasks.Go(func() { r.save(c) })
-	}
+	r.learn(storedRecord{Group: q.Group, SiteRecord: q.Site})
 	m := &r.master
 	if m.epoch == 0 {
+		if r.saved.Group == q.Group && (q.Site.FromFile || r.saved.Version > q.Site.Version) {
+			p.Record = r.saved.SiteRecord
+			p.Record.FromFile = true
+		}
 		return p
 	}
 	r.reviewIfDue()
@@ -155,6 +153,21 @@ func (r *Recorder) Probe(q *protocol.Request) (p protocol.SiteProposal) {
 	m.watched = m.state.Version > 0 && time.Since(m.announced) < changingFor && !(m.done && r.has(m.due))
 	p.Changing = m.watched
 	return p
+}
+
+// learn takes the record of a PROBE, and brings the file up to date. r.mu is held.
+func (r *Recorder) learn(s storedRecord) {
+	known := &r.committed
+	if s.FromFile {
+		known = &r.inherited
+	}
+	if s.replaces(*known) {
+		*known = s
+	}
+	if c := r.committed; !r.saving && c.Version > 0 && c.replaces(r.saved) {
+		r.saving = true
+		r.Tasks.Go(func() { r.save(c) })
+	}
 }
 
 // save writes the file. After a failure, which the node's own check of its disk reports, the next probe tries again.

@@ -74,7 +74,11 @@ func (c *conn) forwardIfKnown(capability string, args ...string) {
 		case err != nil:
 			return resp.Value{}, false
 		case !known:
-			return resp.Value{Kind: '-', Text: "ERR the leading sentinel, " + leader.Addr + ", runs an earlier release of Holdfast; upgrade it to " + protocol.HighestLevel().Capability() + " or later"}, true
+			release := protocol.CapRelease030 // it has all capabilities that have a name
+			if capability == protocol.CapRelease040 {
+				release = capability
+			}
+			return resp.Value{Kind: '-', Text: "ERR the leading sentinel, " + leader.Addr + ", runs an earlier release of Holdfast; upgrade it to " + release + " or later"}, true
 		}
 		return c.server.askLeader(ctx, leader.Addr, args)
 	})

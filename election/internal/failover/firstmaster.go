@@ -13,8 +13,7 @@ import (
 // say which data is best. The nodes are compared by their histories instead (protocol.DataSet):
 //
 //  1. The first master is a node whose data contains that of every other node. Among several, the
-//     preferred one wins. But of two empty nodes, the one that has had a role later knows best whether the
-//     group is a standby.
+//     preferred one wins.
 //  2. If there is none, the group waits for the operator. With SENTINEL FAILOVER FORCE it takes the
 //     configured master if that has data, and otherwise the node with the most keys. The other nodes save
 //     their data before they replace it.
@@ -44,9 +43,6 @@ func (f firstStart) pick(candidates []sealedNode) (best sealedNode, loss, reason
 	}
 	if complete := slices.DeleteFunc(slices.Clone(candidates), f.lacksData); len(complete) > 0 {
 		return slices.MaxFunc(complete, func(a, b sealedNode) int {
-			if a.blank() && b.blank() && a.LastRoleEpoch != b.LastRoleEpoch {
-				return cmp.Compare(a.LastRoleEpoch, b.LastRoleEpoch)
-			}
 			return cmp.Or(compareBool(a.addr == f.g.Attempt.Prefer, b.addr == f.g.Attempt.Prefer), better(f.g, a, b))
 		}), "", ""
 	}

@@ -13,7 +13,7 @@ func (s *step) recordSite() {
 		return
 	}
 	switch record := m.probe.Site.Record; {
-	case record.Version <= s.g.Site.Version:
+	case record.FromFile || record.Version <= s.g.Site.Version:
 	case s.g.FeatureLevel < protocol.Release040Level: // the group had this level before the log was lost
 		s.commit(&group.Set{FeatureLevel: new(protocol.Release040Level)})
 	default:
@@ -22,4 +22,19 @@ func (s *step) recordSite() {
 	if m.probe.Site.Changing {
 		s.askEvery(s.g.Master.Addr, askPace)
 	}
+}
+
+// Site returns the record that PROBE carries. If the log was lost or restored, the next master learns the latest one
+// that any node has kept, because it may have missed that one itself.
+func (a *Answers) Site(g *group.Group) protocol.SiteRecord {
+	latest := g.Site
+	if g.Serving() {
+		return latest
+	}
+	for _, addr := range g.Addrs() {
+		if p := a.node(addr).probe; p != nil && p.Site.Record.FromFile && p.Site.Record.Version > latest.Version {
+			latest = p.Site.Record
+		}
+	}
+	return latest
 }
