@@ -126,6 +126,7 @@ type SiteReport struct {
 type SiteContact struct {
 	Connected bool          `json:"connected,omitzero"` // the stream flows, in either direction
 	Last      time.Time     `json:"last,omitzero"`      // when the peer was last heard
+	Answered  time.Time     `json:"answered,omitzero"`  // when it last answered a poll, even if no stream flows
 	Lag       time.Duration `json:"lag,omitzero"`       // for how long the standby is not known to have been up to date
 	LagBytes  uint64        `json:"lag_bytes,omitzero"`
 	Error     string        `json:"error,omitzero"`    // why this master cannot reach or follow the peer, and what to do

@@ -18,6 +18,7 @@ type observation struct {
 	err    string // why the last poll failed
 
 	last     time.Time // at a standby, only a source whose stream arrives counts as heard
+	answered time.Time
 	lag      lagMeter
 	wayBack  bool // the peer is a server, and replicates this group
 	conflict bool
@@ -38,7 +39,7 @@ func (t *term) contact() (c protocol.SiteContact) {
 		feed, fed := t.Feeds.Standby()
 		c.Connected = fed && (feed.State != repl.FeedOnline || feed.Lag < silenceLimit)
 	}
-	c.Last, c.Lag, c.LagBytes = t.seen.last, t.seen.lag.lag(time.Now()), t.seen.lag.bytes
+	c.Last, c.Answered, c.Lag, c.LagBytes = t.seen.last, t.seen.answered, t.seen.lag.lag(time.Now()), t.seen.lag.bytes
 	c.Error, c.Conflict, c.Unfinished = cmp.Or(t.seen.err, c.Error), t.seen.conflict, t.unfinished()
 	if failing := c.Error != "" || t.Site.State == protocol.SiteStuck; failing && !c.Last.IsZero() {
 		c.Lag = max(c.Lag, time.Since(c.Last)) // the silence may be older than this term

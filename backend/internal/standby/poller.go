@@ -133,6 +133,8 @@ func (p *poller) noteResult(err error) {
 	if p.conn == nil {
 		p.seen.stream, p.seen.wayBack = "", false
 		p.seen.conflict = p.seen.conflict && time.Since(p.seen.last) < silenceLimit
+	} else {
+		p.seen.answered = time.Now()
 	}
 	if err != nil {
 		if p.seen.err == "" {

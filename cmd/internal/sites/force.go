@@ -60,9 +60,10 @@ func stillHeard(ctx context.Context, g *Group) bool {
 	before, _ := g.Report(ctx)
 	ctx, cancel := context.WithTimeout(ctx, peerTime/2) // the master asks every second
 	defer cancel()
-	heard := func(r protocol.SiteReport) bool { return r.Contact.Last.After(before.Contact.Last) }
-	own, _ := g.Await(ctx, func(r protocol.SiteReport) bool { return heard(r) || !r.Contact.Connected && r.Contact.Error != "" })
-	return heard(own)
+	_, err := g.Await(ctx, func(r protocol.SiteReport) bool {
+		return r.Master == before.Master && (r.Contact.Last.After(before.Contact.Last) || r.Contact.Answered.After(before.Contact.Answered))
+	})
+	return err == nil
 }
 
 // isAnswer reports whether a request failed because the other side refused it. The search for a group's master keeps
