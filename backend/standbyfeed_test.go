@@ -53,7 +53,7 @@ func (p *process) feed(group string, from protocol.StreamPoint) *fedStandby {
 	p.t.Cleanup(func() { conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(patience))
 	s := &fedStandby{mute{Conn: conn}, p.t, bufio.NewReader(conn)}
-	fmt.Fprintf(s, "REPLCONF holdfast 1 run-id s incarnation holder capa filler data-epoch %d standby %s\r\n", from.Epoch, group)
+	fmt.Fprintf(s, "REPLCONF holdfast 1 run-id s incarnation holder capa filler capa 0.3.0 data-epoch %d standby %s\r\n", from.Epoch, group)
 	s.reply("+HOLDFAST")
 	fmt.Fprintf(s, "PSYNC %s %d\r\n", from.ID, from.Offset+1)
 	return s
@@ -100,6 +100,20 @@ func (s *fedStandby) acknowledge(m *process, at int) {
 	s.ack(at)
 	testkit.Eventually(s.t, "the master has the acknowledgement", func() bool { r, _ := m.node.Feeds.Standby(); return r.Offset == uint64(at) })
 	m.node.ShareStandbyProgress()
+}
+
+// The commit usually wins the race against the feed, so the simulation does not show this rule.
+func TestStandbyGetsAFenceOnlyAfterItsCommit(t *testing.T) {
+	t.Parallel()
+	m := loneSource(t)
+	standby := m.feed("other", m.streamEnd()).reply("+CONTINUE")
+	m.group("", "FEATURES g 3 -")
+	m.putSite(protocol.Site{State: protocol.SiteFenced, Pending: 1, Peer: fedPeer})
+	const probe = "g 1 1 1"
+	testkit.Eventually(t, "the master proposes the fence", func() bool { return strings.Contains(m.fact(probe, "site"), "fenced") })
+	standby.lacks("fenced")
+	m.group("", fmt.Sprintf("PROBE %s SITE %s %s", probe, m.fact(probe, "site-version"), m.fact(probe, "site")))
+	standby.until("fenced")
 }
 
 func TestStandbyIsFedOnlyWhatIsConfirmed(t *testing.T) {
