@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/retention"
@@ -30,7 +31,7 @@ type Pair struct {
 	target    site // of the last switch
 
 	stuckAt time.Time  // when the standby was first seen stuck; zero if it is not
-	copies  []Interval // of `holdfast follow --replace`
+	copies  []Interval // of `holdfast follow --replace`, and of a standby that has lost its data
 
 	// Once the sites begin to lose their files, a standby may need a new copy at any time.
 	mark    string // a key that they had before
@@ -136,6 +137,13 @@ func (p *Pair) unfinished() bool {
 }
 
 func (p *Pair) finishSwitch() { p.switches[len(p.switches)-1].To = time.Now() }
+
+// noteCopying records that the standby is copying, and may have been since the last call or be until the next.
+func (p *Pair) noteCopying(every time.Duration) {
+	if now := time.Now(); p.standby.state().State == protocol.SiteCopying {
+		p.copies = append(p.copies, Interval{now.Add(-every), now.Add(every)})
+	}
+}
 
 // Copying reports whether a standby was taking a new copy at a time.
 func (p *Pair) Copying(at time.Time) bool {

@@ -10,7 +10,10 @@ import (
 	"holdfast/cmd/internal/sim/deploy"
 )
 
-const watchEvery = 250 * time.Millisecond
+const (
+	watchEvery  = 250 * time.Millisecond
+	glanceEvery = 20 * time.Millisecond
+)
 
 // stance is a master's view of its site's role.
 type stance struct {
@@ -72,7 +75,8 @@ func (p *Pair) awaitUnreportedOutage() error {
 	}
 	glance()
 	go func() {
-		for range time.Tick(20 * time.Millisecond) {
+		for range time.Tick(glanceEvery) {
+			p.noteCopying(glanceEvery)
 			glance()
 		}
 	}()
