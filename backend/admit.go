@@ -132,6 +132,9 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if s.node.pause.diverts(s, c) {
 		return divertedText
 	}
+	if s.linkToMaster && st.Managed && st.Kind == role.Replica && h.shows != showsNothing { // the proxy would take the reply for the newest data
+		return readOnlyText
+	}
 	text := s.node.routing(c)
 	if text == "" && !c.Has(command.Stale) && s.refusesReads() {
 		return unfitText

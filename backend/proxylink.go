@@ -89,6 +89,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 	}
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
+	s.linkToMaster = n.Role.Kind == role.Master
 	s.keeper, s.linkGrant = nil, grant
 	n.links.conns[id] = s
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted

@@ -35,22 +35,23 @@ type session struct {
 	tooLarge   string   // error reply for the oversized request that is being discarded; empty if there is none
 	noPrefetch int      // number of upcoming request batches that skip prefetching keys into the CPU cache
 
-	proto       int
-	db          int
-	name        string
-	libs        [2]string // name and version of the client library, from CLIENT SETINFO
-	user        *acl.User // the client's ACL user; nil for the node's own pseudo-clients, which may do everything
-	authed      bool      // the client has logged in, or did not need to
-	login       acl.Login // user name and password hash with which the client authenticated
-	ownCert     bool      // the client is logged in by the certificate of this connection
-	native      bool      // the client is a Holdfast proxy, and receives status messages between replies
-	strongReads bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
-	refusedWith string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
-	linkID      string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none
-	linkEpoch   uint64    // epoch of the node's data when the proxy sent HOLDFAST HELLO
-	linkShared  bool      // this proxy connection carries the requests of many clients
-	linkSkips   bool      // a slow script or paused write blocks this proxy connection, so later requests are ignored until HOLDFAST ALONE; the proxy resends them on another connection
-	linkPaused  bool      // the next request is a write delayed by CLIENT PAUSE; it must run, although linkSkips makes the node ignore the requests after it
+	proto        int
+	db           int
+	name         string
+	libs         [2]string // name and version of the client library, from CLIENT SETINFO
+	user         *acl.User // the client's ACL user; nil for the node's own pseudo-clients, which may do everything
+	authed       bool      // the client has logged in, or did not need to
+	login        acl.Login // user name and password hash with which the client authenticated
+	ownCert      bool      // the client is logged in by the certificate of this connection
+	native       bool      // the client is a Holdfast proxy, and receives status messages between replies
+	strongReads  bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
+	refusedWith  string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
+	linkID       string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none
+	linkToMaster bool      // the node was the master then
+	linkEpoch    uint64    // epoch of the node's data when the proxy sent HOLDFAST HELLO
+	linkShared   bool      // this proxy connection carries the requests of many clients
+	linkSkips    bool      // a slow script or paused write blocks this proxy connection, so later requests are ignored until HOLDFAST ALONE; the proxy resends them on another connection
+	linkPaused   bool      // the next request is a write delayed by CLIENT PAUSE; it must run, although linkSkips makes the node ignore the requests after it
 	noEvict,
 	noTouch bool // set by CLIENT NO-EVICT and CLIENT NO-TOUCH
 

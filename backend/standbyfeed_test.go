@@ -44,7 +44,7 @@ type fedStandby struct {
 	in *bufio.Reader
 }
 
-func (p *process) feed(group string, from protocol.StreamPoint) *fedStandby {
+func (p *process) dialLines() *fedStandby {
 	p.t.Helper()
 	conn, err := net.Dial("tcp", p.addr())
 	if err != nil {
@@ -52,7 +52,12 @@ func (p *process) feed(group string, from protocol.StreamPoint) *fedStandby {
 	}
 	p.t.Cleanup(func() { conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(patience))
-	s := &fedStandby{mute{Conn: conn}, p.t, bufio.NewReader(conn)}
+	return &fedStandby{mute{Conn: conn}, p.t, bufio.NewReader(conn)}
+}
+
+func (p *process) feed(group string, from protocol.StreamPoint) *fedStandby {
+	p.t.Helper()
+	s := p.dialLines()
 	fmt.Fprintf(s, "REPLCONF holdfast 1 run-id s incarnation holder capa filler capa 0.3.0 data-epoch %d standby %s\r\n", from.Epoch, group)
 	s.reply("+HOLDFAST")
 	fmt.Fprintf(s, "PSYNC %s %d\r\n", from.ID, from.Offset+1)
