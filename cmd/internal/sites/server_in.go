@@ -28,7 +28,7 @@ const (
 func promoteFromServer(ctx context.Context, p *Pair, own protocol.SiteReport, o PromoteOptions) error {
 	ctx = context.WithoutCancel(ctx) // every wait is short, and stopping half-way would leave both sides fenced
 	s, err := openServer(ctx, p, own)
-	if errors.Is(err, errUnreachable) && !isAnswer(err) && own.State == protocol.SitePrimary && !own.Contact.Conflict {
+	if errors.Is(err, errUnreachable) && !isAnswer(err) && own.State == protocol.SitePrimary && !own.Contact.Conflict && !o.NoWayBack {
 		p.say("This group is the primary already.\nWarning: %v.", err)
 		return nil
 	}
