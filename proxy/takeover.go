@@ -54,7 +54,7 @@ func (p *Proxy) inherit() error {
 		p.predecessor.admin.Add(file)
 	}
 	delete(listeners, reload.AdminAddr)
-	p.engine.Inherit(&w, p.inheritBackEnd(&w))
+	p.engine.Inherit(&w, p.inheritBackEnd(&w), p.cfg.Master != "")
 	p.report.History.Inherit(w.History)
 	resolver.Default.Seed(w.Hosts)
 	p.settings.Add(w.Settings)

@@ -38,6 +38,7 @@ type reloadState struct {
 	otherData bool  // the previous process served another data set, so its clients' replication positions are invalid
 	otherKind bool  // exactly one of the two processes serves a cluster
 	wasFixed  bool  // the previous process had a fixed master
+	bothFixed bool  // so has this one
 }
 
 // BeginHandover sends all reads to the master, because the next process will acknowledge writes that this one

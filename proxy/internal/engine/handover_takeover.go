@@ -12,12 +12,12 @@ import (
 )
 
 // Inherit continues what the previous process has put into w with Bequeath. otherData tells that it served
-// another data set. Adopt must follow.
-func (eng *Engine) Inherit(w *reload.Welcome, otherData bool) {
+// another data set, and fixed that this process has a fixed master. Adopt must follow.
+func (eng *Engine) Inherit(w *reload.Welcome, otherData, fixed bool) {
 	eng.masterOnly.otherProcess.Store(true)
 	eng.reload.adopting.Store(true)
 	eng.reload.lastID, eng.reload.otherData, eng.reload.otherKind = w.NextID, otherData, (w.Cluster != nil) != eng.sharded
-	eng.reload.wasFixed = w.Master != ""
+	eng.reload.wasFixed, eng.reload.bothFixed = w.Master != "", w.Master != "" && fixed
 	if w.NextID >= minClientID {
 		eng.nextID.Store(w.NextID)
 	}

@@ -37,8 +37,7 @@ func (nq *nodeQueue) closeClients(clients map[*client]struct{}, reason string) {
 
 // leavesSubscribers reports whether rule 7 of package reload applies to the reload that has started this process.
 func (eng *Engine) leavesSubscribers() bool {
-	bothFixed := eng.reload.wasFixed && eng.cfg.Master != ""
-	return eng.reload.otherData && !bothFixed && !eng.reload.otherKind && !eng.sharded
+	return eng.reload.otherData && !eng.reload.bothFixed && !eng.reload.otherKind && !eng.sharded
 }
 
 // closeMovedSubscriber applies that rule to a client that has just been adopted.
