@@ -40,8 +40,8 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 		}
 		n.makeRoomFor(s, x)
 		text := n.unavailable(c)
-		if text == notPrimaryText && c.Name == "publish" && len(args) == 3 && string(args[1]) == "__sentinel__:hello" {
-			text = n.impaired(c) // sentinels without a member list find each other on this channel
+		if text == notPrimaryText && c.Name == "publish" && len(args) == 3 && string(args[1]) == helloChannel {
+			text = n.impaired(c)
 		}
 		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.memory.Short && n.memory.StaysShort() {
 			text = governor.ShortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
@@ -132,8 +132,11 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if s.node.pause.diverts(s, c) {
 		return divertedText
 	}
-	if s.linkToMaster && st.Managed && st.Kind == role.Replica && h.shows != showsNothing { // the proxy would take the reply for the newest data
+	if s.linkToMaster && st.Managed && st.Kind != role.Master && h.shows != showsNothing { // the proxy would take the reply for the newest data
 		return readOnlyText
+	}
+	if s.reach.epoch != 0 && s.reach.epoch != st.Epoch && h.shows != showsNothing { // rule 4 of reach.go
+		return laggingText
 	}
 	text := s.node.routing(c)
 	if text == "" && !c.Has(command.Stale) && s.refusesReads() {
@@ -291,6 +294,7 @@ func (n *Node) refreshFlags() {
 	}
 	n.Unit.Leads = leads
 	n.hub.cursors.followRole()
+	n.readLease.followRole()
 	n.feeder.Refresh()
 	n.replaced.Refresh()
 	n.fastPath = leads && n.IsPrimary() && n.Role.Serving && !n.expiry.grace.active && !n.gate.lease.over && !n.Loading.Load() && !n.saves.Failed() && n.aof.Err() == nil && !n.restricted && !n.memory.Short && !n.Mu.Yielded()

@@ -18,6 +18,7 @@ type batch struct {
 	framesFrom     int    // first index in the output at which status messages for a proxy may be inserted
 	pushed         bool   // the current request has appended push messages, which CLIENT REPLY does not suppress
 	yields         bool   // the current request continues in the next batch, and no other may run before
+	usesData       bool   // a request has used the data, so the read lease lets all further ones run
 
 	// split is set once a reply of the batch has to wait for replicas to acknowledge a write. The
 	// earlier replies can be sent immediately.
@@ -131,6 +132,9 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		if size == 0 {
 			n.expectLarge(s, in[took:])
+			break
+		}
+		if !s.batch.usesData && len(args) > 0 && stallsForLease(s, args) {
 			break
 		}
 		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args, in[took:]) {

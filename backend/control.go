@@ -279,6 +279,7 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		n.logins.note(s, neededBySentinels)
 		if s.downAfter > 0 { // only now is the sender known to lead this node's sentinels
 			n.links.dead.SetLimit(s.downAfter)
+			n.readLease.setDownAfter(s.downAfter)
 		}
 		s.out = n.probe(r).AppendTo(s.out)
 		return nil
@@ -362,6 +363,7 @@ func (s *controlSession) changeRole(r *protocol.Request) error {
 	}
 	offset, err := n.roles.Drain(r.Group, r.Epoch)
 	if err == nil {
+		n.readLease.awaitRecall()
 		s.out = resp.AppendInt(s.out, int64(offset))
 	}
 	return err
@@ -376,6 +378,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	if err != nil {
 		return err
 	}
+	n.readLease.awaitRecall()
 	reply := n.roles.SealReply()
 	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
 		return err

@@ -129,6 +129,8 @@ func (n *Node) everySecond() {
 	n.setup.CheckUsers()
 	n.feeder.ShareProgress()
 	n.hub.cursors.renew()
+	n.readLease.forgetOldUses()
+	n.leaseRecaller.serveListeners()
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()

@@ -209,7 +209,7 @@ func (s infoSource) Replication() info.Replication {
 		Replicas: n.Feeds.Replicas(), GoodReplicas: -1,
 		Failover: n.failover.Phase().String(), History: n.Stream.History(), Offset: n.Stream.Published(),
 		Group: st.Group, PromisedEpoch: st.Epoch, WaitsFor: n.joiner.WaitsFor(),
-		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(),
+		WriteAcks: n.Confirm.N(), LeaseLeft: n.gate.leaseLeft(), ReadLease: n.readLease.info(),
 		Discarded: n.discarded.Info(), Waits: n.gate.stats.Waits(), WaitingClients: n.gate.waiting.Load(),
 		Site: s.f.site, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,

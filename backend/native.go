@@ -25,6 +25,7 @@ var nativeRows = []row{
 	{"holdfast|lastid", nativeLastID},
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
+	{"holdfast|lease", nativeLease},
 	{"holdfast|user", nativeUser},
 	{"holdfast|login", notForTokens(nativeLogin)},
 	{"holdfast|cursors", nativeCursors},

@@ -114,6 +114,9 @@ type Node struct {
 	tracker  tracker
 	denials  denialLog
 
+	readLease     readLease
+	leaseRecaller leaseRecaller
+
 	saves          persist.Saver
 	aof            persist.AOF
 	setup          *groupsetup.Setup

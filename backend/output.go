@@ -27,14 +27,14 @@ func (s *session) reply(b []byte, gate uint64) {
 // push sends the client an unsolicited message, such as a Pub/Sub message. The caller holds the engine
 // lock.
 func (s *session) push(b []byte) {
-	if !s.cursors.follows(b) {
+	if len(b) > 0 && !s.cursors.follows(b) {
+		s.node.readLease.beforePush(s)
 		s.send(b, 0, 0)
 	}
 }
 
 // send sends asynchronous output, such as a push message, to a client. If the client's own command is
-// running, the output follows that command's reply. If the client belongs to another event loop, the
-// output is copied and passed to that loop.
+// running, the output follows that command's reply.
 func (s *session) send(b []byte, gate uint64, replies int) {
 	n := s.node
 	switch {
@@ -43,16 +43,26 @@ func (s *session) send(b []byte, gate uint64, replies int) {
 		n.current.afterWoken = append(n.current.afterWoken, b...)
 	case s == n.current.client:
 		n.current.afterReply = append(n.current.afterReply, b...)
-	case s.conn.Loop() == n.current.loop:
+	default:
+		if gate > 0 || replies > 0 {
+			n.readLease.beforeOutput(s, gate)
+		}
+		s.deliver(b, gate, replies)
+	}
+}
+
+// deliver passes output to the client's event loop. It copies the output if that is not the current loop.
+func (s *session) deliver(b []byte, gate uint64, replies int) {
+	if s.conn.Loop() == s.node.current.loop {
 		s.sendPosted()
 		s.sendHere(b, gate, replies)
-	default:
-		n.Stream.Publish() // publish the batch's writes now: the client's event loop may send b before the batch ends, and the writes must reach the append-only file first
-		own := append([]byte(nil), b...)
-		s.posted.Add(int32(replies))
-		if s.mailbox.put(postedOutput{own, gate, replies}) {
-			s.conn.Loop().Post(s.sendPosted)
-		}
+		return
+	}
+	s.node.Stream.Publish() // publish the batch's writes now: the client's event loop may send b before the batch ends, and the writes must reach the append-only file first
+	own := append([]byte(nil), b...)
+	s.posted.Add(int32(replies))
+	if s.mailbox.put(postedOutput{own, gate, replies}) {
+		s.conn.Loop().Post(s.sendPosted)
 	}
 }
 

@@ -89,11 +89,11 @@ func nativeLink(s *session, x *commands.Ctx) {
 	}
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
-	s.linkToMaster = n.Role.Kind == role.Master
+	s.linkProxy, s.linkToMaster = protocol.ProxyOfLink(id), n.Role.Kind == role.Master
 	s.keeper, s.linkGrant = nil, grant
 	n.links.conns[id] = s
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
-		n.links.dead.Add(s, s.conn, protocol.ProxyOfLink(id))
+		n.links.dead.Add(s, s.conn, s.linkProxy)
 	}
 	x.Int(replycache.MaxReplies)
 }

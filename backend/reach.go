@@ -16,6 +16,8 @@ import (
 //  2. After REACH, a replica executes no request of that connection until it has applied the position.
 //  3. Offsets of different epochs cannot be compared. So a node that is not a replica in the position's epoch
 //     refuses all further requests of the connection. So does one that is still behind after reachTimeout.
+//  4. Once the replica has sealed a later epoch, it refuses the connection's reads. With a read lease, the proxy asks no
+//     master that would tell it of the change.
 
 // reachTimeout is how long the requests after HOLDFAST REACH wait for the stream.
 const reachTimeout = 50 * time.Millisecond
@@ -24,6 +26,7 @@ const laggingText = protocol.Lagging + " This node has not applied the master's 
 
 // reachWait is the state of a connection's latest HOLDFAST REACH.
 type reachWait struct {
+	epoch  uint64       // of the position; 0 before the first REACH
 	active bool         // the connection is in reachWaits, and its requests stay in the input; guarded by the engine lock
 	timer  *netio.Timer // enforces reachTimeout; belongs to the connection's event loop
 }
@@ -45,6 +48,7 @@ func nativeReach(s *session, x *commands.Ctx) {
 		n.refuseRouting(s, x, laggingText)
 		return
 	}
+	s.reach.epoch, n.leaseRecaller.needed = target.Epoch, true
 	if applied.Before(target) {
 		n.upstream.reaching.add(s, target)
 	}

@@ -42,6 +42,10 @@ func replconf(s *session, x *commands.Ctx) {
 		replconfSentinels(s, x)
 		return
 	}
+	if isRecall(x.Args) { // stallsForLease has waited for the end of the read lease
+		x.OK()
+		return
+	}
 	if len(x.Args) == 5 && equalFold(string(x.Args[1]), "spare") {
 		replconfSpare(s, x)
 		return

@@ -47,6 +47,7 @@ type session struct {
 	strongReads  bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
 	refusedWith  string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
 	linkID       string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none
+	linkProxy    string    // protocol.ProxyOfLink of that ID
 	linkToMaster bool      // the node was the master then
 	linkEpoch    uint64    // epoch of the node's data when the proxy sent HOLDFAST HELLO
 	linkShared   bool      // this proxy connection carries the requests of many clients

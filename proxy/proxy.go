@@ -162,6 +162,7 @@ func (p *Proxy) open() error {
 	p.tasks.Go(p.discover) // must follow p.inherit, which may supply the previous process's topology
 	p.tasks.Go(func(ctx context.Context) { p.settings.Run(ctx, &p.watch, &p.nodes) })
 	p.tasks.Go(func(ctx context.Context) { p.engine.AnswerPeers(ctx, &p.watch) })
+	p.tasks.Go(func(ctx context.Context) { p.engine.KeepReadLease(ctx, &p.watch) })
 	if err := p.awaitReady(); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ var nativeCommands = []*Command{
 		native("lastid", 3, Fast),
 		native("head", 2, Fast),
 		native("reach", 4, Fast|AllowBusy),
+		native("lease", -2, Fast|AllowBusy),
 		native("user", 2, Fast|AllowBusy),
 		native("cursors", 2, Fast|AllowBusy),
 		native("resume", 12, AllowBusy),

@@ -37,6 +37,7 @@ type Replication struct {
 	Holder                         bool // this replica's acknowledgements count toward write-acks
 	WriteAcks                      int
 	LeaseLeft                      int64 // ms left of the master's lease; -1 if it needs none
+	ReadLease                      ReadLease
 
 	Site           Site
 	Discarded      Discarded
@@ -105,6 +106,9 @@ func (r *Replication) print(b *text) {
 	b.flag("holdfast_holder", r.Holder)
 	b.field("holdfast_write_acks", r.WriteAcks)
 	b.field("holdfast_lease_left_ms", r.LeaseLeft)
+	b.flag("holdfast_read_lease", r.ReadLease.IsOut)
+	b.field("holdfast_read_lease_grants", r.ReadLease.Grants)
+	b.field("holdfast_read_lease_recalls", r.ReadLease.Recalls)
 	b.field("lost_writes_total", r.Discarded.Writes)
 	b.field("lost_acked_writes_total", r.Discarded.Answered)
 	b.field("lost_file", r.Discarded.File)
@@ -180,4 +184,10 @@ func (r *Replication) printReplicas(b *text) {
 		}
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d\r\n", i, s.IP, s.Port, s.State, s.Offset, int(s.Lag.Seconds()))
 	}
+}
+
+// ReadLease describes the read leases that the node has given to proxies. A renewal does not count as a grant.
+type ReadLease struct {
+	IsOut           bool
+	Grants, Recalls int64
 }

@@ -62,6 +62,12 @@ func (s *Subscriptions) Count(k Kind) int {
 	return s.Len(Channels) + s.Len(Patterns)
 }
 
+// IsOnly reports whether the channel is the client's only subscription.
+func (s *Subscriptions) IsOnly(channel string) bool {
+	_, has := s.names[Channels][channel]
+	return has && s.Count(Channels)+s.Count(Shards) == 1
+}
+
 // Empty reports whether the client has no subscriptions.
 func (s *Subscriptions) Empty() bool { return s.Len(Channels)+s.Len(Patterns)+s.Len(Shards) == 0 }
 

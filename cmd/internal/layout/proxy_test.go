@@ -26,13 +26,14 @@ var proxyArrows = map[string][]string{
 	"peers":         {"nodeconn", "discovery"},
 	"monitor":       {"nodeconn", "discovery"},
 	"floating":      {"nodeconn"},
+	"readlease":     {"nodeconn"},
 	"functions":     {"nodeconn"},
 	"statuspage":    {"nodeconn"},
 	"report":        {"monitor", "statuspage", "nodeconn", "discovery"},
 	"reload":        {"statuspage", "discovery"},
 	"link":          {"reload"},
 	"subscriber":    {"link", "reload"},
-	"engine":        {"floating", "peers", "link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
+	"engine":        {"floating", "readlease", "peers", "link", "subscriber", "reload", "settings", "monitor", "nodeconn", "discovery"},
 }
 
 func TestProxyPackagesPointInOneDirection(t *testing.T) {

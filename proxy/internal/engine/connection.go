@@ -56,6 +56,9 @@ func (nq *nodeQueue) disconnect(cause link.Cause, why string) {
 	nq.loop.engine.masterOnly.groupPause.excuse(nq) // time spent in a CLIENT PAUSE does not count toward hold-timeout
 	nq.detach().abandon()
 	nq.attempts.noteDown(why)
+	if qc.open && nq.leadsToMaster() {
+		nq.loop.engine.leases.Lease().Doubt() // the master may have died
+	}
 	nq.login.Lose(qc.open && nq == nq.pool.master && nq.set.key.cred.Login)
 	nq.set.key.tracker.lost(nq, qc) // in a cluster, a tracking client is told to flush its cache
 	nq.requeue(qc, cause)

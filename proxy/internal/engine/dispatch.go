@@ -207,7 +207,6 @@ func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame [
 	nq := c.current
 	if nq == nil {
 		c.reads.replicaChecked = false
-		pool.rounds.spread(c)
 		if nq = pool.chooseReader(&c.reads, &needs); spec.slow && nq == pool.master {
 			nq = pool.slowReader(&c.reads, &needs, spec.cmd, args)
 		}

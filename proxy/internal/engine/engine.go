@@ -13,9 +13,11 @@ import (
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/floating"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/monitor"
 	"holdfast/proxy/internal/nodeconn"
 	"holdfast/proxy/internal/peers"
+	"holdfast/proxy/internal/readlease"
 	"holdfast/proxy/internal/rehearsal"
 	"holdfast/proxy/internal/route"
 	"holdfast/proxy/internal/scripts"
@@ -62,7 +64,8 @@ type Engine struct {
 	rounds   bool                 // "consistency fresh": reads at replicas wait for the master's position (freshreads.go)
 	own      nodeconn.Credentials // with which the proxy logs in to the nodes for its own requests
 	clock    *clock
-	fresh    *freshness.Table // how far a replica must have replicated to serve each key; nil if replicas serve no reads or consistency is not session
+	fresh    *freshness.Table  // how far a replica must have replicated to serve each key; nil if replicas serve no reads or consistency is not session
+	leases   *readlease.Keeper // has a lease only if rounds is set
 	masters  masters
 	reload   reloadState
 
@@ -107,6 +110,7 @@ func New(s Shared) *Engine {
 	}
 	eng.masters.serving, eng.masters.changed = map[int]*topology.Topology{}, map[int]bool{}
 	eng.rounds = eng.policy != route.MasterOnly && cfg.Consistency == "fresh"
+	eng.leases = readlease.NewKeeper(s.Nodes, link.NewID(""))
 	if eng.policy != route.MasterOnly && !eng.eventual && !eng.rounds {
 		eng.fresh = freshness.NewTable()
 	}

@@ -1,9 +1,14 @@
 package engine
 
 import (
+	"context"
+	"time"
+
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/topology"
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
 )
@@ -20,6 +25,9 @@ import (
 //  4. A round covers only consecutive reads of a client. Any other request may show or change newer data.
 //  5. The master answers if the query fails, if the epoch has changed since, if a node lacks the two commands, and
 //     if the back end has no epochs.
+//  6. With the read lease (package readlease), the proxy knows the position, and a round needs no query. A lease is no
+//     proof for a proxy that is cut off, because a replaced master can renew it.
+//  7. A round expires long before the master could grant the lease to another proxy.
 //
 // A round begins after everything that its clients can have seen, so neither freshness.Table nor the message fence
 // is needed.
@@ -36,7 +44,9 @@ type readRounds struct {
 
 	gathering freshness.Gathering
 	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
+	askedAt   uint32       // when the query was queued, in ms since the proxy started
 	readiedAt uint32       // when keepReplicasReady last acted, in ms since the proxy started
+	readers   readers
 }
 
 // roundMember is a client whose next read waits for a round.
@@ -55,6 +65,8 @@ type inputOffsets struct {
 type roundState struct {
 	from, to uint64 // the part of the input that the latest round covers and that has not been dispatched
 	failed   bool   // the query of that round has failed
+	leased   bool   // the round had no query
+	began    uint32 // in ms since the proxy started
 	waitsFor uint64 // inputOffsets.to of the read that waits for a round; 0 if none does
 }
 
@@ -64,7 +76,7 @@ func (s *roundState) covers(in *inputOffsets) bool { return in.from == s.from &&
 var headRequest = resp.AppendCommand(nil, protocol.HeadArgs()...)
 
 func newReadRounds(pool *queuePool) *readRounds {
-	r := &readRounds{pool: pool}
+	r := &readRounds{pool: pool, readers: readers{pool: pool}}
 	r.query = ownEntry(1, func(reply []byte) {
 		v, _ := resp.Parse(reply)
 		r.end(protocol.ParseEpochReply(v))
@@ -72,22 +84,37 @@ func newReadRounds(pool *queuePool) *readRounds {
 	return r
 }
 
+// roundLasts is the limit of rule 7, in ms.
+const roundLasts = uint32(protocol.LeaseQuiet / 2 / time.Millisecond)
+
+// KeepReadLease keeps the read lease while clients need it, until ctx is done.
+func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
+	eng.leases.Run(ctx, group)
+}
+
 // screen sends a read to the master if no replica should answer it. The results are those of client.screen.
 func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
-	pool, policy := r.pool, c.loop.engine.policy
-	switch round := &c.reads.round; {
-	case round.covers(&c.input):
+	pool, eng, round := r.pool, c.loop.engine, &c.reads.round
+	if !round.failed && eng.clock.coarse()-round.began >= roundLasts {
+		round.to = 0
+	}
+	if !round.covers(&c.input) || round.leased && c.current == nil {
+		r.keepReady()
+		r.useLease(c)
+	}
+	covered := round.covers(&c.input)
+	switch {
+	case c.current == nil && !r.choose(c, spec, covered):
+	case covered:
 		if !round.failed && c.reads.token(pool.shard).Epoch == pool.shard.topology.Epoch {
 			return true, false
 		}
-	case policy == route.PreferReplica && c.current == nil && !c.loop.readCost.FavorsReplica(spec.cmd, pool.master.fifo.len()):
-		r.keepReplicasReady()
 	default:
 		possible, known := r.arePossible()
 		if possible {
 			return true, false
 		}
-		if !known && policy == route.ReplicaOnly {
+		if !known && eng.policy == route.ReplicaOnly {
 			return false, c.loop.waitingReads.add(pool, c)
 		}
 	}
@@ -95,12 +122,53 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 	return false, c.current == nil && c.send(pool.master, spec, route.Read, freshness.NoKeys, frame)
 }
 
-// keepReplicasReady connects to the replicas while the master answers all reads. Otherwise the first slow read would
-// find none, and block the master.
-func (r *readRounds) keepReplicasReady() {
-	if now := r.pool.loop.engine.clock.coarse(); r.pool.shard.term == 0 && (r.readiedAt == 0 || now-r.readiedAt > wantEvery) {
+// useLease applies rule 6 to the input that the client has sent so far.
+func (r *readRounds) useLease(c *client) {
+	eng, sh := c.loop.engine, r.pool.shard
+	lease := eng.leases.Lease()
+	if lease == nil || !sh.serves || c.reads.round.waitsFor != 0 {
+		return
+	}
+	now := time.Now()
+	if at, valid := lease.Position(now); valid && at.Epoch == sh.topology.Epoch && eng.source.Contact.Age(sh.topology, now) < contact.Limit {
+		c.reads.observe(sh, at)
+		c.reads.round = roundState{from: c.input.from, to: c.input.received, leased: true, began: eng.clock.coarse()}
+	}
+}
+
+// choose sets the replica that a client without pending requests tries first. It returns false if the master should
+// answer instead.
+func (r *readRounds) choose(c *client, spec *commandSpec, covered bool) bool {
+	leased := covered && c.reads.round.leased
+	costly := c.loop.readCost.FavorsReplica(spec.cmd)
+	if c.loop.engine.policy == route.PreferReplica {
+		if leased {
+			return r.readers.choose(c, costly)
+		}
+		if !covered && !costly && !r.readers.masterIsLimit(c) {
+			return false
+		}
+	}
+	r.spread(c)
+	return true
+}
+
+// keepReady asks for the lease, and connects to all replicas, even while they get no reads. Otherwise the first slow read
+// would find none, and block the master.
+func (r *readRounds) keepReady() {
+	eng := r.pool.loop.engine
+	if now := eng.clock.coarse(); (r.readiedAt == 0 || now-r.readiedAt > wantEvery) && r.pool.shard.term == 0 && len(r.pool.replicas) > 0 {
 		r.readiedAt = now
 		r.pool.learnAboutReplicas(&freshness.Requirement{})
+		eng.leases.Want()
+	}
+}
+
+// introduce tells a replica at the given position that the group has fresh reads, so that it recalls the lease for its
+// other clients. r may be nil.
+func (r *readRounds) introduce(nq *nodeQueue, at protocol.Position) {
+	if sh := nq.shard; r != nil && sh.serves && sh.term == 0 && at.Epoch == sh.topology.Epoch && nq.conn.knowsLease {
+		nq.reach(at)
 	}
 }
 
@@ -129,7 +197,7 @@ func (r *readRounds) arePossible() (possible, known bool) {
 // spread makes the client try its own replica first, so that the replicas share the reads. It leaves the client at
 // the replica that it used last while its own has lagged recently.
 func (r *readRounds) spread(c *client) {
-	if r == nil || len(r.pool.replicas) == 0 {
+	if len(r.pool.replicas) == 0 {
 		return
 	}
 	own := c.id % int64(len(r.pool.replicas))
@@ -170,7 +238,7 @@ func (r *readRounds) admit(c *client, nq *nodeQueue) bool {
 // ask queues the query. Clients can still join the round until the end of the event loop's iteration.
 func (r *readRounds) ask() {
 	r.timer.Stop()
-	r.timer, r.asking = nil, true
+	r.timer, r.asking, r.askedAt = nil, true, r.pool.loop.engine.clock.coarse()
 	if master := r.pool.master; !master.shard.cutOff.check(master.shard) && master.ready() && master.conn.knowsRounds {
 		master.push(r.query, headRequest)
 	} else {
@@ -192,13 +260,14 @@ func (r *readRounds) beforeSend(nq *nodeQueue) {
 // end finishes the round. It also wakes the clients that came too late for it, which then begin the next one.
 func (r *readRounds) end(head protocol.Position, answered bool) {
 	l := r.pool.loop
+	answered = answered && l.engine.clock.coarse()-r.askedAt < roundLasts // the next query would be as late
 	if l.stats.Rounds++; !answered {
 		l.stats.FailedRounds++
 	}
 	r.gathering.NoteAnswer(len(r.covered) + len(r.waiting))
 	for _, m := range r.covered {
 		m.client.reads.observe(r.pool.shard, head)
-		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered}
+		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered, began: r.askedAt}
 		l.wake(m.client)
 	}
 	for _, m := range r.waiting {
@@ -223,10 +292,12 @@ func (nq *nodeQueue) canReach(at protocol.Position) bool {
 		(nq.loop.engine.clock.elapsed() >= nq.node.lagsUntil || nq.conn.progress.Covers(at, nq.shard.topology.Epoch))
 }
 
-// reach makes sure that the replica executes the requests that are queued from now on at the position or later.
+// reach makes sure that the replica executes the requests that are queued from now on at the position or later. The
+// first HOLDFAST REACH of an epoch also makes the replica refuse reads once it has left that epoch.
 func (nq *nodeQueue) reach(at protocol.Position) {
 	qc := nq.conn
-	if qc.progress.Covers(at, at.Epoch) || qc.reached.Epoch == at.Epoch && !qc.reached.Before(at) {
+	inEpoch := qc.reached.Epoch == at.Epoch
+	if inEpoch && !qc.reached.Before(at) || (inEpoch || !qc.knowsLease) && qc.progress.Covers(at, at.Epoch) {
 		return
 	}
 	qc.reached = at

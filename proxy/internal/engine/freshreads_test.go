@@ -191,7 +191,7 @@ func TestReplyInPiecesCountsAsCostly(t *testing.T) {
 	g.a.set(func() { g.a.data["large"] = large })
 	c.want("["+large+" "+large+"]", "MGET", "large", "large") // a single value would not go to pieces
 	g.p.sumLoops(func(l *loop) int {
-		if !l.readCost.FavorsReplica(command.Find([][]byte{[]byte("MGET")}), 0) {
+		if !l.readCost.FavorsReplica(command.Find([][]byte{[]byte("MGET")})) {
 			t.Error("the next such read would go to the master again")
 		}
 		return 0

@@ -219,6 +219,7 @@ func (nq *nodeQueue) adoptConn(nc *netio.Conn, s *reload.NodeQueue) netio.Sessio
 	}
 	if qc.native {
 		qc.learnNode(from.Hello)
+		nq.loop.engine.leases.AddLink(from.Link)
 	}
 	qc.startRoleCheck()
 	nq.restorer.Adopt(s, qc.hello.Group)

@@ -69,9 +69,10 @@ func (eng *Engine) takeClient(s *reload.Client, conns []net.Conn) bool {
 // this address. This process does not know which writes the other process answered, but the master has
 // them all. So a replica must reach the master's current replication position before it serves reads.
 func (eng *Engine) resumeReplicaReads() {
+	eng.leases.Lease().Doubt()
 	loops := eng.allLoops()
 	if len(loops) == 0 || eng.fresh == nil {
-		eng.masterOnly.otherProcess.Store(false)
+		eng.masterOnly.otherProcess.Store(eng.reload.handingOver.Load())
 		return
 	}
 	if eng.sharded { // its nodes report no positions, so every key counts as just written

@@ -292,6 +292,8 @@ func (qc *queueConn) handshakeDone() {
 	qc.open, qc.openedAt = true, nq.loop.engine.clock.now()
 	qc.node.failures = 0
 	qc.prepareFreshness()
+	nq.loop.engine.leases.Lease().Observe(qc.position)
+	qc.node.noteLocation(qc)
 	qc.endDial()
 	qc.startKeepAlive()
 	qc.compareGenerations()
@@ -438,7 +440,7 @@ func (qc *queueConn) learnNode(hello protocol.HelloReply) {
 	qc.native, qc.node.native, qc.hello = true, true, hello
 	qc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
 	qc.senders.wanted = hello.Can(protocol.CapRelease030)
-	qc.knowsRounds = hello.Can(protocol.CapFresh)
+	qc.knowsRounds, qc.knowsLease = hello.Can(protocol.CapFresh), hello.Can(protocol.CapRelease040)
 	qc.node.knowsRounds = qc.knowsRounds
 	qc.node.noteProcess(qc.nodeQueue.loop.engine, hello.RunID)
 	qc.progress, qc.node.scanOrder = qc.node.progress, hello.ScanOrder

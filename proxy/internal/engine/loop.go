@@ -32,6 +32,7 @@ type loop struct {
 	overflow       []*client    // clients blocked by hold-max-bytes or hold-max-commands
 	waitingReads   waitingReads
 	readCost       route.ReadCost
+	turnBegan      time.Time
 	urgentQueries  []*query // the proxy's own queries to nodes that are abandoned after queryTimeout, oldest first
 	fence          messageFence
 	replicaWatch   replicaWatch
@@ -72,7 +73,7 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
 	l.fence.loop, l.fence.shard = l, l.anyShard()
 	eng.clock.beginTurn(time.Now())
-	io.OnTurnBegin = eng.clock.beginTurn
+	io.OnTurnBegin = func(now time.Time) { l.turnBegan = now; eng.clock.beginTurn(now) }
 	io.OnHandled = l.settle
 	io.OnTurnEnd = l.sendQueued
 	if eng.sharded {

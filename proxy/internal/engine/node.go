@@ -6,6 +6,7 @@ import (
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
+	"holdfast/proxy/internal/route"
 )
 
 // node is one loop's view of a master or replica.
@@ -31,6 +32,7 @@ type node struct {
 	lag       time.Duration // replication lag at the last poll
 	lagKnown  bool
 	distance  freshness.Distance
+	place     route.Place
 
 	knowsRounds bool   // the node had the commands for fresh reads at the latest handshake
 	lagsUntil   uint64 // the end of laggingPause, on the proxy's clock in ms
@@ -108,9 +110,11 @@ func (eng *Engine) NotePoll(p monitor.Poll) {
 func (n *node) notePoll(l *loop, p monitor.Poll) {
 	if n.lag, n.lagKnown = p.Lag, p.LagKnown; p.RTT > 0 {
 		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
+		n.place.NoteRoundTrip(p.RTT)
 	}
 	if p.Role != "" {
 		n.distance.Locate(p.Zone, l.engine.cfg.Zone)
+		n.place.InZone = n.distance.InZone
 	}
 	if !p.OfReplica {
 		return

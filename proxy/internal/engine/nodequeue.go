@@ -36,6 +36,7 @@ type nodeQueue struct {
 	holdTimer   *netio.Timer // fires when the oldest waiting request reaches hold-timeout
 	lost        *link.Lost   // the previous connection, while requests of it are pending
 	scriptWatch *scriptWatch // non-nil while a script is queued for a plain master
+	load        route.Load   // measured only for fresh reads (readers.go)
 
 	// The connection (connection.go).
 	conn       *queueConn // nil while disconnected
@@ -144,6 +145,7 @@ func (nq *nodeQueue) send() {
 		}
 		most -= b.entries
 	}
+	qc.timed.begin(nq)
 }
 
 // deliverLocalReplies forwards the replies that the proxy made itself, up to the first request

@@ -9,14 +9,20 @@ import (
 // takePush handles a push frame of the HOLDFAST protocol. It returns false for any other push frame,
 // such as a pub/sub message.
 func (qc *queueConn) takePush(frame []byte) bool {
-	f := protocol.ParseFrame(frame)
+	f, lease := protocol.ParseFrame(frame), qc.shard.loop.engine.leases.Lease()
 	switch f.Kind {
 	case protocol.NotNative:
 		return false
 	case protocol.NodePosition:
 		qc.position, qc.positionIsNew = f.Position, true
 		qc.progress.Advance(f.Position)
+		if qc.open { // until then, the node may be one of another group
+			lease.Observe(f.Position)
+		}
 	case protocol.ReplicaConfirmed:
+		if string(f.RunID) == protocol.NoPosition {
+			lease.Doubt()
+		}
 		qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:
 		qc.nodeQueue.restorer.Mark(f.Cursor())
@@ -29,6 +35,7 @@ func (qc *queueConn) takePush(frame []byte) bool {
 	case protocol.SlowScript:
 		qc.leaveToSlowScript()
 	case protocol.Unconfirmed:
+		lease.Doubt() // the node has dropped a position along with the reply
 		qc.unconfirmed(string(f.Text))
 	}
 	return true
@@ -71,6 +78,7 @@ func (qc *queueConn) askPosition() {
 	qc.nodeQueue.askPosition(func(at protocol.Position, known bool) {
 		if qc.positionAsked = false; known && qc.nodeQueue != nil {
 			qc.progress.Advance(at)
+			qc.nodeQueue.pool.rounds.introduce(qc.nodeQueue, at)
 			qc.nodeQueue.loop.waitingReads.retry()
 		}
 	}, nil)

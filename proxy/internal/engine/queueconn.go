@@ -35,6 +35,8 @@ type queueConn struct {
 	native          bool   // true for a Holdfast node, false for a plain Redis
 	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
 	knowsRounds     bool   // the node has the commands for fresh reads
+	knowsLease      bool   // the node follows the rules of the read lease
+	timed           timedRequest
 	node            *node
 	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
 	progress        *freshness.Progress // of the process at the other end, which need not be the one that addr leads to now; nil for a plain Redis
@@ -150,6 +152,7 @@ func (qc *queueConn) deliver(in []byte) int {
 	if nq.fifo.localReplies > 0 {
 		nq.deliverLocalReplies()
 	}
+	qc.timed.end(nq)
 	if nq.fifo.hasUnsent() { // requests that were kept back for a larger batch may be sent now
 		nq.settleSoon()
 	}

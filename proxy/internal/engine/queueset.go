@@ -135,6 +135,9 @@ func (s *queuePool) follow(t *topology.Topology) {
 			nq.close()
 		}
 	}
+	if s.rounds != nil {
+		s.rounds.readers.forgetOrder()
+	}
 	for _, nq := range s.queues() {
 		nq.followMaster()
 	}

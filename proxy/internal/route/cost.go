@@ -17,9 +17,6 @@ const (
 	minCost    = 2 << 10  // a smaller reply counts for nothing, because its size hardly affects the master's work
 	slowCost   = 4 << 10  // the least that a read of the category @slow counts for
 	maxCost    = 32 << 10 // the most that one read counts for, so that a single huge reply is soon forgotten
-
-	// longQueue is the number of requests waiting for the master from which one query serves enough small reads.
-	longQueue = 64
 )
 
 // Note records the size in bytes of a reply to cmd. It ignores commands that replicas cannot answer, and nil.
@@ -35,9 +32,9 @@ func (c *ReadCost) Note(cmd *command.Command, size int) {
 	c.sum += min(size, maxCost) - c.sum/costMemory
 }
 
-// FavorsReplica reports whether a replica should answer cmd, while queued requests wait for the master.
-func (c *ReadCost) FavorsReplica(cmd *command.Command, queued int) bool {
-	return isSlow(cmd) || c.sum >= highCost*costMemory || queued >= longQueue
+// FavorsReplica reports whether a replica should answer cmd.
+func (c *ReadCost) FavorsReplica(cmd *command.Command) bool {
+	return isSlow(cmd) || c.sum >= highCost*costMemory
 }
 
 func isSlow(cmd *command.Command) bool { return cmd.Cats&command.CatSlow != 0 }

@@ -24,11 +24,11 @@ func TestReadCost(t *testing.T) {
 				cost.Note(get, 64)
 			}
 		}
-		if got := cost.FavorsReplica(get, 0); got != c.atReplica {
+		if got := cost.FavorsReplica(get); got != c.atReplica {
 			t.Errorf("%+v: FavorsReplica = %v", c, got)
 		}
 	}
-	if idle := new(ReadCost); !idle.FavorsReplica(command.Named("lrange"), 0) || !idle.FavorsReplica(get, longQueue) {
-		t.Error("a slow read, or one behind a long queue, stays at the master")
+	if idle := new(ReadCost); !idle.FavorsReplica(command.Named("lrange")) {
+		t.Error("a slow read stays at the master")
 	}
 }

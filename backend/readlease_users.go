@@ -1,0 +1,81 @@
+package backend
+
+import (
+	"holdfast/backend/internal/role"
+)
+
+// helloChannel is where sentinels without a member list find each other.
+const helloChannel = "__sentinel__:hello"
+
+// stallsForLease reports whether a request must wait for the end of a read lease. Once a request of a batch has used the
+// data, the others need not be checked.
+func stallsForLease(s *session, args [][]byte) bool {
+	n := s.node
+	if !n.Role.Managed {
+		s.batch.usesData = true
+		return false
+	}
+	if s.batch.usesData = usesData(s, args); !s.batch.usesData {
+		return false
+	}
+	if n.Role.Kind == role.Replica {
+		return !n.leaseRecaller.admit(s, n.timing.clock)
+	}
+	return !n.readLease.admit(s, n.timing.clock)
+}
+
+// usesData reports whether a request may change what reads return, or tell its client of such a change, now or later.
+// What monitors a group is no such request.
+func usesData(s *session, args [][]byte) bool {
+	n := s.node
+	h := n.commands.handlerOf(n.commands.resolve(args), args)
+	switch {
+	case h == nil || !h.cmd.ArityOK(len(args)) || !s.authed && !n.users.Open():
+		return false
+	case s.multi != nil:
+		return h.cmd.Name == "exec"
+	case h.shows != showsNothing:
+		return true
+	}
+	switch h.cmd.Full {
+	case "publish":
+		return string(args[1]) != helloChannel
+	case "subscribe":
+		return len(args) > 2 || string(args[1]) != helloChannel
+	case "holdfast|head": // on a link for strong reads, a proxy only asks the master to confirm its role
+		return !s.strongReads
+	case "replconf":
+		return isRecall(args)
+	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|linkpos", "holdfast|lastid":
+		return true
+	}
+	return changesSetup(h.cmd)
+}
+
+// anyListens reports whether one of the selected clients can learn of a change without sending another request.
+func (t *clientTable) anyListens(selects func(*session) bool) bool {
+	for _, c := range t.all {
+		_, monitors := t.monitors[c]
+		if (monitors || c.waiting != nil || c.tracking != nil || c.subs != nil && !c.subs.IsOnly(helloChannel)) && selects(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// stalledSessions are the sessions whose next request waits for the end of a read lease. The engine lock guards them.
+type stalledSessions []*session
+
+// add runs on the event loop of s. It stops reading, or the end of the input would discard the request of a client that
+// does not wait for its reply.
+func (w *stalledSessions) add(s *session) {
+	s.conn.Pause()
+	*w = append(*w, s)
+}
+
+func (w *stalledSessions) resume() {
+	for _, s := range *w {
+		s.conn.Loop().Post(s.resume)
+	}
+	*w = nil
+}

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/conf"
+	"holdfast/proxy/internal/route"
+)
+
+// readers chooses the node for the fresh reads of one queuePool under read-policy prefer-replica. The rules:
+//
+//  1. With the read lease, the nodes have the order of route.Order, and the first that can take reads gets them. Costly
+//     reads avoid the master.
+//  2. While a node is the limit (route.Load), it shares its reads with the next one, unless the way there takes longer than
+//     the wait. Each read goes to the shortest queue.
+//  3. Without the lease, a read at a replica costs the master a query. So the master keeps the cheap reads until it is
+//     the limit.
+type readers struct {
+	pool      *queuePool
+	order     []int // indexes in queuePool.replicas; their number stands for the master
+	orderedAt uint32
+}
+
+// orderEvery is how often the order follows what the proxy has learned about the nodes, in ms.
+const orderEvery = 100
+
+// forgetOrder must be called when the pool's replicas have changed.
+func (r *readers) forgetOrder() { r.order = nil }
+
+func (r *readers) at(i int) (*nodeQueue, *node) {
+	if i == len(r.pool.replicas) {
+		return r.pool.master, r.pool.shard.master
+	}
+	return r.pool.replicas[i], r.pool.replicas[i].node
+}
+
+func (r *readers) inOrder(now uint32) []int {
+	if r.order == nil || now-r.orderedAt >= orderEvery {
+		places := make([]route.Place, len(r.pool.replicas)+1)
+		for i := range places {
+			_, n := r.at(i)
+			places[i] = n.place
+		}
+		r.order, r.orderedAt = route.Order(places), now
+	}
+	return r.order
+}
+
+// choose applies rules 1 and 2. Its result and effect are those of readRounds.choose.
+func (r *readers) choose(c *client, costly bool) bool {
+	var best *nodeQueue
+	for _, i := range r.inOrder(c.loop.engine.clock.coarse()) {
+		nq, n := r.at(i)
+		switch {
+		case nq.leadsToMaster() && costly,
+			!nq.leadsToMaster() && !(nq.takesReads(false) && nq.canReach(*c.reads.token(nq.shard))),
+			best != nil && !best.load.Exceeds(n.place):
+			continue
+		case best == nil || nq.fifo.len() < best.fifo.len():
+			best, c.reads.lastReplica = nq, int32(i)
+		}
+		if !nq.load.IsLimit(c.loop.turnBegan) {
+			break
+		}
+	}
+	return best == nil || !best.leadsToMaster()
+}
+
+// masterIsLimit applies rule 3.
+func (r *readers) masterIsLimit(c *client) bool {
+	return r.pool.master.load.IsLimit(c.loop.turnBegan) && r.pool.master.fifo.len() > 0
+}
+
+// timedRequest measures how long a node takes to answer, for one request of a shared connection at a time.
+type timedRequest struct {
+	sentAt time.Time // zero while no request is timed
+	last   uint      // fifo.popped once it is answered
+}
+
+// begin runs after nq has sent requests.
+func (t *timedRequest) begin(nq *nodeQueue) {
+	if nq.pool.rounds != nil && !nq.dedicated && t.sentAt.IsZero() && nq.fifo.inFlight() > 0 {
+		t.sentAt, t.last = time.Now(), nq.fifo.popped()+uint(nq.fifo.inFlight())
+	}
+}
+
+// end runs after nq has got replies. They had arrived when the event loop's iteration began.
+func (t *timedRequest) end(nq *nodeQueue) {
+	if t.sentAt.IsZero() || nq.fifo.popped() < t.last && nq.fifo.inFlight() > 0 {
+		return
+	}
+	now, place := nq.loop.turnBegan, &nq.conn.node.place
+	nq.load.Note(now.Sub(t.sentAt), *place, now)
+	t.sentAt = time.Time{}
+	t.begin(nq)
+}
+
+// noteLocation records whether the node is on the proxy's machine. Several machines can share the loopback interface, so
+// there only an address counts on which the proxy listens.
+func (n *node) noteLocation(qc *queueConn) {
+	here, _ := qc.nc.LocalAddr().(*net.TCPAddr)
+	there, _ := qc.nc.RemoteAddr().(*net.TCPAddr)
+	if here != nil && there != nil {
+		n.place.Local = there.IP.Equal(here.IP) && !there.IP.IsLoopback() ||
+			slices.ContainsFunc(qc.shard.loop.engine.cfg.BindAddrs(), func(b conf.BindAddr) bool { return there.IP.Equal(net.ParseIP(b.Host)) })
+	}
+}
