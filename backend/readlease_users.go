@@ -2,6 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
 )
 
 // helloChannel is where sentinels without a member list find each other.
@@ -35,7 +36,7 @@ func usesData(s *session, args [][]byte) bool {
 	case s.multi != nil:
 		return h.cmd.Name == "exec"
 	case h.shows != showsNothing:
-		return true
+		return h.cmd.Name != "setrange" || string(args[1]) != protocol.ProbeKey || len(args[3]) > 0
 	}
 	switch h.cmd.Full {
 	case "publish":

@@ -19,6 +19,8 @@ const (
 	MaxLeaseProxies = 256
 	// LeaseRecall is the simple string with which the master asks for its read lease back.
 	LeaseRecall = "RECALL"
+	// ProbeKey is the key in which `holdfast status` sets an empty range. That does not count as a use of the data.
+	ProbeKey = "holdfast:status:probe"
 	// NoPosition is the run ID of a ReplicaConfirmed frame that precedes output whose position is not known yet.
 	NoPosition = "noposition"
 )

@@ -69,7 +69,7 @@ func reachesMaster(ctx context.Context, addr string) bool {
 // is learned, and the result is "" too.
 func TryWrite(ctx context.Context, addr string) (refusal string) {
 	err := ask(ctx, addr, func(ctx context.Context, c *client.Conn) error {
-		_, err := c.Do(ctx, "SETRANGE", "holdfast:status:probe", "0", "")
+		_, err := c.Do(ctx, "SETRANGE", protocol.ProbeKey, "0", "")
 		return err
 	})
 	_, denied := errors.AsType[*Refused](err)
