@@ -41,6 +41,7 @@ type modelNode struct {
 	store    modelStore
 	cutoff   modelCutoff
 	links    modelLinks
+	grant    modelGrant
 	uploader modelUploader
 	ailment  ailment
 	modelFitness

@@ -60,6 +60,7 @@ type world struct {
 	promise
 	trace  []string
 	backup modelBackup
+	reads  *leasedReads // if set, only the proxies that compete for the read lease write
 
 	backoffs     []group.Backoff // of the failovers for slowness
 	acknowledged []modelMessage  // all answered writes, also those that may have been lost
@@ -444,7 +445,19 @@ func (w *world) call(l *leader, c Call) {
 	w.exchange(l, n, func() func() {
 		sealed, offset, err := n.obey(c)
 		w.log("%s %s %d by term %d: %v %+v", c.Addr, c.Command, c.Epoch, l.a.Term, err, sealed)
-		return func() { l.a.Answered(c, sealed, offset, err, w.now) }
+		run, held := n.run, err == nil && n.withholds(c)
+		var reply func()
+		reply = func() {
+			switch {
+			case held && (!n.alive || n.run != run || w.apart(l, n)):
+				l.a.Answered(c, protocol.SealReply{}, 0, errLost, w.now)
+			case held && (n.frozen || n.withholds(c)):
+				w.later(1, reply)
+			default:
+				l.a.Answered(c, sealed, offset, err, w.now)
+			}
+		}
+		return reply
 	}, func() { l.a.Answered(c, protocol.SealReply{}, 0, errLost, w.now) })
 }
 
@@ -463,7 +476,7 @@ func (w *world) millisecond() {
 	}
 	for _, addr := range w.addrs {
 		n := w.nodes[addr]
-		if w.r.IntN(2) == 0 {
+		if w.r.IntN(2) == 0 && w.reads == nil {
 			n.write(w.number())
 		}
 		n.replicate(w.r)
