@@ -101,6 +101,7 @@ func (l *readLease) grant(s *session, proxies []string) protocol.ReadLease {
 		l.timer.Stop()
 	}
 	l.owner, l.proxies, l.until = s, proxies, l.Uptime()+int64(length)
+	l.lastUse[proxies[0]] = l.Uptime() // its reads may be under way at a replica after the lease has ended
 	l.timer = time.AfterFunc(length, l.expire)
 	return protocol.ReadLease{Head: l.Stream.Position(), Length: length}
 }

@@ -27,7 +27,8 @@ import (
 //     if the back end has no epochs.
 //  6. With the read lease (package readlease), the proxy knows the position, and a round needs no query. A lease is no
 //     proof for a proxy that is cut off, because a replaced master can renew it.
-//  7. A round expires long before the master could grant the lease to another proxy.
+//  7. The master repeats reads that a replica has executed so late that another proxy may have got the lease. They could
+//     show a write that the other has not seen yet. The exception is a long read, which would block the master.
 //
 // A round begins after everything that its clients can have seen, so neither freshness.Table nor the message fence
 // is needed.
@@ -45,6 +46,7 @@ type readRounds struct {
 	gathering freshness.Gathering
 	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
 	askedAt   uint32       // when the query was queued, in ms since the proxy started
+	knownAt   uint32       // when the master last knew of the reads, by a query or the lease
 	readiedAt uint32       // when keepReplicasReady last acted, in ms since the proxy started
 	readers   readers
 }
@@ -66,7 +68,6 @@ type roundState struct {
 	from, to uint64 // the part of the input that the latest round covers and that has not been dispatched
 	failed   bool   // the query of that round has failed
 	leased   bool   // the round had no query
-	began    uint32 // in ms since the proxy started
 	waitsFor uint64 // inputOffsets.to of the read that waits for a round; 0 if none does
 }
 
@@ -84,9 +85,6 @@ func newReadRounds(pool *queuePool) *readRounds {
 	return r
 }
 
-// roundLasts is the limit of rule 7, in ms.
-const roundLasts = uint32(protocol.LeaseQuiet / 2 / time.Millisecond)
-
 // KeepReadLease keeps the read lease while clients need it, until ctx is done.
 func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
 	eng.leases.Run(ctx, group)
@@ -95,9 +93,6 @@ func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
 // screen sends a read to the master if no replica should answer it. The results are those of client.screen.
 func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
 	pool, eng, round := r.pool, c.loop.engine, &c.reads.round
-	if !round.failed && eng.clock.coarse()-round.began >= roundLasts {
-		round.to = 0
-	}
 	if !round.covers(&c.input) || round.leased && c.current == nil {
 		r.keepReady()
 		r.useLease(c)
@@ -132,7 +127,8 @@ func (r *readRounds) useLease(c *client) {
 	now := time.Now()
 	if at, valid := lease.Position(now); valid && at.Epoch == sh.topology.Epoch && eng.source.Contact.Age(sh.topology, now) < contact.Limit {
 		c.reads.observe(sh, at)
-		c.reads.round = roundState{from: c.input.from, to: c.input.received, leased: true, began: eng.clock.coarse()}
+		c.reads.round = roundState{from: c.input.from, to: c.input.received, leased: true}
+		r.knownAt = eng.clock.coarse()
 	}
 }
 
@@ -171,6 +167,19 @@ func (r *readRounds) introduce(nq *nodeQueue, at protocol.Position) {
 		nq.reach(at)
 	}
 }
+
+// areLate applies rule 7 when nq's node reports a new position. r may be nil.
+func (r *readRounds) areLate(nq *nodeQueue) (late bool) {
+	clock, n := nq.loop.engine.clock, nq.node
+	if r == nil || n == nil || clock.coarse()-r.knownAt < lateAfter || n.executesLong || clock.since(n.longRead.seenAt) < longReadMemory {
+		return false
+	}
+	nq.fifo.each(func(e *entry, _ []byte, sent bool) { late = late || sent && e.client != nil })
+	return late
+}
+
+// lateAfter, in ms, leaves room for the age of a lease.
+const lateAfter = uint32(protocol.LeaseQuiet * 3 / 4 / time.Millisecond)
 
 // arePossible reports whether the master serves, and all nodes know the commands of a round. known is false while
 // the proxy connects to a node to find that out. Replicas that cannot be used anyway do not count.
@@ -260,14 +269,15 @@ func (r *readRounds) beforeSend(nq *nodeQueue) {
 // end finishes the round. It also wakes the clients that came too late for it, which then begin the next one.
 func (r *readRounds) end(head protocol.Position, answered bool) {
 	l := r.pool.loop
-	answered = answered && l.engine.clock.coarse()-r.askedAt < roundLasts // the next query would be as late
 	if l.stats.Rounds++; !answered {
 		l.stats.FailedRounds++
+	} else {
+		r.knownAt = r.askedAt
 	}
 	r.gathering.NoteAnswer(len(r.covered) + len(r.waiting))
 	for _, m := range r.covered {
 		m.client.reads.observe(r.pool.shard, head)
-		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered, began: r.askedAt}
+		m.client.reads.round = roundState{from: m.from, to: m.to, failed: !answered}
 		l.wake(m.client)
 	}
 	for _, m := range r.waiting {

@@ -19,6 +19,9 @@ func (qc *queueConn) takePush(frame []byte) bool {
 		if qc.open { // until then, the node may be one of another group
 			lease.Observe(f.Position)
 		}
+		if nq := qc.nodeQueue; nq.pool.rounds.areLate(nq) {
+			qc.fail(qc.addr + " has answered fresh reads too late")
+		}
 	case protocol.ReplicaConfirmed:
 		if string(f.RunID) == protocol.NoPosition {
 			lease.Doubt()
