@@ -12,7 +12,7 @@ const scriptedDay = `#!/bin/sh
 events=${4:-1,2,3,4,5,6,7}
 IFS=,
 for e in $events; do echo "00:01 event $e: crash"; done
-echo "summary: 1 seconds, 0 changes of master, 0 requests, trace 0"
+echo "summary: 1 seconds, 0 changes of master, 0 requests, 0 leases, 0 recalls, trace 0"
 case $events in
 *2*6*) echo "violation: replies: lost" ;;
 *6*) echo "violation: whole: never" ;;

@@ -55,6 +55,7 @@ func (d *day) startChronicles() {
 				c.glance(d.sites.choose(false))
 				if c.noteMasters() && d.workload != nil {
 					d.workload.Burst() // old data shows only just after the new master's first writes
+					d.visitors.Summon()
 				}
 			}
 		}

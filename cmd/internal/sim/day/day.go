@@ -25,6 +25,9 @@ type day struct {
 	application, operator *kernel.Machine
 	sites                 sites
 	workload              *workload.Workload
+	visitors              workload.Visitors
+	residence             *deploy.Machine // see home
+	leases                leaseCounts
 	chronicles            []*chronicle
 	strikes               []*strike
 	wholeAt               time.Time // when all groups were last seen whole
@@ -32,7 +35,7 @@ type day struct {
 
 func newDay(p plan) *day {
 	return &day{
-		plan: p, began: time.Now(), violations: make(chan error, 1),
+		plan: p, began: time.Now(), violations: make(chan error, 1), leases: leaseCounts{},
 		application: kernel.NewMachine("application", netip.MustParseAddr("203.0.113.1")),
 		operator:    kernel.NewMachine("operator", netip.MustParseAddr("203.0.113.2")),
 	}
@@ -44,9 +47,12 @@ func (d *day) run() {
 	d.wholeAt = time.Now()
 	d.startChronicles()
 	d.workload = workload.Start(d.clients, d.target())
+	if d.hasVisitors {
+		d.admitVisitors()
+	}
 	stateful := d.startStateful()
 	for _, r := range d.rounds {
-		time.Sleep(r.pause)
+		d.awaitRound(r)
 		d.play(r)
 	}
 	d.awaitWhole()
@@ -105,7 +111,8 @@ func (d *day) summary() string {
 	if d.workload != nil {
 		requests = d.workload.Requests()
 	}
-	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, trace %016x", time.Since(d.began).Seconds(), changes, requests, kernel.Trace())
+	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, %d leases, %d recalls, trace %016x",
+		time.Since(d.began).Seconds(), changes, requests, d.leases.total("grants"), d.leases.total("recalls"), kernel.Trace())
 }
 
 // say adds a line to the merged log.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 	"holdfast/cmd/internal/sim/workload"
 )
@@ -36,7 +37,7 @@ const (
 
 func (d *day) target() workload.Target {
 	t := workload.Target{
-		Endpoints: func() []string { return endpoints(d.sites.choose(false)) },
+		Endpoints: d.usualEndpoints,
 		Password:  d.password, Consistency: d.consistency, Unconfirmed: d.writeAcks == 0, HoldTimeout: d.holdTimeout,
 		NoPreamble: d.tuning["aof-use-rdb-preamble"] == "no",
 	}
@@ -53,7 +54,7 @@ func (d *day) facts() (f workload.Facts) {
 		f.Standby, f.Delays = append(f.Standby, span), append(f.Delays, span)
 	}
 	for _, c := range d.chronicles {
-		c.addMasters(&f)
+		c.addMasters(&f, d.strikes)
 		c.addEndpoints(&f)
 		for _, s := range d.strikes {
 			if s.group == c.group {
@@ -65,16 +66,40 @@ func (d *day) facts() (f workload.Facts) {
 	return f
 }
 
-func (c *chronicle) addMasters(f *workload.Facts) {
+func (c *chronicle) addMasters(f *workload.Facts, strikes []*strike) {
 	changes := c.everywhere(aftermath, c.failovers...)
-	for _, m := range c.masters { // a switchover can fit between two glances
+	for i, m := range c.masters { // a switchover can fit between two glances
 		changes = append(changes, c.everywhere(aftermath, workload.Span{From: m.From.Add(-glanceEvery), To: m.From})...)
 		for _, span := range c.everywhere(0, m.Span) {
-			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded})
+			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded, LeftBehind: c.leftBehind(i, strikes)})
 		}
 	}
 	f.Delays = append(f.Delays, changes...)
 	f.LostLinks = append(f.LostLinks, changes...)
+}
+
+// leftBehind returns the cuts that proxies were behind at a failover, provided that the replaced master was behind one too.
+func (c *chronicle) leftBehind(change int, strikes []*strike) (cuts workload.Spans) {
+	at, withMaster := c.masters[change].From, false
+	for _, s := range strikes {
+		span := c.spanOf(s)
+		if s.group != c.group || !s.cutsOff() || span.From.After(at) || span.To.Add(aftermath).Before(at) {
+			continue
+		}
+		for _, m := range except([]*deploy.Machine{s.machine, s.farEnd}, nil) {
+			cuts = append(cuts, c.at(m, span)...)
+			withMaster = withMaster || m.NodeAddr() == c.group.Deposed(change)
+		}
+	}
+	if !withMaster {
+		return nil
+	}
+	return cuts
+}
+
+// cutsOff reports whether the event separates a machine's proxy from the group.
+func (s *strike) cutsOff() bool {
+	return s.kind.harm == silences && s.kind != replicaLink && s.kind.name != clientsCut
 }
 
 func (c *chronicle) addEndpoints(f *workload.Facts) {

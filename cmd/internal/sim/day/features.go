@@ -25,9 +25,10 @@ type features struct {
 	holdTimeout                    time.Duration
 	tuning                         map[string]string
 
-	clients    workload.Mix
-	latency    time.Duration
-	bufferSize int
+	hasVisitors bool // all other clients use one proxy
+	clients     workload.Mix
+	latency     time.Duration
+	bufferSize  int
 }
 
 func drawFeatures(r *rand.Rand) features {
@@ -54,6 +55,14 @@ func drawFeatures(r *rand.Rand) features {
 	}
 	if f.machines == 1 {
 		f.policy = "degrade" // with strict, it would take no write
+	}
+	if f.machines > 1 && (f.consistency == "fresh" && oneIn(r, 2) || oneIn(r, 6)) {
+		f.hasVisitors, f.consistency = true, "fresh"
+		f.tuning["notify-keyspace-events"] = workload.KeyspaceEvents
+		if !oneIn(r, 4) { // the residents' replica takes reads, and writes do not wait for it
+			f.witness, f.zones, f.writeAcks = false, 0, min(f.writeAcks, f.machines/2)
+			delete(f.tuning, "read-policy")
+		}
 	}
 	return f
 }

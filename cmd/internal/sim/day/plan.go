@@ -14,11 +14,13 @@ type plan struct {
 	rounds   []round
 	r        *rand.Rand // for the standby and the backup
 	stateful *rand.Rand // for the clients of that package
+	visits   *rand.Rand // for the residence and its lag
 }
 
 // round is a series of events that overlap.
 type round struct {
 	style  style
+	siege  bool          // see drawSiege
 	pause  time.Duration // before it
 	events []event
 	r      *rand.Rand
@@ -54,13 +56,16 @@ func drawPlan(seed uint64) plan {
 		if s == storm && p.machines > 1 && oneIn(r, 4) {
 			next.events = drawCascade(fork(r))
 		}
+		if s == storm && p.hasVisitors && oneIn(r, 2) {
+			next.events, next.siege = drawSiege(fork(r)), true
+		}
 		for i := range next.events {
 			number++
 			next.events[i].number = number
 		}
 		p.rounds = append(p.rounds, next)
 	}
-	p.stateful = fork(r)
+	p.stateful, p.visits = fork(r), fork(r)
 	return p
 }
 
@@ -83,6 +88,9 @@ func (f features) roles() []role {
 	roles := []role{master, master, master, replica, replica, leader, holder, previous}
 	if f.floating {
 		roles = append(roles, holder, holder)
+	}
+	if f.hasVisitors {
+		roles = append(roles, resident, resident)
 	}
 	return roles
 }
@@ -146,8 +154,8 @@ func (p *plan) keepOnly(numbers []string) {
 // String describes the features, and the faults that last.
 func (p plan) String() string {
 	w := new(strings.Builder)
-	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
-		p.machines, p.witness, p.zones, p.floating, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
+	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
+		p.machines, p.witness, p.zones, p.floating, p.hasVisitors, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
 	for _, r := range p.rounds {

@@ -38,6 +38,7 @@ const (
 	replica
 	leader
 	holder
+	resident // the machine whose proxy all clients but the visitors use
 	previous // the machine of the previous event
 	unharmed // a machine with a node and without a fault; in a failover, often the next master
 )
@@ -72,6 +73,9 @@ func (d *day) begin(e event, st style) *strike {
 	}
 	d.strikes = append(d.strikes, s)
 	say("event %d: %s: %s %v%s%s", e.number, e.kind.name, s.machine.Name, roles, s.detail, s.duration())
+	if e.role == resident && oneIn(e.r, 2) {
+		time.AfterFunc(between(e.r, 20*time.Millisecond, time.Second), d.visitors.Summon)
+	}
 	return s
 }
 
@@ -113,6 +117,9 @@ func (s *strike) victim() *deploy.Machine {
 	if rest := slices.DeleteFunc(servers(g), s.day.isStruck); len(rest) > 0 {
 		byRole[unharmed] = oneOf(s.r, rest...)
 	}
+	if s.role == resident && g == s.day.sites.choose(false) {
+		byRole[resident] = s.day.home()
+	}
 	return cmp.Or(byRole[s.role], oneOf(s.r, all...))
 }
 
@@ -123,7 +130,7 @@ func (d *day) isStruck(m *deploy.Machine) bool {
 // chooseComponent narrows the fault to one component, mostly the one that gives the machine its role.
 func (s *strike) chooseComponent() *deploy.Component {
 	m := s.machine
-	s.component = map[role]*deploy.Component{master: m.Node, replica: m.Node, unharmed: m.Node, leader: m.Sentinel, holder: m.Proxy}[s.role]
+	s.component = map[role]*deploy.Component{master: m.Node, replica: m.Node, unharmed: m.Node, leader: m.Sentinel, holder: m.Proxy, resident: m.Proxy}[s.role]
 	if s.component == nil || oneIn(s.r, 6) {
 		s.component = oneOf(s.r, components(m)...)
 	}

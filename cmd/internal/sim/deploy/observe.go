@@ -7,6 +7,9 @@ import (
 	"holdfast/election/topology"
 )
 
+// switchLimit tells a planned switchover from one that has lost its master, and has ended as a failover.
+const switchLimit = 500 * time.Millisecond
+
 // observedSentinel is what the overlay adds to election.Sentinel.
 type observedSentinel interface {
 	Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64))
@@ -20,10 +23,12 @@ type observations struct {
 	lossy   uint64 // the last epoch with +possible-loss
 	changes []time.Time
 	masters []string // the address of each of changes
+	deposed []string // the master before each of changes; empty after a planned switchover
 	losses  []time.Time
 
-	served     topology.Topology   // the last one with a master
-	beforeLoss []topology.Topology // served, at each of losses
+	served      topology.Topology   // the last one with a master
+	beforeLoss  []topology.Topology // served, at each of losses
+	switchBegan time.Time
 }
 
 func (o *observations) see(t *topology.Topology) {
@@ -33,8 +38,15 @@ func (o *observations) see(t *topology.Topology) {
 	if t.Serves() && t.Epoch != o.opened {
 		if o.opened != 0 {
 			o.changes, o.masters = append(o.changes, time.Now()), append(o.masters, t.Master.Addr)
+			o.deposed = append(o.deposed, o.served.Master.Addr)
+			if time.Since(o.switchBegan) < switchLimit {
+				o.deposed[len(o.deposed)-1] = ""
+			}
 		}
 		o.opened = t.Epoch
+	}
+	if t.Phase == topology.Switching && o.newest.Phase != t.Phase {
+		o.switchBegan = time.Now()
 	}
 	if o.newest = *t; t.Serves() {
 		o.served = *t
@@ -78,6 +90,9 @@ func (g *Group) MasterChanges() []time.Time { return slices.Clone(g.seen.changes
 func (g *Group) MasterAfter(change int) *Machine {
 	return g.find(func(m *Machine) bool { return m.NodeAddr() == g.seen.masters[change] })
 }
+
+// Deposed returns the address of the master that the change with this index has replaced, or "" if that was planned.
+func (g *Group) Deposed(change int) string { return g.seen.deposed[change] }
 
 // AnnouncedLosses returns when the sentinels have chosen a master with +possible-loss.
 func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losses) }

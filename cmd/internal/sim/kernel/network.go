@@ -27,6 +27,7 @@ type packet struct {
 	kind                    packetKind
 	from, to                netip.AddrPort
 	position, acked, window int
+	origin                  *socket // that has opened the connection, if it still exists
 	segmentSize             int
 	data                    []byte
 	delay, echoedDelay      time.Duration // of this packet, and of the one that it acknowledges
@@ -47,6 +48,7 @@ const loopbackLatency = 20 * time.Microsecond
 type Impairment struct {
 	From, To   *Machine
 	Ports      []uint16      // of the destination
+	Dialer     *Process      // has opened the connection; packets of other connections overtake the delayed ones
 	Opening    bool          // the packet opens a connection
 	LargerThan int           // in bytes
 	Percent    int           // the share of the matching packets that it affects
@@ -70,7 +72,7 @@ func Impair(list ...Impairment) (end func()) {
 func (i *Impairment) affects(from, to *Machine, p *packet) bool {
 	return (i.From == nil || i.From == from) && (i.To == nil || i.To == to) &&
 		(i.Ports == nil || slices.Contains(i.Ports, p.to.Port())) && p.size() > i.LargerThan && (!i.Opening || p.kind == syn) &&
-		(i.Percent == 0 || rand.N(100) < i.Percent)
+		(i.Dialer == nil || p.origin != nil && p.origin.dialer == i.Dialer) && (i.Percent == 0 || rand.N(100) < i.Percent)
 }
 
 // transit decides how long a packet takes, and whether it arrives.
@@ -85,6 +87,9 @@ func transit(from, to *Machine, p *packet) (delay time.Duration, arrives bool) {
 				return 0, false
 			}
 			delay += i.Delay
+			if i.Dialer != nil && p.origin.lastArrival == nil {
+				p.origin.lastArrival = map[*Machine]time.Time{to: from.lastArrival[to], from: to.lastArrival[from]}
+			}
 		}
 	}
 	return delay, true
@@ -98,19 +103,36 @@ func (m *Machine) send(p packet) {
 	if to == nil {
 		return
 	}
+	for _, c := range []*connection{m.connections[flow{p.from, p.to}], to.connections[flow{p.to, p.from}]} {
+		if c != nil && c.listener == nil {
+			p.origin = c.socket
+		}
+	}
 	delay, arrives := transit(m, to, &p)
 	if !arrives {
 		return
 	}
-	now := time.Now()
-	p.delay = max(delay, m.lastArrival[to].Sub(now)+1)
-	m.lastArrival[to] = now.Add(p.delay)
+	now, lastArrival := time.Now(), m.lastArrival
+	if p.origin != nil && p.origin.lastArrival != nil {
+		lastArrival = p.origin.lastArrival
+	}
+	p.delay = max(delay, lastArrival[to].Sub(now)+1)
+	lastArrival[to] = now.Add(p.delay)
 	after(p.delay, func() {
 		if to.Responds() && to.HasAddress(p.to.Addr()) {
 			record(&p)
 			to.receive(p)
 		}
 	})
+}
+
+// ResetConnectionsFrom aborts the connections that a process has opened to the machine.
+func (m *Machine) ResetConnectionsFrom(p *Process) {
+	for f, c := range m.connections {
+		if far := p.machine.connections[flow{f.remote, f.local}]; far != nil && far.socket.dialer == p {
+			c.abort()
+		}
+	}
 }
 
 var trace uint64

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"net/netip"
 	"slices"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +20,9 @@ type socket struct {
 	backlog []*socket   // of a listener
 	conn    *connection // nil unless it is connected or connecting
 	closed  bool
+
+	dialer      *Process               // nil if a listener has accepted it
+	lastArrival map[*Machine]time.Time // at each end, once an Impairment has singled its connection out
 }
 
 // flow names a connection at one of its ends.
@@ -32,7 +36,7 @@ func newSocket(c call) int {
 		return fail(unix.EPROTONOSUPPORT)
 	}
 	kind := c.int(1) &^ (unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC)
-	return c.open(&socket{machine: c.machine, options: defaultOptions(kind)}, c.int(1)&unix.SOCK_NONBLOCK)
+	return c.open(&socket{machine: c.machine, dialer: c.Process, options: defaultOptions(kind)}, c.int(1)&unix.SOCK_NONBLOCK)
 }
 
 func (s *socket) bind(c call) int {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/sim/workload"
 )
 
 // events checks that a subscriber to a pattern gets each keyspace event once and in order.
@@ -20,7 +21,7 @@ func events(v *visit) {
 		got, want := flatten(push), fmt.Sprintf("pmessage %s* %[1]s%d sadd", channel, received)
 		v.expect(got == want, "the subscriber got %q, want %q", got, want)
 	})
-	writer.do("CONFIG", "SET", "notify-keyspace-events", "Ks")
+	writer.do("CONFIG", "SET", "notify-keyspace-events", workload.KeyspaceEvents)
 	subscriber.send("PSUBSCRIBE", channel+"*")
 	v.expect(subscriber.awaitPush(func() bool { return subscribed }), "PSUBSCRIBE got no reply")
 	for v.next() {

@@ -94,7 +94,7 @@ func (c checker) explainsUnknown(o *operation, sameKey []*operation) bool {
 // concerns a later request, if its link has been idle since.
 func (c checker) lacksReplies(m Reign) bool {
 	omitted := func(p *operation) bool { return p.key.use == subscriptions && m.loadedAfter(p.sent) }
-	return c.target.NoPreamble && !m.Loaded.IsZero() || slices.ContainsFunc(c.operations, omitted)
+	return c.target.NoPreamble && !m.Loaded.IsZero() || slices.ContainsFunc(slices.Concat(c.operations, c.visits), omitted)
 }
 
 // overtaken reports whether a write that was pipelined behind o may have touched its key. For a transaction, and a

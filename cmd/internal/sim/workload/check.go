@@ -14,10 +14,16 @@ type checker struct {
 	Facts
 	target Target
 	evicts bool // keys with a time to live may vanish at any time
+
+	encounters []*encounter
+	visits     []*operation // the requests of all encounters
 }
 
 func (c checker) check() []error {
 	var found []error
+	for _, e := range c.encounters {
+		found = append(found, c.checkEncounter(e))
+	}
 	keys, operations := c.byKey()
 	for _, k := range keys {
 		if k.use != subscriptions {

@@ -84,7 +84,8 @@ func TestCheck(t *testing.T) {
 		session  = checker{target: Target{Consistency: "session"}}
 		eventual = checker{target: Target{Consistency: "eventual"}}
 		failover = checker{Facts: Facts{Delays: span(0, 20000), LostLinks: span(0, 20000)}}
-		cutOff   = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}}}}}
+		cutOff   = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}, LeftBehind: span(10, 20000)}}}}
+		alone    = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}}}}}
 		strong   = checker{Facts: cutOff.Facts, target: Target{Consistency: "strong"}}
 		loss     = checker{Facts: Facts{Losses: []Loss{{Span: span(200, 300)[0], Since: at(50)}}}}
 		moved    = checker{Facts: Facts{Moves: span(1, 1)}}
@@ -112,6 +113,7 @@ func TestCheck(t *testing.T) {
 		{"eventual within the lag", eventual, overwritten + "a1 900 901 GET k = u", ""},
 		{"eventual beyond the lag", eventual, overwritten + "a1 3000 3001 GET k = u", noOrder},
 		{"just cut off", cutOff, overwritten + "b1 4000 4001 GET k = u", ""},
+		{"cut off without the master", alone, overwritten + "b1 4000 4001 GET k = u", noOrder},
 		{"long cut off", cutOff, overwritten + "b1 6000 6001 GET k = u", noOrder},
 		{"strong and cut off", strong, overwritten + "b1 4000 4001 GET k = u", noOrder},
 		{"standby", standby, overwritten + "b1 900 901 GET k = u | b1 902 903 SET k w = -READONLY", ""},

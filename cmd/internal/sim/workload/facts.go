@@ -23,8 +23,8 @@ type Facts struct {
 	// Moves are the moments at which another machine took a floating address. They excuse nothing: the requests that
 	// were given up at the former holder must not take effect once the next one has answered.
 	Moves Spans
-	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data: at any time with
-	// eventual and session consistency, and for 5 seconds after a change of master with fresh.
+	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data with
+	// eventual and session consistency.
 	CutOffs Spans
 	// Masters are all masters but the first.
 	Masters []Reign
@@ -42,6 +42,9 @@ type Reign struct {
 	// Loaded is when its node had last restarted, taken a new copy, discarded the end of its stream or caught up with a
 	// restarted node; zero if never. It may lack the messages and replies from before.
 	Loaded time.Time
+	// LeftBehind are the times in which a proxy was cut off together with the master that this one has replaced in a
+	// failover. They excuse old data with fresh consistency, in the first 5 seconds of the reign.
+	LeftBehind Spans
 }
 
 func (r Reign) loadedAfter(t instant) bool { return !r.Loaded.IsZero() && t <= instantOf(r.Loaded) }

@@ -63,9 +63,9 @@ func (c checker) earliestEffect(o *operation) instant {
 		return t
 	case c.target.readsMayLag():
 		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-replicaLag))
-	case c.CutOffs.during(o) && (c.target.Consistency != "strong" || c.target.Unconfirmed):
+	case c.target.Consistency != "strong" || c.target.Unconfirmed:
 		for _, m := range c.Masters {
-			if at := m.start(); o.sent <= at.add(cutOffGrace) {
+			if at := m.start(); m.LeftBehind.during(o) && o.sent <= at.add(cutOffGrace) {
 				t = min(t, at)
 			}
 		}

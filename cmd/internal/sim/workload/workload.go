@@ -36,6 +36,8 @@ type Workload struct {
 	ledger *ledger
 	pace   *pace
 
+	visitors *Visitors // nil on a day without them
+
 	clients, subscribers sync.WaitGroup
 	published            chan struct{} // closed after the last PUBLISH
 	unread               error         // why Stop could not read everything back
@@ -118,7 +120,11 @@ func (w *Workload) Requests() int { return w.ledger.requests() }
 
 // Check returns the violations in the history. Call it after Stop.
 func (w *Workload) Check(f Facts) []error {
-	violations := checker{history: w.ledger.history, Facts: f, target: w.target, evicts: w.mix.has(eviction)}.check()
+	c := checker{history: w.ledger.history, Facts: f, target: w.target, evicts: w.mix.has(eviction)}
+	if v := w.visitors; v != nil {
+		c.encounters, c.visits = v.finished, v.residents.ledger.operations
+	}
+	violations := c.check()
 	if w.unread != nil {
 		violations = append(violations, w.unread)
 	}
