@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
 )
 
@@ -36,6 +37,8 @@ func (n *Node) exec(s *session, x *commands.Ctx, args [][]byte) {
 			s.bufferedBytes.Add(int64(s.multi.bytes - before))
 		}
 		x.Simple("QUEUED")
+	case s.reach.epoch != 0 && n.Role.Kind == role.Replica:
+		callFresh(s, x, h, args)
 	case n.expiry.grace.covers(h.cmd):
 		s.callHidingExpired(x, h, args)
 	default:

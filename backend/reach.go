@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/backend/internal/commands"
@@ -18,6 +19,8 @@ import (
 //     refuses all further requests of the connection. So does one that is still behind after reachTimeout.
 //  4. Once the replica has sealed a later epoch, it refuses the connection's reads. With a read lease, the proxy asks no
 //     master that would tell it of the change.
+//  5. Only the master decides that a key has expired: it may just have extended the key's life, or its clock may be a
+//     little behind. So the replica tells the proxy to repeat there a read that has met an expired key or field.
 
 // reachTimeout is how long the requests after HOLDFAST REACH wait for the stream.
 const reachTimeout = 50 * time.Millisecond
@@ -53,6 +56,18 @@ func nativeReach(s *session, x *commands.Ctx) {
 		n.upstream.reaching.add(s, target)
 	}
 	x.OK()
+}
+
+var expiredFrame = protocol.AppendReplicaConfirmed(nil, protocol.MetExpired, protocol.Position{})
+
+// callFresh runs a request under rule 5. The reply stays, because a proxy of 0.3.0 ignores the frame.
+func callFresh(s *session, x *commands.Ctx, h *handler, args [][]byte) {
+	n := s.node
+	at, hidden := len(x.Out), n.Store.Hidden()
+	if n.call(s, x, h, args); n.Store.Hidden() != hidden {
+		x.Out = slices.Insert(x.Out, at, expiredFrame...)
+		x.Splices.Shift(at, len(expiredFrame))
+	}
 }
 
 // add suspends the requests of s. It runs on the event loop of s.

@@ -35,8 +35,10 @@ type readLease struct {
 	*engine.State
 	clients *clientTable
 	cursors *cursors
+	gate    *ackGate
 
 	lastUse map[string]int64 // by protocol.ProxyOfLink; "" stands for all direct clients
+	epoch   uint64           // in which the node has last served
 
 	owner   *session // the connection that has got the lease; nil if there is no lease
 	proxies []string // the links of these proxies are the owner's
@@ -71,10 +73,10 @@ func nativeLease(s *session, x *commands.Ctx) {
 // isPossible reports whether the node may have a lease out. The data of a standby changes without any proxy, and a
 // replica cannot raise the keyspace events of a read.
 func (l *readLease) isPossible() bool {
-	return l.Role.Managed && l.Role.Serving && l.Unit.Leads && l.IsPrimary() && l.cursors.events != protocol.EventsAtRead
+	return l.Role.Managed && l.Role.Serving && l.Unit.Leads && !l.gate.lease.over && l.IsPrimary() && l.cursors.events != protocol.EventsAtRead
 }
 
-// mayGrant applies rule 1. The stream lacks the writes of a script that is still running, and a replica of 0.3.0 does not
+// mayGrant applies rule 1. The stream lacks the writes of a script that is still running, and a replica of 0.3.0 or Redis does not
 // follow rule 2.
 func (l *readLease) mayGrant(s *session, proxies []string) bool {
 	if !l.isPossible() || l.Mu.Yielded() || !l.Feeds.AllKnow(protocol.Release040Level) {
@@ -138,8 +140,12 @@ func (l *readLease) recall() {
 	}
 }
 
-// followRole runs whenever the node's role or site may have changed.
+// followRole runs whenever the node's role or site may have changed. A new master does not know the users of the previous
+// one yet, and a recall would lengthen their pause.
 func (l *readLease) followRole() {
+	if l.Role.Serving && l.Role.ActedEpoch > max(l.epoch, 1) {
+		l.epoch, l.lastUse[""] = l.Role.ActedEpoch, l.Uptime()
+	}
 	if l.owner != nil && !l.isPossible() {
 		l.recall()
 	}
@@ -175,9 +181,8 @@ func (l *readLease) end() {
 
 // beforeOutput applies rule 3 to output outside a batch, whose unit has ended.
 func (l *readLease) beforeOutput(s *session, gate uint64) {
-	if l.covers(s) && s.reported != l.Stream.Position() {
-		s.reported = l.Stream.Position()
-		s.deliver(protocol.AppendNodePosition(nil, s.reported), gate, 0)
+	if l.covers(s) {
+		s.deliver(protocol.AppendNodePosition(nil, l.Stream.Position()), gate, 0)
 	}
 }
 

@@ -45,9 +45,12 @@ func (r *leaseRecaller) admit(s *session, now int64) bool {
 	return false
 }
 
+// isNeeded reports whether the group may have leases. No proxy tells a hidden replica.
+func (r *leaseRecaller) isNeeded() bool { return r.needed || !r.Config().ReplicaAnnounced }
+
 // serveListeners runs every second, for the clients that learn of changes without a request.
 func (r *leaseRecaller) serveListeners() {
-	if r.needed && r.Role.Kind == role.Replica && r.clients.anyListens(func(c *session) bool { return !c.native }) {
+	if r.isNeeded() && r.Role.Kind == role.Replica && r.clients.anyListens(func(c *session) bool { return !c.native }) {
 		r.refresh(r.Uptime())
 	}
 }
@@ -58,7 +61,7 @@ func (r *leaseRecaller) refresh(now int64) bool {
 	if r.epoch != epoch {
 		age = recallLasts
 	}
-	if !r.needed || age < recallAgain || !r.upstream.Connected() || r.Tasks.Canceled() {
+	if !r.isNeeded() || age < recallAgain || !r.upstream.Connected() || r.Tasks.Canceled() {
 		return true
 	}
 	if !r.asking {

@@ -47,7 +47,7 @@ func usesData(s *session, args [][]byte) bool {
 		return !s.strongReads
 	case "replconf":
 		return isRecall(args)
-	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|linkpos", "holdfast|lastid":
+	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|lastid":
 		return true
 	}
 	return changesSetup(h.cmd)

@@ -64,7 +64,7 @@ func (n *Node) wireClients(state *engine.State) {
 	n.links.dead.Heartbeat, n.links.dead.Close = sendHeartbeat, closeDeadLinks
 	n.hub = broker{Hub: pubsub.NewHub[*session]()}
 	n.hub.cursors.init(state, &n.current, &n.gate, &n.clients)
-	n.readLease = readLease{State: state, clients: &n.clients, cursors: &n.hub.cursors, lastUse: map[string]int64{}}
+	n.readLease = readLease{State: state, clients: &n.clients, cursors: &n.hub.cursors, gate: &n.gate, lastUse: map[string]int64{}}
 	n.leaseRecaller = leaseRecaller{State: state, clients: &n.clients, joiner: &n.joiner, upstream: &n.upstream.Upstream}
 	n.tracker = tracker{State: state, clients: &n.clients, current: &n.current}
 }

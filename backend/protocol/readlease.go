@@ -23,6 +23,8 @@ const (
 	ProbeKey = "holdfast:status:probe"
 	// NoPosition is the run ID of a ReplicaConfirmed frame that precedes output whose position is not known yet.
 	NoPosition = "noposition"
+	// MetExpired is the run ID of a ReplicaConfirmed frame that precedes a replica's reply about an expired key or field.
+	MetExpired = "expired"
 )
 
 // LeaseArgs returns the request for the read lease, on behalf of the links whose ProxyOfLink is one of the given IDs.

@@ -42,9 +42,9 @@ func (m *Feeds) Older() (addr string) {
 	return ""
 }
 
-// AllKnow reports whether every connected Holdfast replica knows the level.
+// AllKnow reports whether every connected replica is a Holdfast node that knows the level.
 func (m *Feeds) AllKnow(level protocol.FeatureLevel) bool {
-	return !slices.ContainsFunc(m.all(), func(f *feed) bool { return f.hello.lacks(level) })
+	return !slices.ContainsFunc(m.all(), func(f *feed) bool { return !f.hello.Native || f.hello.lacks(level) })
 }
 
 // RequireLevel refuses the Holdfast replicas that do not know the level. Those that are connected get

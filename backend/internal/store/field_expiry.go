@@ -49,6 +49,11 @@ func (s *Store) ExpiringHashes() (n int) {
 // openHash returns a view of a hash as the current command sees it.
 func (db *DB) openHash(root types.Root) types.Hash {
 	h := db.ks.h.space.OpenHash(root)
+	if db.s.Follows() {
+		if at := h.NextExpiry(); at != 0 && at < db.s.now {
+			db.s.hidden++
+		}
+	}
 	if !db.s.Replaying() {
 		h.HideExpired(db.s.now)
 	}

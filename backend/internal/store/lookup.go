@@ -20,6 +20,8 @@ func (db *DB) due(e types.Ref) bool {
 	}
 	if db.s.expiry == ExpiryDelete {
 		db.expireNow(e)
+	} else {
+		db.s.hidden++
 	}
 	return true
 }

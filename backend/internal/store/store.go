@@ -86,6 +86,7 @@ type Store struct {
 	now       int64
 	untouched bool // lookups do not count as accesses
 	expiry    Expiry
+	hidden    uint64 // see Hidden
 	evict     Eviction
 	pool      evictionPool
 	phase     uint32 // a bit that flips when a snapshot starts; a key whose own bit (metaPhase) differs has not been saved in that snapshot yet
@@ -170,6 +171,9 @@ func (s *Store) SetExpiry(e Expiry) { s.expiry = e }
 // data unchanged, and so must not delete expired keys. Only commands from the master may change a
 // replica's data.
 func (s *Store) Follows() bool { return s.expiry == ExpiryHide }
+
+// Hidden returns how often a lookup has met an expired key or hash field that it could not delete.
+func (s *Store) Hidden() uint64 { return s.hidden }
 
 // ResetStats sets the counters to 0, for CONFIG RESETSTAT.
 func (s *Store) ResetStats() { s.Stats = Stats{} }

@@ -224,7 +224,7 @@ func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame [
 			return false
 		}
 	}
-	if pool.rounds != nil && nq.node != nil && !pool.rounds.admit(c, nq) {
+	if pool.rounds != nil && nq.node != nil && !pool.rounds.admit(c, nq, spec.slow) {
 		return false
 	}
 	c.reads.waitingSince = 0

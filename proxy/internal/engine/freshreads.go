@@ -93,6 +93,9 @@ func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
 // screen sends a read to the master if no replica should answer it. The results are those of client.screen.
 func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
 	pool, eng, round := r.pool, c.loop.engine, &c.reads.round
+	if !round.failed && eng.clock.coarse()-r.knownAt >= knownFor {
+		round.to = 0
+	}
 	if !round.covers(&c.input) || round.leased && c.current == nil {
 		r.keepReady()
 		r.useLease(c)
@@ -168,18 +171,35 @@ func (r *readRounds) introduce(nq *nodeQueue, at protocol.Position) {
 	}
 }
 
-// areLate applies rule 7 when nq's node reports a new position. r may be nil.
-func (r *readRounds) areLate(nq *nodeQueue) (late bool) {
-	clock, n := nq.loop.engine.clock, nq.node
-	if r == nil || n == nil || clock.coarse()-r.knownAt < lateAfter || n.executesLong || clock.since(n.longRead.seenAt) < longReadMemory {
-		return false
+// The times of rule 7, in ms after readRounds.knownAt.
+const (
+	lateAfter = uint32(protocol.LeaseQuiet * 3 / 4 / time.Millisecond) // leaves room for the age of a lease
+	knownFor  = lateAfter * 2 / 3                                      // then the proxy asks the master again
+)
+
+// keepKnown keeps the reads that wait at a replica from becoming late. r may be nil.
+func (r *readRounds) keepKnown(nq *nodeQueue) {
+	if r != nil && !r.asking && r.hasOldReads(nq, knownFor) {
+		if r.pool.master.ready() {
+			r.ask()
+		} else if !r.pool.master.isDown() {
+			r.pool.master.dial()
+		}
 	}
-	nq.fifo.each(func(e *entry, _ []byte, sent bool) { late = late || sent && e.client != nil })
-	return late
 }
 
-// lateAfter, in ms, leaves room for the age of a lease.
-const lateAfter = uint32(protocol.LeaseQuiet * 3 / 4 / time.Millisecond)
+// areLate applies rule 7 when nq's node reports a new position. r may be nil.
+func (r *readRounds) areLate(nq *nodeQueue) bool {
+	n := nq.node
+	return r != nil && n != nil && r.hasOldReads(nq, lateAfter) && !n.executesLong && nq.loop.engine.clock.since(n.longRead.seenAt) >= longReadMemory
+}
+
+func (r *readRounds) hasOldReads(nq *nodeQueue, age uint32) (has bool) {
+	if nq.loop.engine.clock.coarse()-r.knownAt >= age {
+		nq.fifo.each(func(e *entry, _ []byte, _ bool) { has = has || e.client != nil })
+	}
+	return has
+}
 
 // arePossible reports whether the master serves, and all nodes know the commands of a round. known is false while
 // the proxy connects to a node to find that out. Replicas that cannot be used anyway do not count.
@@ -220,11 +240,13 @@ func (r *readRounds) spread(c *client) {
 
 // admit reports whether the client's read may be queued for the replica nq now. If not, the client is woken when a
 // round has ended.
-func (r *readRounds) admit(c *client, nq *nodeQueue) bool {
+func (r *readRounds) admit(c *client, nq *nodeQueue, slow bool) bool {
 	round := &c.reads.round
 	if round.covers(&c.input) {
 		round.from = c.input.to
-		nq.reach(*c.reads.token(nq.shard))
+		if nq.reach(*c.reads.token(nq.shard)); slow {
+			nq.conn.slow.add(nq)
+		}
 		return true
 	}
 	if round.waitsFor != c.input.to {
@@ -269,6 +291,7 @@ func (r *readRounds) beforeSend(nq *nodeQueue) {
 // end finishes the round. It also wakes the clients that came too late for it, which then begin the next one.
 func (r *readRounds) end(head protocol.Position, answered bool) {
 	l := r.pool.loop
+	answered = answered && l.engine.clock.coarse()-r.askedAt < knownFor // the next query would be as late
 	if l.stats.Rounds++; !answered {
 		l.stats.FailedRounds++
 	} else {

@@ -23,10 +23,15 @@ func (qc *queueConn) takePush(frame []byte) bool {
 			qc.fail(qc.addr + " has answered fresh reads too late")
 		}
 	case protocol.ReplicaConfirmed:
-		if string(f.RunID) == protocol.NoPosition {
+		switch string(f.RunID) {
+		case protocol.NoPosition:
 			lease.Doubt()
+		case protocol.MetExpired:
+			qc.nodeQueue.referToMaster()
+		default:
+			qc.timed.confirmed = qc.timed.confirmed || f.Position.Offset > 0
+			qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 		}
-		qc.nodeQueue.loop.replicaConfirmed(f.RunID, f.Position)
 	case protocol.MessageCursor:
 		qc.nodeQueue.restorer.Mark(f.Cursor())
 	case protocol.StillBlocked:

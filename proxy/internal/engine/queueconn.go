@@ -37,6 +37,7 @@ type queueConn struct {
 	knowsRounds     bool   // the node has the commands for fresh reads
 	knowsLease      bool   // the node follows the rules of the read lease
 	timed           timedRequest
+	slow            slowInFlight
 	node            *node
 	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
 	progress        *freshness.Progress // of the process at the other end, which need not be the one that addr leads to now; nil for a plain Redis
@@ -79,6 +80,7 @@ func (qc *queueConn) endDial() {
 // abandon closes the connection and detaches it from its node queue. The queue remains usable.
 func (qc *queueConn) abandon() {
 	qc.nodeQueue = nil
+	qc.slow.update(qc)
 	qc.nc.Close()
 	qc.endDial()
 }
@@ -149,10 +151,11 @@ func (qc *queueConn) deliver(in []byte) int {
 	if nq == nil {
 		return len(in)
 	}
+	qc.timed.end(nq)
+	qc.slow.update(qc)
 	if nq.fifo.localReplies > 0 {
 		nq.deliverLocalReplies()
 	}
-	qc.timed.end(nq)
 	if nq.fifo.hasUnsent() { // requests that were kept back for a larger batch may be sent now
 		nq.settleSoon()
 	}

@@ -12,7 +12,7 @@ import (
 // readers chooses the node for the fresh reads of one queuePool under read-policy prefer-replica. The rules:
 //
 //  1. With the read lease, the nodes have the order of route.Order, and the first that can take reads gets them. Costly
-//     reads avoid the master.
+//     reads avoid the master, and cheap ones a replica that a slow read may be blocking.
 //  2. While a node is the limit (route.Load), it shares its reads with the next one, unless the way there takes longer than
 //     the wait. Each read goes to the shortest queue.
 //  3. Without the lease, a read at a replica costs the master a query. So the master keeps the cheap reads until it is
@@ -56,6 +56,7 @@ func (r *readers) choose(c *client, costly bool) bool {
 		switch {
 		case nq.leadsToMaster() && costly,
 			!nq.leadsToMaster() && !(nq.takesReads(false) && nq.canReach(*c.reads.token(nq.shard))),
+			!nq.leadsToMaster() && !costly && (n.executesLong || n.progress.SlowReads.Load() > 0),
 			best != nil && !best.load.Exceeds(n.place):
 			continue
 		case best == nil || nq.fifo.len() < best.fifo.len():
@@ -73,16 +74,41 @@ func (r *readers) masterIsLimit(c *client) bool {
 	return r.pool.master.load.IsLimit(c.loop.turnBegan) && r.pool.master.fifo.len() > 0
 }
 
+// slowInFlight counts a connection in freshness.Progress.SlowReads.
+type slowInFlight struct {
+	counted bool
+	last    uint // fifo.popped once the latest slow read is answered
+}
+
+// add precedes the queuing of a slow read.
+func (s *slowInFlight) add(nq *nodeQueue) {
+	if !s.counted {
+		nq.conn.progress.SlowReads.Add(1)
+	}
+	s.counted, s.last = true, nq.fifo.popped()+uint(nq.fifo.len())+1
+}
+
+// update runs after replies, and when the connection is abandoned.
+func (s *slowInFlight) update(qc *queueConn) {
+	if nq := qc.nodeQueue; s.counted && (nq == nil || nq.fifo.popped() >= s.last) {
+		s.counted = false
+		qc.progress.SlowReads.Add(-1)
+	}
+}
+
 // timedRequest measures how long a node takes to answer, for one request of a shared connection at a time.
 type timedRequest struct {
-	sentAt time.Time // zero while no request is timed
-	last   uint      // fifo.popped once it is answered
+	sentAt    time.Time // zero while no request is timed
+	last      uint      // fifo.popped once it is answered
+	confirmed bool      // the master has waited for its replicas meanwhile
+
+	replication route.Place // its round trip includes that from the master to the replicas
 }
 
 // begin runs after nq has sent requests.
 func (t *timedRequest) begin(nq *nodeQueue) {
 	if nq.pool.rounds != nil && !nq.dedicated && t.sentAt.IsZero() && nq.fifo.inFlight() > 0 {
-		t.sentAt, t.last = time.Now(), nq.fifo.popped()+uint(nq.fifo.inFlight())
+		t.sentAt, t.last, t.confirmed = time.Now(), nq.fifo.popped()+uint(nq.fifo.inFlight()), false
 	}
 }
 
@@ -91,10 +117,14 @@ func (t *timedRequest) end(nq *nodeQueue) {
 	if t.sentAt.IsZero() || nq.fifo.popped() < t.last && nq.fifo.inFlight() > 0 {
 		return
 	}
-	now, place := nq.loop.turnBegan, &nq.conn.node.place
-	nq.load.Note(now.Sub(t.sentAt), *place, now)
+	now, place := nq.loop.turnBegan, nq.conn.node.place
+	took := now.Sub(t.sentAt)
+	if t.confirmed && took > 0 {
+		t.replication.NoteRoundTrip(took)
+		place = t.replication
+	}
+	nq.load.Note(took, place, now)
 	t.sentAt = time.Time{}
-	t.begin(nq)
 }
 
 // noteLocation records whether the node is on the proxy's machine. Several machines can share the loopback interface, so

@@ -81,6 +81,7 @@ func (w *replicaWatch) check() {
 		}
 		for _, nq := range s.replicas {
 			if qc := nq.conn; qc != nil && (!qc.open || nq.fifo.len() > 0) {
+				s.rounds.keepKnown(nq)
 				w.checkConn(nq, &qc.stall)
 				w.arm()
 			}
@@ -97,7 +98,8 @@ func (w *replicaWatch) checkConn(nq *nodeQueue, p *stallState) {
 		return
 	}
 	if long, frame := nq.longRead(); long != nil {
-		nq.moveOthersToMaster(nq.slowClients(long, frame))
+		stay := nq.slowClients(long, frame)
+		nq.repeatAtMaster(func(c *client) bool { return !slices.Contains(stay, c) })
 		return
 	}
 	nq.node.health = freshness.Silent
@@ -143,14 +145,22 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 	return long, request
 }
 
-// moveOthersToMaster resends this replica's pending reads to the master, except those of the given
-// clients. The replica's replies to the moved reads will be dropped. If the replica has refused one of
+// referToMaster has the master answer the oldest read at this replica, and the later ones of its client.
+func (nq *nodeQueue) referToMaster() {
+	if !nq.leadsToMaster() && nq.fifo.inFlight() > 0 {
+		asker := nq.fifo.peek().client
+		nq.repeatAtMaster(func(c *client) bool { return c == asker })
+	}
+}
+
+// repeatAtMaster resends to the master the pending reads that the selected clients have at this
+// replica. The replica's replies to the moved reads will be dropped. If the replica has refused one of
 // a client's reads, that client's reads are not moved either, because they would overtake the refused
 // read.
-func (nq *nodeQueue) moveOthersToMaster(stay []*client) {
+func (nq *nodeQueue) repeatAtMaster(selects func(*client) bool) {
 	to, refused := nq.pool.master, nq.conn.resend
 	nq.fifo.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == nil || slices.Contains(stay, e.client) || refused.has(e.client) {
+		if e.client == nil || !selects(e.client) || refused.has(e.client) {
 			return
 		}
 		e.noteMove(to)

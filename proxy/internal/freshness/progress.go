@@ -11,6 +11,8 @@ import (
 type Progress struct {
 	RunID string
 	at    atomic.Pointer[epochOffset] // the position reached; nil if unknown
+
+	SlowReads atomic.Int32 // number of connections with an unanswered fresh read that may be slow
 }
 
 type epochOffset struct {

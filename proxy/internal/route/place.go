@@ -14,7 +14,7 @@ type Place struct {
 	roundTrip time.Duration // the shortest so far, since load only adds to it; 0 if unknown
 }
 
-// NoteRoundTrip records how long the node has taken to answer a poll.
+// NoteRoundTrip records how long the node has taken to answer.
 func (p *Place) NoteRoundTrip(d time.Duration) { p.roundTrip = min(cmp.Or(p.roundTrip, d), d) }
 
 // sameDistance is the difference in round-trip time below which two nodes count as equally near.

@@ -54,6 +54,8 @@ var exceptions = map[string]Class{
 	"scan": Scan, "hscan": Scan, "sscan": Scan, "zscan": Scan,
 	// TOUCH must run on the master, because access times are not replicated.
 	"touch": MasterRead,
+	// PFCOUNT may store the cardinality, so a Holdfast replica refuses it to a proxy.
+	"pfcount": MasterRead,
 	// Replicas may not have the script.
 	"eval_ro": MasterRead, "evalsha_ro": MasterRead, "fcall_ro": MasterRead,
 
