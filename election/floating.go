@@ -3,6 +3,7 @@ package election
 import (
 	"cmp"
 	"errors"
+	"net"
 	"strings"
 	"time"
 
@@ -61,6 +62,7 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 
 func (f *floatingAddress) view(l *loop, state *group.State, g *group.Group, now time.Time) floating.View {
 	v := floating.View{Floating: g.Floating, Machines: f.machines, Members: state.SentinelIDs(), DownAfter: g.Settings.DownAfter, Now: now, Deaf: l.isDeaf(now)}
+	v.Master, _, _ = net.SplitHostPort(g.Master.Addr) // holdfast serve names a machine by its host
 	for _, r := range l.reports {
 		served, is := r.Served[g.Name]
 		v.Vouched = v.Vouched || is && served == g.Floating.Generation && now.Sub(r.at) < reportLasts

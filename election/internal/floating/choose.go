@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/election/internal/group"
 	"holdfast/election/topology"
@@ -22,6 +23,8 @@ import (
 //     both says more about this sentinel than about the holder. So does silence at a deaf leader, or while another
 //     sentinel hears the holder serve.
 //  5. It moves if for some time the holder has failed, and the successor has passed.
+//  6. Among the best, the master's machine comes last: elsewhere a replica answers the reads, and the clients stay
+//     connected when the master's machine is lost. Only the group's first choice waits for another machine.
 
 // Choose returns the command that moves the address, or nil if it stays.
 func (v View) Choose() *group.Float {
@@ -30,7 +33,7 @@ func (v View) Choose() *group.Float {
 	}
 	next := topology.Floating{Address: v.Address, Generation: v.Generation + 1}
 	for _, m := range v.successors() {
-		if why := v.whyMove(m); why != "" {
+		if why := v.whyMove(m); why != "" && !v.awaitsOther(m) {
 			next.Address, next.Holder = m.Address, m.Machine
 			return &group.Float{Floating: next, Why: why}
 		}
@@ -39,6 +42,17 @@ func (v View) Choose() *group.Float {
 		return &group.Float{Floating: next, Why: "the holder stops, and no machine can take the address"}
 	}
 	return nil
+}
+
+// startLimit is how long a proxy that starts may take to check its machine and reach the master.
+const startLimit = 2 * time.Second
+
+// awaitsOther reports whether the master's machine would become the first holder just because it is ready a moment
+// before another. The address has no clients yet.
+func (v View) awaitsOther(to machine) bool {
+	return v.Generation == 0 && to.Machine == v.Master && slices.ContainsFunc(v.live(), func(m machine) bool {
+		return m.Machine != v.Master && m.Obstacle == "" && min(v.Now.Sub(m.heardSince), v.Now.Sub(to.fit.since)) < startLimit
+	})
 }
 
 func (v View) holderLeaves() bool {
@@ -65,7 +79,7 @@ func (v View) whyMove(to machine) string {
 	return ""
 }
 
-// successors returns the machines that may get the address.
+// successors returns the machines that may get the address, in the order of preference.
 func (v View) successors() []machine {
 	addr := v.groupAddress()
 	if v.stranger(addr) != "" {
@@ -80,6 +94,9 @@ func (v View) successors() []machine {
 		if better := slices.DeleteFunc(slices.Clone(able), worse); len(better) > 0 {
 			able = better
 		}
+	}
+	if i := slices.IndexFunc(able, func(m machine) bool { return m.Machine == v.Master }); i >= 0 {
+		return slices.Concat(able[:i], able[i+1:], able[i:i+1])
 	}
 	return able
 }

@@ -117,3 +117,39 @@ func TestWhoGetsTheClients(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressAvoidsTheMaster(t *testing.T) {
+	for _, c := range []struct {
+		name, holder string
+		change       func(*reports)
+		next         string
+	}{
+		{"first holder", "", func(*reports) {}, "b"},
+		{"it never moves for that", "a", func(*reports) {}, ""},
+		{"the holder stops", "b", func(r *reports) { r[1].Leaves, r[1].Able = true, false }, "c"},
+		{"the holder is silent", "b", func(r *reports) { r[1].Machine = "" }, "c"},
+		{"the holder cannot serve", "b", func(r *reports) { r[1].Fault = "no carrier" }, "c"},
+		{"the other is less fit", "b", func(r *reports) { r[1].Machine, r[2].ReachesMaster = "", false }, "a"},
+		{"no other is able", "", func(r *reports) { r[1].Able, r[2].Able = false, false }, "a"},
+	} {
+		v, next := viewOf(c.holder, c.change), ""
+		v.Master = "a"
+		if move := v.Choose(); move != nil {
+			next = move.Holder
+		}
+		if next != c.next {
+			t.Errorf("%s: moves to %q, want %q", c.name, next, c.next)
+		}
+	}
+}
+
+func TestOnlyTheFirstChoiceAwaitsAStartingMachine(t *testing.T) {
+	for holder, waits := range map[string]bool{"": true, "c": false} {
+		v := viewOf(holder, func(r *reports) { r[1].Machine, r[2].Machine = "", "" })
+		v.Master = "a"
+		v.Machines.Hear(topology.FloatingReport{Machine: "b", Address: address}, v.Members, v.Now)
+		if move := v.Choose(); (move == nil) != waits {
+			t.Errorf("after the holder %q, the move is %v", holder, move)
+		}
+	}
+}

@@ -45,6 +45,7 @@ type View struct {
 	topology.Floating // as committed
 	Machines          Machines
 	Members           []string // raft IDs, sorted
+	Master            string   // raft ID of the master's machine
 	DownAfter         time.Duration
 	Now               time.Time
 
