@@ -17,7 +17,7 @@ type trial struct {
 	*load.Result
 	cpu usage // CPU seconds per request
 
-	atReplicas float64 // the share of the keyspace hits that replicas had; set by deployment.measure
+	atReplicas float64 // the share of the keyspace hits that replicas had
 
 	// Set by deployment.sustain.
 	busiest float64 // CPU seconds per request of the process that used most

@@ -56,6 +56,8 @@ type deployment struct {
 
 	endpoints []string // the addresses for clients, if there are several
 	sentinels []string // the addresses of Redis Sentinels, if clients have to ask them for the master
+	master    int      // with holdfast serve, the index of the master's machine in procs
+	cgroups   []string // directories to remove when the processes have ended
 }
 
 // deploy starts c and returns when its replicas are in sync.
@@ -83,6 +85,9 @@ func (d *deployment) stop() {
 	}
 	for _, p := range slices.Backward(d.procs) {
 		p.Stop(context.Background(), stopWait)
+	}
+	for _, group := range d.cgroups {
+		os.Remove(group)
 	}
 	*d = deployment{contender: d.contender, dir: d.dir}
 }

@@ -22,18 +22,22 @@ const sentinelPort = 26379
 
 func machineAddr(i, port int) string { return net.JoinHostPort(networkHosts[i], itoa(port)) }
 
-// serveGroup is the layout of holdfast serve with its defaults and a floating address, but without a password, like
-// the peers.
-func (n network) serveGroup(d *deployment, ctx context.Context) error {
+// startMachines runs holdfast serve with its defaults and the given flags, but without a password, like the peers.
+func (n network) startMachines(ctx context.Context, d *deployment, flags ...string) error {
 	for i, host := range networkHosts {
-		err := n.launch(d, i, "serve", "--peers", strings.Join(networkHosts, ","), "--address", host, "--protected-mode", "no",
-			"--floating-address", floatingHost, "--dir", filepath.Join(d.dir, host))
+		err := n.launch(d, i, append([]string{"serve", "--peers", strings.Join(networkHosts, ","), "--address", host, "--protected-mode", "no",
+			"--dir", filepath.Join(d.dir, host)}, flags...)...)
 		if err != nil {
 			return err
 		}
 		d.endpoints = append(d.endpoints, machineAddr(i, proxyPort))
 	}
-	if err := d.awaitMachines(ctx); err != nil {
+	return d.awaitMachines(ctx)
+}
+
+// serveGroup is the layout of holdfast serve with a floating address.
+func (n network) serveGroup(d *deployment, ctx context.Context) error {
+	if err := n.startMachines(ctx, d, "--floating-address", floatingHost); err != nil {
 		return err
 	}
 	d.endpoints = []string{net.JoinHostPort(floatingHost, itoa(proxyPort))}

@@ -109,6 +109,7 @@ func (d *deployment) addMachines(ctx context.Context, hosts []string, port int) 
 	infos, err := d.info("replication")
 	for i, in := range infos {
 		if in["role"] == "master" {
+			d.master = i
 			d.nodes[0], d.nodes[i], pids[0], pids[i] = d.nodes[i], d.nodes[0], pids[i], pids[0]
 		}
 	}

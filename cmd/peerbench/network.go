@@ -18,6 +18,9 @@ import (
 // networkHosts are the addresses of the machines of a network.
 var networkHosts = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
 
+// clientHost is the address of peerbench in a network.
+const clientHost = "192.0.2.254"
+
 // floatingHost is the floating address of Holdfast's machines.
 const floatingHost = "192.0.2.100"
 
@@ -56,12 +59,9 @@ func runInNewNamespace(ctx context.Context, w io.Writer, args ...string) error {
 	return p.Err()
 }
 
-// newNetwork creates the machines. They end with this process.
-func newNetwork() (n network, _ error) {
-	if err := ip(nil, "link set lo up; link add hub address 02:00:00:00:00:fe up type bridge; addr add 192.0.2.254/24 dev hub"); err != nil {
-		return nil, err
-	}
-	for i := range networkHosts {
+// newMachines creates machines without links. They end with this process.
+func newMachines() (n network, _ error) {
+	for range networkHosts {
 		cmd := exec.Command("sleep", "infinity")
 		cmd.SysProcAttr = newNamespaces()
 		p, err := child.Start(cmd)
@@ -69,6 +69,17 @@ func newNetwork() (n network, _ error) {
 			return nil, err
 		}
 		n = append(n, p)
+	}
+	return n, nil
+}
+
+// newNetwork creates the machines, and the bridge between them.
+func newNetwork() (network, error) {
+	n, err := newMachines()
+	if err := errors.Join(err, ip(nil, "link set lo up; link add hub address 02:00:00:00:00:fe up type bridge; addr add %s/24 dev hub", clientHost)); err != nil {
+		return nil, err
+	}
+	for i, p := range n {
 		err = ip(nil, "link add m%d master hub up type veth peer name eth0 netns %d", i, p.PID)
 		if err := errors.Join(err, ip(n.on(i), "link set lo up; link set eth0 up; addr add %s/24 dev eth0", networkHosts[i])); err != nil {
 			return nil, err

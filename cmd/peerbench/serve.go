@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +32,11 @@ type serveOptions struct {
 }
 
 func serveCommand() *cobra.Command {
-	o := &serveOptions{options: options{server: "redis-server", rounds: 5}, duration: 6 * time.Second}
+	o := &serveOptions{options: options{server: "redis-server", rounds: 5}, duration: 6 * time.Second, endpoints: 1}
 	cmd := o.command("serve", "Compare three machines of holdfast serve with a master and two replicas, under sustained loads", o.runServe)
 	cmd.Long = cmd.Short + `.
 
+Holdfast's clients all use one machine that is not the master's, as at a floating address.
 The server is asked directly and, if haproxy is on PATH, behind HAProxy. Every system keeps append-only files in
 $TMPDIR, runs alone, and is started again for each load and round. The defaults take about 20 minutes.`
 	cmd.Example = `  peerbench serve --rounds 1 --loads 'get,set-*'   # a first look, in about a minute
@@ -57,7 +59,7 @@ func (o *serveOptions) command(use, short string, run func(context.Context, io.W
 		return run(ctx, w)
 	})
 	cmd.Flags().DurationVar(&o.duration, "duration", o.duration, "length of one measurement")
-	cmd.Flags().IntVar(&o.endpoints, "endpoints", len(hosts), "how many of Holdfast's three endpoints the clients use")
+	cmd.Flags().IntVar(&o.endpoints, "endpoints", cmp.Or(o.endpoints, len(hosts)), "how many of Holdfast's three endpoints the clients use")
 	return cmd
 }
 
@@ -170,6 +172,9 @@ func (o *serveOptions) runServe(ctx context.Context, w io.Writer) (failures erro
 	report := newServeReport(o.contenders(sustainedLoad{}))
 	for _, l := range o.loads {
 		trials, err := takeFreshTurns(ctx, l.name, o.contenders(l), o.rounds, func(ctx context.Context, d *deployment) (trial, error) {
+			if err := d.prepare(ctx, l); err != nil {
+				return trial{}, err
+			}
 			return d.sustain(ctx, l, o.duration, o.endpoints)
 		})
 		if failures = errors.Join(failures, err); ctx.Err() != nil {

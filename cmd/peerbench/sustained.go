@@ -113,6 +113,7 @@ func (d *deployment) observe(duration time.Duration, send func() (*load.Result, 
 	if t.Succeeded == 0 {
 		return t, errors.New("no request was sent: raise --duration")
 	}
+	t.atReplicas = replicasShare(before, after)
 	t.busiest = busiest.Seconds() / float64(t.Succeeded)
 	t.written = float64(written-writtenBefore) / float64(t.Succeeded)
 	return t, checkTrial(before, after)
