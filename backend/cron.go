@@ -134,6 +134,7 @@ func (n *Node) everySecond() {
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
+	n.recentReads.Sample(n.commands.reads(), time.Now())
 	n.rates.take(n.generalStats())
 	n.collectStats()
 }

@@ -147,6 +147,7 @@ func (n *Node) generalStats() info.Stats {
 		OverLimit: n.memory.OverLimit.Total(now), OverLimitNow: n.memory.OverLimit.Current(now), Defrag: defrag, DefragNow: defragNow,
 		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
 		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracker.table.Stats(),
+		RecentReads: n.recentReads.Rise(n.commands.reads(), now),
 	}
 }
 

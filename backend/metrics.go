@@ -81,6 +81,9 @@ func kindOf(c *command.Command) int {
 	return 3
 }
 
+// reads returns the number of calls of the kind "read", which CONFIG RESETSTAT does not reset. The engine lock is held.
+func (t *commandTable) reads() uint64 { return t.byKind[0].Calls() }
+
 // timesByKind returns a copy of the latency histogram of each command category. The caller must hold
 // the engine lock.
 func (t *commandTable) timesByKind() map[string]latency.Histogram {

@@ -125,6 +125,7 @@ type Node struct {
 	replicaReads   replicareads.Sample
 	timing         timing
 	rates          rates
+	recentReads    info.Recent
 	beforeReset    info.Totals      // counter values at the last CONFIG RESETSTAT
 	errors         map[string]int64 // number of error replies by error code
 	debug          debugState

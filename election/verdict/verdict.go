@@ -39,6 +39,7 @@ type Verdicts struct {
 	Backup   Backup  `json:"backup"`
 	Upgrade  Upgrade `json:"upgrade"`
 	Site     Site    `json:"site,omitzero"`
+	Reads    Reads   `json:"reads"`
 
 	// Healthy is set if the group needs no attention: it has no problem, and is whole or else serves and would survive
 	// the loss of its master's machine.
@@ -61,7 +62,7 @@ type Finding struct {
 func Judge(f Facts) Verdicts {
 	g := readGroup(f)
 	v := g.judge()
-	v.Upgrade = g.upgrade()
+	v.Upgrade, v.Reads = g.upgrade(), g.reads()
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
 	return v
 }

@@ -31,6 +31,7 @@ type Stats struct {
 	Counters
 	Turns                      latency.Turns // event loop iterations
 	Rates                      Rates
+	RecentReads                uint64 // read-only commands of the last seconds
 	Store                      store.Stats
 	Syncs                      repl.FeedStats
 	Channels, Patterns, Shards int     // numbers of Pub/Sub channels, patterns and shard channels with subscribers
@@ -128,6 +129,7 @@ func (s *Stats) print(b *text) {
 	b.field("acl_access_denied_key", s.Denied[acl.DeniedKey])
 	b.field("acl_access_denied_channel", s.Denied[acl.DeniedChannel])
 	b.field("acl_access_denied_tls_cert", s.Denied[acl.DeniedCertificate])
+	b.field("holdfast_recent_reads", s.RecentReads)
 }
 
 func (s *Stats) printDebug(b *text) {

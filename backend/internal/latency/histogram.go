@@ -24,6 +24,14 @@ func (h *Histogram) Add(ns int64) {
 	h.total += ns
 }
 
+// Calls returns the number of calls.
+func (h *Histogram) Calls() (calls uint64) {
+	for _, n := range h.counts {
+		calls += uint64(n)
+	}
+	return calls
+}
+
 // Seconds returns the number of calls, their total duration, and a map from each bucket's upper bound
 // to the number of calls that took at most that long. All durations are in seconds.
 func (h *Histogram) Seconds() (calls uint64, total float64, within map[float64]uint64) {

@@ -25,6 +25,7 @@ func TestSummaryOfAGroup(t *testing.T) {
 		}},
 	}
 	p.verdicts.Upgrade = verdict.Upgrade{State: "unknown", Reason: "who"}
+	p.verdicts.Reads.Summary = "none"
 	const want = `group g: stable but impaired, epoch 0, master a, write-acks 0
   serving: yes (good)
   quorum: yes (good)
@@ -32,6 +33,7 @@ func TestSummaryOfAGroup(t *testing.T) {
   whole: no (two lines)
   backup: ok (age 1s)
   upgrade: unknown (who)
+  reads: none
   problem (kind) from sentinel s1, sentinel s2: what
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `

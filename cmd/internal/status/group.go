@@ -117,6 +117,7 @@ func printGroup(w io.Writer, p *groupStatus) {
 	printVerdict(w, "whole", v.Whole)
 	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
 	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
+	fmt.Fprintf(w, "  reads: %s\n", v.Reads.Summary)
 	p.findings().print(w)
 	printLastFailover(w, p, time.Now())
 }

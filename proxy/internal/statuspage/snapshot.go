@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -64,6 +65,8 @@ type Node struct {
 	NeverMaster bool   `json:"neverMaster,omitempty"` // the node's replica-priority is 0
 	Usage       *Usage `json:"usage,omitempty"`
 	Version     string `json:"version,omitempty"` // such as "0.2.0" or "redis 7.0.15"
+
+	ReadShare *float64 `json:"readShare,omitempty"` // from Verdicts.Reads
 }
 
 // Usage is the amount of data on one node or several.
@@ -104,9 +107,14 @@ func (s *Snapshot) Report(from string, cs protocol.Conditions) {
 // mayBeHoldfast reports whether the back end is a Holdfast group, or no sentinel has told yet.
 func (s *Snapshot) mayBeHoldfast() bool { return s.BackEnd == "holdfast" || s.BackEnd == "unknown" }
 
-// judge adds the verdicts, and the problems that no component reports by itself.
+// judge adds the verdicts, the shares of the reads, and the problems that no component reports by itself.
 func (s *Snapshot) judge(facts verdict.Facts) {
 	s.Verdicts = new(verdict.Judge(facts))
+	for _, n := range s.allNodes() {
+		if share, known := s.Verdicts.Reads.Shares[cmp.Or(n.Announced, n.Addr)]; known {
+			n.ReadShare = &share
+		}
+	}
 	for _, f := range s.Verdicts.Findings {
 		if !slices.ContainsFunc(s.Findings, func(listed Finding) bool { return listed.Text == f.Text }) {
 			s.Report(f.From, protocol.Conditions{f.Condition})

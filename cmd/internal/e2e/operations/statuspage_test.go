@@ -32,6 +32,22 @@ func TestStatusPage(t *testing.T) {
 	shows("live.json", `"leader":true,"version":"\d.*"upgrade":{"state":"complete","reason":"all 7 `)
 	shows("metrics", `(holdfast_proxy_verdict{.*} 1\n){4}`)
 
+	saysOfReads := func(pattern string, flags ...string) {
+		t.Helper()
+		out, _, _ := harness.Execute(t, time.Minute, append([]string{"status", "--dir", c.Opts.Dir}, flags...)...)
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			t.Errorf("status does not match %s:\n%s", pattern, out)
+		}
+	}
+	reader := c.Replicas()[0].Addr
+	for range 20 { // holdfast up has read once, at any node
+		harness.MustDo(t, reader, "GET", "a")
+	}
+	harness.MustDo(t, reader, "CONFIG", "RESETSTAT")
+	saysOfReads(`reads: 2[01] in the last 10 s .*(95|100)% at ` + reader)
+	saysOfReads(`"total":2[01],"shares":.*"`+reader+`":(0.95|1)`, "--json")
+	shows("live.json", `"readShare":(0.95|1)`)
+
 	harness.ReplaceProxy(t, c.State().Proxies[0].PID, c.Opts.Dir+"/p1/log")
 	shows("history.json", regexp.QuoteMeta(sample))
 

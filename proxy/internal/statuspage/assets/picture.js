@@ -49,13 +49,14 @@ function lagOf(replica) {
 function nodeCard(n) {
   const label = n.role === "master" ? dotted("Master", n.version) : dotted("Replica", n.version, n.neverMaster && "priority 0");
   const usage = n.usage && dotted(count(n.usage.keys, "key"), bytes(n.usage.memory));
-  return card(n.role, label, stateOf(n), n.addr, n.silent ? "Does not answer this proxy" : dotted(usage, `RTT ${duration(n.answersMs)}`));
+  const reads = n.readShare >= 0 && html("p.note", `${whole(100 * n.readShare)}% of reads in the last 10 s`);
+  return card(n.role, label, stateOf(n), n.addr, n.silent ? "Does not answer this proxy" : dotted(usage, `RTT ${duration(n.answersMs)}`), reads);
 }
 
-function card(kind, label, state, title, note) {
+function card(kind, label, state, title, note, more) {
   const [tone, word] = state ?? ["plain"];
   return html(`div.card.${kind}.${tone}`,
-    html("div", html("span.label", label), word && html(`span.state.${tone}`, word)), html("b", title), html("p.note", note));
+    html("div", html("span.label", label), word && html(`span.state.${tone}`, word)), html("b", title), html("p.note", note), more);
 }
 
 function sentinels({ sentinels: all, backend }) {
