@@ -129,6 +129,9 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if st.Managed && st.Draining && changesAccess(c) { // the change would stay on this node, although the client takes it for the master
 		return readOnlyText
 	}
+	if s.linkToMaster && st.Managed && (st.Kind != role.Master || st.Draining) && (c.Parent != nil && c.Parent.Name == "pubsub" || c.Full == "holdfast|gather") {
+		return readOnlyText // other proxies may have left for the next master already
+	}
 	if s.node.pause.diverts(s, c) {
 		return divertedText
 	}

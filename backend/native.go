@@ -65,7 +65,7 @@ func (n *Node) helloReply() protocol.HelloReply {
 	_, usable := n.features.Levels()
 	return protocol.HelloReply{RunID: n.RunID, ControlPort: n.ports.control.Port(), Role: st.Kind.String(), Managed: st.Managed,
 		Group: st.Group, Process: process.Name(), Capabilities: protocol.AllCapabilities(), NodeID: n.identity.NodeID(),
-		ScanOrder: n.scanOrder.Load().Name(), UsableLevel: usable}
+		ScanOrder: n.scanOrder.Load().Name(), UsableLevel: usable, NeedsReplicas: wantsReplicas(n.Config())}
 }
 
 func nativeEpoch(s *session, x *commands.Ctx) {

@@ -73,7 +73,8 @@ type HelloReply struct {
 	ScanOrder    string // identifies the order in which SCAN visits keys; nodes with the same non-empty value have compatible cursors
 	Announced    string // host:port that the node announces; only for a caller that has declared CapMachines
 
-	UsableLevel FeatureLevel // the highest feature level that clients can use in the node's group
+	UsableLevel   FeatureLevel // the highest feature level that clients can use in the node's group
+	NeedsReplicas bool         // min-replicas-to-write is in effect
 }
 
 // Can reports whether the node has a capability.
@@ -97,6 +98,9 @@ func (h HelloReply) AppendTo(b []byte) []byte {
 	if h.Announced != "" {
 		w.text("announced", h.Announced)
 	}
+	if h.NeedsReplicas {
+		w.flag("needs-replicas", true)
+	}
 	if h.UsableLevel > BaseLevel {
 		w.number("feature-level-usable", int64(h.UsableLevel))
 	}
@@ -119,6 +123,7 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 		Announced:    r.optional("announced"),
 		UsableLevel:  r.level("feature-level-usable"),
 	}
+	h.NeedsReplicas = r.has("needs-replicas")
 	return h, r.err
 }
 

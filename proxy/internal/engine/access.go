@@ -20,6 +20,8 @@ type access struct {
 	refusal         []byte // the master's error for the current request; nil if it is allowed
 	permissionKnown bool   // the permission check for the current request is done; refusal holds the result
 	authenticated   bool   // the client has logged in, or needed no password
+	oldPassword     bool   // the client is being closed because the master refuses its password
+	told            bool   // it has got -WRONGPASS for that
 	mustLogIn       bool   // the master has just reported that the default user needs a password
 	queryUnanswered bool   // the master did not answer the ACL query for the current request, so it is not asked again
 	fenceUnanswered bool   // that query was the one of awaitsFence; others give up long before hold-timeout
@@ -28,6 +30,16 @@ type access struct {
 func (a *access) admit() {
 	a.authenticated = true
 	a.client.requests.Unauthenticated = false
+}
+
+var errWrongPass = appendError("WRONGPASS invalid username-password pair or user is disabled.")
+
+// explainClose runs after the client's last reply. It reports an old password, unless a reply has done that.
+func (a *access) explainClose() {
+	if a.oldPassword && !a.told {
+		a.told = true
+		a.client.write(errWrongPass)
+	}
 }
 
 // mayEnter reports whether a client may proceed without AUTH, which requires a certificate that names

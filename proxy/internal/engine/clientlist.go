@@ -77,7 +77,7 @@ func mergeList(g *gathering) []byte {
 	}
 	g.alone = g.alone || f.Local
 	return g.engine.lists.Do(fmt.Sprint(g.proto, g.alone, f), func() []byte {
-		r := g.askEnlisted("", needAll)
+		r := g.askSettled(func() peers.Result { return g.askEnlisted("", needAll) })
 		if slices.ContainsFunc(r.Gaps, func(gap peers.Gap) bool { return gap.Why == peers.TooLarge }) {
 			return appendError("ERR the list of the group's clients is too large for this proxy's memory limit. Use TYPE, ID or CLIENT LIST LOCAL")
 		}

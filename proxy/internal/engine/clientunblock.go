@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -29,9 +30,15 @@ func mergeUnblock(g *gathering) []byte {
 		}
 		if found != nil {
 			r := g.ask("", func(r peers.Result) bool { return anyText(r) != "" })
-			outcome, gaps = anyText(r), r.Gaps
+			if outcome, gaps = anyText(r), r.Gaps; r.Unasked {
+				outcome = stillMoving
+			}
 		}
 		outcome = cmp.Or(outcome, explainGaps(gaps))
+	}
+	if outcome == stillMoving && g.mayWait() {
+		time.Sleep(firstRetry)
+		return mergeUnblock(g)
 	}
 	switch outcome {
 	case "", "0":
@@ -55,25 +62,31 @@ func unblockPart(eng *Engine, q peers.Question, _ *client) string {
 }
 
 // unblockAs has the node end a client's wait, on a link of the asker or, if that is nil, of the proxy. It returns the
-// node's count or error, or "" if this process does not have the client.
+// node's count or error, stillMoving, or "" if this process does not have the client.
 func unblockAs(eng *Engine, args []string, asker *gathering) string {
 	id, _ := integer([]byte(args[2]))
 	var l *loop
 	var shard int
 	var round *waitRound
-	var idAtNode int64 // the node knows the client by its dedicated connection
+	var moving bool
+	var conn *queueConn // the node knows the client by its dedicated connection
+	isBlocking := func(e *entry) bool { return e.kind == kindBlocking }
 	found := eng.sumLoops(func(at *loop) int {
 		c := at.clients[id]
 		if c == nil {
 			return 0
 		}
-		if nq := c.current; nq != nil && nq.dedicated && nq.conn != nil && nq.conn.clientID != 0 { // 0 until the node has given one
-			l, shard, round, idAtNode = at, nq.shard.index, c.wait.round, nq.conn.clientID
+		if nq := c.current; nq != nil && nq.dedicated && nq.fifo.find(isBlocking) >= 0 && (!nq.ready() || nq.fifo.inFlight() == 0) {
+			moving = true
+		} else if nq != nil && nq.dedicated && nq.conn != nil && nq.conn.clientID != 0 { // 0 until the node has given one
+			l, shard, round, conn = at, nq.shard.index, c.wait.round, nq.conn
 		}
 		return 1
 	})
 	if found == 0 {
 		return ""
+	} else if moving {
+		return stillMoving
 	} else if l == nil {
 		return "0"
 	}
@@ -82,9 +95,18 @@ func unblockAs(eng *Engine, args []string, asker *gathering) string {
 		l, key = asker.caller.loop, asker.key
 	}
 	via := func() *nodeQueue { return l.shards[shard].poolFor(key).master }
-	v, err := l.request(eng.tasks.Context(), via, append([]string{"CLIENT", "UNBLOCK", itoa(int(idAtNode))}, args[3:]...)...)
+	hasLeft := func(at *loop) (n int) {
+		if at == conn.shard.loop && conn.nodeQueue == nil {
+			n = 1
+		}
+		return n
+	}
+	v, err := l.request(eng.tasks.Context(), via, append([]string{"CLIENT", "UNBLOCK", itoa(int(conn.clientID))}, args[3:]...)...)
 	if err != nil {
 		return err.Error()
+	}
+	if v.Int == 0 && eng.sumLoops(hasLeft) > 0 {
+		return stillMoving
 	}
 	if v.Int == 1 && round != nil {
 		round.unblocked.Store(true)

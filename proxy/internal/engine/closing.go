@@ -11,6 +11,7 @@ func (c *client) closeWhenAnswered() {
 func (c *client) closeIfDone() {
 	if c.isDrained() || c.halfClosed && c.hasAllReplies() {
 		c.loop.fence.release(c)
+		c.access.explainClose()
 		if !c.loop.engine.awaitsMove(c) {
 			c.conn.CloseAfterWrite()
 		}
@@ -40,6 +41,7 @@ func (c *client) closeUnanswered() {
 // closeAfterWrite closes a client after what has been written to it so far.
 func (c *client) closeAfterWrite() {
 	c.loop.fence.release(c)
+	c.access.explainClose()
 	c.leaving = true
 	c.conn.CloseAfterWrite()
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 
 	"holdfast/backend/netio"
@@ -32,6 +33,7 @@ func (qc *queueConn) Closed(_ *netio.Conn, err error) {
 	}
 	if qc.open {
 		nq.login.Cut(qc.handshake.deletions)
+		nq.cutBy = qc.nodeProcess()
 	} else if !qc.handshake.answered { // a relay accepts connections while the node behind it is down
 		nq.loop.engine.logUnreachable(qc.addr, errors.New(why))
 	}
@@ -39,6 +41,9 @@ func (qc *queueConn) Closed(_ *netio.Conn, err error) {
 	nq.disconnect(link.CauseOf(err), why)
 	nq.connectLater(why)
 }
+
+// nodeProcess names the process at the other end, as far as the handshake has shown it.
+func (qc *queueConn) nodeProcess() string { return qc.addr + cmp.Or(qc.hello.RunID, qc.process) }
 
 // fail drops the connection and schedules a reconnect.
 func (qc *queueConn) fail(why string) {
@@ -85,7 +90,7 @@ func (nq *nodeQueue) connected() {
 	nq.closeAtLinkGap(nq.conn, "the proxy was not connected to a master")
 	nq.closeAfterGap(nq.attempts.reason)
 	nq.attempts.noteOpen()
-	nq.applicant = nil
+	nq.applicant, nq.cutBy = nil, ""
 	if nq.leadsToMaster() {
 		nq.shard.unreachable = false
 		nq.shard.noteMasterProcess(nq.conn)

@@ -33,6 +33,7 @@ func init() {
 		"client|kill":    {part: killPart, merge: mergeKill},
 		"client|unblock": {part: unblockPart, merge: mergeUnblock},
 		"monitor":        {part: monitorPart},
+		"quit":           {part: movingPart}, // see newMaster.hasClients
 		"info":           {part: countPart},
 		"slowlog|get":    {part: usagePart}, // see gatherAs
 	}
@@ -44,6 +45,9 @@ const (
 	// arrivalWait is how long the new process of a reload delays its answer while the old one runs. The old one answers
 	// at once, so a client on its way between them is seen by one of them or by both.
 	arrivalWait = 400 * time.Millisecond
+	// masterWait is how long CLIENT LIST, KILL and UNBLOCK wait for the next master. It is below the usual hold-timeout,
+	// because an operator needs them in an outage too.
+	masterWait = 5 * time.Second
 )
 
 // gathering is one client's request to all proxies.
@@ -57,6 +61,7 @@ type gathering struct {
 	group    *topology.Topology
 	shards   int // how many the caller's loop knows
 
+	began      time.Time
 	wait       time.Duration // for the proxies, and again for the sentinels
 	alone      bool          // only this process is asked: the back end relays nothing, or the caller wants it so
 	masterDown bool
@@ -70,7 +75,7 @@ func newGathering(c *client, args [][]byte) *gathering {
 		relays = nq.conn.hello.Can(protocol.CapRelease030)
 	}
 	return &gathering{engine: c.loop.engine, caller: c, callerID: c.id, args: copyArgs(args), proto: c.proto(), key: c.queues.key,
-		group: nq.shard.topology, shards: len(c.loop.shards), wait: gatherWait, alone: !relays, masterDown: lacksMaster(nq)}
+		group: nq.shard.topology, shards: len(c.loop.shards), began: time.Now(), wait: gatherWait, alone: !relays, masterDown: lacksMaster(nq)}
 }
 
 // lacksMaster does not rely on isDown alone: an idle node queue still has the failure of the previous master.
@@ -128,13 +133,38 @@ func (g *gathering) ask(step string, enough func(peers.Result) bool) peers.Resul
 	r := g.askEnlisted(step, enough)
 	switch {
 	case enough(r):
-		r.Gaps = nil
+		r.Gaps, r.Unasked = nil, false
 	case !g.alone:
 		ctx, cancel := context.WithTimeout(g.engine.tasks.Context(), g.wait)
 		defer cancel()
 		g.engine.peers.AddAbsent(ctx, g.engine.cfg.Group, &r)
 	}
 	return r
+}
+
+// askSettled runs ask, which must be repeatable, once a master serves and the proxies have reached it. It asks again if
+// a change of master has disturbed the answer. After masterWait, it returns what it can get.
+func (g *gathering) askSettled(ask func() peers.Result) peers.Result {
+	eng := g.engine
+	for !g.alone && eng.peers.Name() != "" && g.mayWait() {
+		eng.sumLoops(func(l *loop) int {
+			if sh := l.anyShard(); l == g.caller.loop {
+				g.group, g.masterDown = sh.topology, !sh.serves || !eng.peers.Enlisted()
+			}
+			return 0
+		})
+		if m := eng.masters.newMaster(0); !g.masterDown && !m.lacksClients() {
+			if r := ask(); !r.Unasked && eng.peers.Enlisted() && m == eng.masters.newMaster(0) || !g.mayWait() {
+				return r
+			}
+		}
+		time.Sleep(firstRetry)
+	}
+	return ask()
+}
+
+func (g *gathering) mayWait() bool {
+	return time.Since(g.began) < min(masterWait, g.engine.cfg.HoldTimeout) && g.engine.tasks.Context().Err() == nil
 }
 
 // needAll makes ask wait for every proxy.

@@ -70,6 +70,9 @@ func (n *groupCount) start(g *gathering) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.slow = time.Since(began) >= countWait
+		if (r.Unasked || g.masterDown) && n.lines != "" { // the master has just changed, so the previous count is better
+			return
+		}
 		n.expires = began.Add(time.Duration(1+len(r.Answers)/10) * time.Second)
 		n.lines = fmt.Sprintf("\ngroup_connected_clients:%d\r\ngroup_missing_proxies:%d\r", sum, len(missing))
 	})

@@ -182,6 +182,7 @@ func (h *handshake) introduce(qc *queueConn) {
 	if qc.nodeQueue.leadsToMaster() && qc.shard.hasPlainMaster() && !redisSentinel {
 		ask(takeScanOrder, "INFO", "server")
 		ask(takeLoading, "INFO", "persistence")
+		ask(takeMinReplicas, "INFO", "replication")
 	}
 	if qc.nodeQueue.owner != nil {
 		ask(dedicatedID, "CLIENT", "ID") // must follow HOLDFAST HELLO, because a busy node answers CLIENT ID only to a known proxy
@@ -316,7 +317,11 @@ func (qc *queueConn) loginFailed(text string) {
 	}
 	owner, reply, barred := nq.owner, resp.AppendError(nil, text), qc.handshake.loginRefused
 	nq.login.Refuse(reply, nq.loop.engine.clock.now())
-	deleted := barred && nq.lost != nil && nq.lost.Addr == qc.addr // the same node has ended the connection and refuses the user, as after ACL DELUSER
+	deleted := barred && nq.lost != nil && nq.lost.Addr == qc.addr            // the same node has ended the connection and refuses the user, as after ACL DELUSER
+	mayBeDeleted := nq.set.hasDeletableUser() && nq.cutBy == qc.nodeProcess() // Redis closes such clients without an error
+	explain := func(c *client) {
+		c.access.oldPassword = c.access.oldPassword || barred && !mayBeDeleted && c.access.authenticated && !c.leaving && strings.HasPrefix(text, "WRONGPASS ")
+	}
 	for nq.fifo.len() > 0 {
 		e := *nq.fifo.peek()
 		nq.fifo.pop()
@@ -330,25 +335,34 @@ func (qc *queueConn) loginFailed(text string) {
 		if deleted && e.number() > 0 && !e.routed && e.client.queues == nq.set {
 			e.client.closeUnanswered()
 		}
+		if e.client.queues == nq.set {
+			explain(e.client)
+		}
 		switch {
 		case e.kind == kindLocalReply:
 			e.answer(e.localReply())
 		case e.maybeExecuted():
 			e.answer(nq.loop.stats.outcomeReply(link.Unknown, &e, link.BeforeReply(qc.addr)))
 		default:
+			e.client.access.told = e.client.access.told || e.client.access.oldPassword && !e.noReply
 			e.answer(reply)
 		}
 		if barred && e.client.queues == nq.set {
 			e.client.logOut()
 		}
 	}
+	for c := range nq.subscribers(false) {
+		explain(c)
+	}
 	nq.closeSubscribers(text)
 	if barred && owner != nil {
+		explain(owner)
 		owner.logOut()
 	}
 	if barred && nq == nq.pool.master {
 		for _, c := range nq.loop.clients {
 			if c.queues == nq.set {
+				explain(c)
 				c.logOut()
 			}
 		}
@@ -402,6 +416,12 @@ func takeLoading(qc *queueConn, v resp.Value) string {
 	return ""
 }
 
+// takeMinReplicas learns from INFO whether the master refuses writes while it has too few replicas.
+func takeMinReplicas(qc *queueConn, v resp.Value) string {
+	qc.needsReplicas = strings.Contains(v.Text, goodReplicasField)
+	return ""
+}
+
 // dedicatedID records the node's client ID for a dedicated connection, which CLIENT UNBLOCK needs.
 func dedicatedID(qc *queueConn, v resp.Value) string {
 	if v.Err() == nil {
@@ -441,6 +461,7 @@ func (qc *queueConn) learnNode(hello protocol.HelloReply) {
 	qc.lacksNewerReads = !hello.Can(protocol.CapFieldExpiry) // the same release added both
 	qc.senders.wanted = hello.Can(protocol.CapRelease030)
 	qc.knowsRounds, qc.knowsLease = hello.Can(protocol.CapFresh), hello.Can(protocol.CapRelease040)
+	qc.needsReplicas = hello.NeedsReplicas
 	qc.node.knowsRounds = qc.knowsRounds
 	qc.node.noteProcess(qc.nodeQueue.loop.engine, hello.RunID)
 	qc.progress, qc.node.scanOrder = qc.node.progress, hello.ScanOrder
@@ -464,5 +485,6 @@ func takeMasterInfo(qc *queueConn, v resp.Value) (trouble string) {
 	if err := qc.shard.loop.engine.source.RedisSentinel().CheckMaster(qc.addr, qc.shard.topology.RedisTerm, v.Text, time.Now()); err != nil {
 		return err.Error()
 	}
+	takeMinReplicas(qc, v)
 	return takeScanOrder(qc, v)
 }

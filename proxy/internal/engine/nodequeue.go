@@ -44,6 +44,7 @@ type nodeQueue struct {
 	arriving   bool         // a reload is in progress, and the old proxy process is handing the connection over
 	graceTimer *netio.Timer // limits how long a replaced master may still answer the requests in flight
 	login      login.Status
+	cutBy      string           // the node process that has closed the last open connection, if one has
 	applicant  *client          // whose login has begun the connection attempt, even if it has left since; nil once connected
 	rights     login.Comparison // used only for a replica
 
@@ -133,7 +134,11 @@ func (nq *nodeQueue) send() {
 	}
 	qc := nq.conn
 	qc.term = nq.shard.term
-	most := min(qc.link.Room(nq.fifo.inFlight()), nq.sendable(), nq.fifo.beforeBarrier(), nq.shard.lookups.admits(nq))
+	most := qc.link.Room(nq.fifo.inFlight())
+	if m := nq.shard.newMaster; m != nil {
+		most = min(most, m.admit(nq)) // first, because it reorders the queue
+	}
+	most = min(most, nq.sendable(), nq.fifo.beforeBarrier(), nq.shard.lookups.admits(nq))
 	if most > 0 && nq.fifo.inFlight() == 0 { // all earlier requests are answered, so the replication position qc.position includes their writes
 		qc.link.Unchanged(qc.position)
 	}

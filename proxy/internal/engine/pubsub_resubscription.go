@@ -20,8 +20,7 @@ import (
 //  3. The wait ends when no subscriber has reconnected for a while. The missing ones are closed then,
 //     because they would miss messages, unless they can resume (package subscriber).
 //
-// These rules protect only this proxy's subscribers, because a proxy does not know about those of
-// other proxies.
+// These rules protect only this proxy's subscribers. newMaster waits for those of the other proxies of a group.
 type resubscription struct {
 	engine    *Engine
 	shard     int          // index of the shard whose master changed
@@ -51,6 +50,7 @@ func newResubscription(eng *Engine, shard, loops int) *resubscription {
 func (r *resubscription) count(l *loop) {
 	sh := l.shards[r.shard]
 	sh.resubscription = r
+	sh.followNewMaster()
 	for s := range sh.pools {
 		if s.broadcast.any() {
 			r.add(s.broadcast.nq, s.broadcast.HearsEvents())

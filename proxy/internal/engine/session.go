@@ -230,7 +230,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 	switch key.cred, verdict = c.loop.engine.checkLogin(user, pass); verdict {
 	case loginRejected:
 		logRefusedLogin(c, "default")
-		return c.reply(appendError("WRONGPASS invalid username-password pair or user is disabled."))
+		return c.reply(errWrongPass)
 	case loginAccepted:
 		if c.dedicated != nil && key.cred != c.queues.key.cred {
 			if key.cred.Login {

@@ -24,6 +24,7 @@ type shard struct {
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
 	swapped        bool               // at the latest change, a working plain master became a replica without a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
+	newMaster      *newMaster         // nil unless the master has changed lately
 	toRecall       map[string][]int64 // by address, the IDs of the blocked connections that are about to be recalled
 
 	held        heldUsage // the loop's requests that wait for this shard
@@ -76,12 +77,20 @@ func (sh *shard) setTopology(t *topology.Topology) {
 			hasWorkingReplica(t, old.Master.Addr)
 	}
 	sh.followTerm(t)
+	sh.followNewMaster()
 	sh.topology, sh.master = t, sh.loop.nodeAt(t.Master.Addr)
 	sh.cutOff.active = sh.cutOff.active && lacksProof(sh)
 	sh.serves = t.Serves() && !sh.cutOff.active
 	sh.loop.reserveHolders()
 	for p := range sh.pools {
 		p.follow(t)
+	}
+}
+
+// followNewMaster makes the loop's requests wait for what the latest master lacks.
+func (sh *shard) followNewMaster() {
+	if sh.newMaster = sh.loop.engine.masters.newMaster(sh.index); sh.newMaster != nil && time.Since(sh.newMaster.since) < briefClientWait {
+		sh.loop.io.After(briefClientWait+time.Millisecond-time.Since(sh.newMaster.since), sh.loop.settleAll)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -20,8 +21,16 @@ type masters struct {
 	mu      sync.Mutex
 	serving map[int]*topology.Topology // by shard index: the latest topology with a serving master
 	changed map[int]bool               // by shard index: this process has seen the master change or restart
+	newest  sync.Map                   // *newMaster by shard index; it does not need mu
 
 	group *topology.Topology // the latest topology of a back end with one shard; only Install uses it
+}
+
+// newMaster returns the latest change of a shard's master, or nil.
+func (known *masters) newMaster(shard int) *newMaster {
+	stored, _ := known.newest.Load(shard)
+	m, _ := stored.(*newMaster)
+	return m
 }
 
 // Install passes a new map to every event loop. Where a master has changed, requests such as PUBLISH wait until
@@ -58,6 +67,7 @@ func (eng *Engine) announce(m discovery.Map, shards []int) (waits []*resubscript
 	loops := eng.allLoops()
 	for _, i := range shards {
 		waits = append(waits, newResubscription(eng, i, len(loops)))
+		eng.masters.newest.Store(i, &newMaster{engine: eng, shard: i, node: eng.masters.serving[i].Master, since: time.Now()})
 	}
 	for _, l := range loops {
 		l.io.Post(func() {
@@ -81,6 +91,7 @@ func (sh *shard) awaitSubscribers() {
 	}
 	eng.masters.changed[sh.index] = true
 	sh.resubscription = eng.announce(discovery.Map{}, []int{sh.index})[0] // this loop sends before the announcement reaches it
+	sh.followNewMaster()
 }
 
 // awaitAdoptedSubscribers runs at the end of a reload. If a master changed during the reload, subscribers taken

@@ -20,6 +20,7 @@ type Answer struct{ ID, Name, Text string }
 type Result struct {
 	Answers []Answer // the first is this process's
 	Gaps    []Gap
+	Unasked bool // no master has answered the request to relay the question
 }
 
 // Gap says why a Result lacks a proxy. Without a Name, it stands for all that may exist.
@@ -54,7 +55,7 @@ type part struct{ kind, text string }
 // Alone returns the Result that has only this process's answer.
 func (p *Peers) Alone(text string, gaps ...Gap) Result {
 	self := p.enlistment()
-	return Result{[]Answer{{self.id, self.name, text}}, gaps}
+	return Result{Answers: []Answer{{self.id, self.name, text}}, Gaps: gaps}
 }
 
 // Ask puts q to the other processes at the master, and calls own for this one's answer. It waits until all have
@@ -64,7 +65,9 @@ func (p *Peers) Ask(ctx context.Context, send Sender, q Question, own func() str
 	defer p.closeRound(ticket)
 	asked, err := p.send(ctx, send, ticket, q)
 	if err != nil {
-		return p.Alone(own(), Gap{Why: err.Error()})
+		r := p.Alone(own(), Gap{Why: err.Error()})
+		r.Unasked = !errors.As(err, new(resp.Error))
+		return r
 	}
 	text := own()
 	for {
