@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
@@ -123,4 +124,26 @@ func TestEveryClientIsToldOfItsOldPassword(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRequestsWaitForWhatAClustersNewMasterLacks(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 1)
+	old := nodes.Masters()[0]
+	next := nodes.ReplicaOf(old)
+	next.Do("CONFIG", "SET", "min-replicas-to-write", "1")
+	_, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "120s")
+	connect(t, addr).want("[subscribe c 1]", "SUBSCRIBE", "c")
+	writer, reader := connect(t, addr), connect(t, addr)
+	old.Kill()
+	nodes.Promote(next)
+	reader.want("[c 1]", "PUBSUB", "NUMSUB", "c")
+	sendTagged(writer, "", "INCR n", "GET n", "MULTI", "INCR n", "EXEC")
+	if err := writer.Flush(writer.ctx); err != nil {
+		t.Fatal(err)
+	}
+	reader.want("nil", "GET", "n")
+	old.Restart()
+	wantInOrder(writer, "1", "1", "OK", "QUEUED", "[2]")
 }
