@@ -19,6 +19,7 @@ type batch struct {
 	pushed         bool   // the current request has appended push messages, which CLIENT REPLY does not suppress
 	yields         bool   // the current request continues in the next batch, and no other may run before
 	usesData       bool   // a request has used the data, so the read lease lets all further ones run
+	awaitsLease    bool   // the next request waits for the end of a read lease
 
 	// split is set once a reply of the batch has to wait for replicas to acknowledge a write. The
 	// earlier replies can be sent immediately.
@@ -135,6 +136,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 			break
 		}
 		if !s.batch.usesData && len(args) > 0 && stallsForLease(s, args) {
+			s.batch.awaitsLease = true
 			break
 		}
 		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args, in[took:]) {
@@ -277,6 +279,9 @@ const promptOutput = 16 << 10
 // 16). Large replies are written immediately, while they are still in the CPU cache.
 func (s *session) output(x *commands.Ctx) {
 	switch {
+	case s.batch.awaitsLease && !s.native && x.Splices.Bytes() == 0:
+		// A client that has left would answer with a reset, which discards its waiting requests. The next batch flushes.
+		s.conn.ReturnBuf(x.Out)
 	case x.Splices.Bytes() > 0:
 		s.conn.SetBufSpliced(x.Out, x.Splices.All())
 	case len(x.Out) > promptOutput:

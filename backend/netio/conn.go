@@ -78,8 +78,8 @@ func (c *Conn) SetBuf(b []byte) {
 	c.markDirty()
 }
 
-// ReturnBuf stores b as the output buffer without scheduling a flush. b must be empty or nil, and need
-// not be the buffer that Buf returned.
+// ReturnBuf stores b as the output buffer without scheduling a flush. Its contents wait for the next one.
+// It need not be the buffer that Buf returned.
 func (c *Conn) ReturnBuf(b []byte) { c.out = b }
 
 // KeepBuf lets the caller keep the buffer that it got from Buf. The connection no longer uses that
