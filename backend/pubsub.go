@@ -214,6 +214,7 @@ func (n *Node) setEvents(flags string) {
 	}
 	n.hub.cursors.events = n.hub.events.level()
 	n.hub.cursors.renewForEvents()
+	n.readLease.followRole()
 	var tell func(commands.Class, string, int, []byte)
 	if n.hub.events.keyspace || n.hub.events.keyevent {
 		tell = n.hub.notify

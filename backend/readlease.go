@@ -140,7 +140,7 @@ func (l *readLease) recall() {
 	}
 }
 
-// followRole runs whenever the node's role or site may have changed. A new master does not know the users of the previous
+// followRole runs whenever the result of isPossible may have changed. A new master does not know the users of the previous
 // one yet, and a recall would lengthen their pause.
 func (l *readLease) followRole() {
 	if l.Role.Serving && l.Role.ActedEpoch > max(l.epoch, 1) {
