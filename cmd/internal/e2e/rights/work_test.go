@@ -36,6 +36,9 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 		for i := range writes {
 			c.Expect(fmt.Sprintf(":%d\r\n", i+1))
 		}
+		for _, node := range g.nodes[1:] { // with the read lease, the proxy would need no HEAD
+			g.admin.dial(t, node.Port).want("SUBSCRIBE other", ":1")
+		}
 		c.want("GET app:n", fmt.Sprint(writes)).want("EVALSHA "+sha+" 1 app:n", fmt.Sprint(writes)).want("WAIT 1 0", ":1")
 		c.want("SELECT 0", "OK").want("RPUSH app:list job", ":1").want("XADD app:stream * f entry", "$").want("PUBLISH app:news message", ":")
 		popper.Through("job")
