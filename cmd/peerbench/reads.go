@@ -77,7 +77,11 @@ func (o *serveOptions) compareOffload(ctx context.Context, w io.Writer) error {
 			return nil, err
 		}
 		for i, l := range offloads {
-			t, err := d.sustain(ctx, smallGets(defaultClients, l.depth), o.duration, l.endpoints)
+			gets := smallGets(defaultClients, l.depth)
+			if _, err := d.sustain(ctx, gets, 500*time.Millisecond, l.endpoints); err != nil { // the proxies find the limit
+				return nil, err
+			}
+			t, err := d.sustain(ctx, gets, o.duration, l.endpoints)
 			if err == nil && i == 0 {
 				err = d.limitNodes()
 			}
@@ -152,7 +156,9 @@ func (o *serveOptions) compareDistant(ctx context.Context, w io.Writer, n networ
 		}
 		row := []string{cs[side].title}
 		for _, cell := range cells {
-			if len(cell) < o.rounds {
+			if len(cell) == 0 {
+				row = append(row, "–")
+			} else if len(cell) < o.rounds {
 				row = append(row, fmt.Sprintf("no lease in %d of %d rounds", o.rounds-len(cell), o.rounds))
 			} else {
 				row = append(row, spread(cell))
@@ -202,18 +208,20 @@ func (o *serveOptions) timeDistant(ctx context.Context, d *deployment) ([]float6
 	times := []float64{millis(gets.Result, 50), median(ordinary)}
 	if leases && d.awaitLease(ctx) {
 		if times = append(times, write()); d.awaitLease(ctx) {
-			err = cmp.Or(err, freezeProxy(d.procs[(d.master+1)%len(d.procs)].PID))
+			holder := d.procs[(d.master+1)%len(d.procs)].PID
+			err = cmp.Or(err, signalProxy(holder, syscall.SIGSTOP))
 			times = append(times, write())
+			err = cmp.Or(err, signalProxy(holder, syscall.SIGCONT))
 		}
 	}
 	return times, err
 }
 
-// freezeProxy stops the proxy among the children of holdfast serve.
-func freezeProxy(serve int) error {
+// signalProxy signals the proxy among the children of holdfast serve.
+func signalProxy(serve int, signal syscall.Signal) error {
 	for _, pid := range family(serve) {
 		if words, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); strings.Contains(string(words), "\x00proxy\x00") {
-			return syscall.Kill(pid, syscall.SIGSTOP)
+			return syscall.Kill(pid, signal)
 		}
 	}
 	return errors.New("found no proxy to freeze")

@@ -58,13 +58,7 @@ func mergeKill(g *gathering) []byte {
 	var killed int64
 	if len(ids) > 0 {
 		step, _ := json.Marshal(ids)
-		var answers []peers.Answer // of all attempts
-		r := g.askSettled(func() peers.Result {
-			r := g.ask(string(step), func(r peers.Result) bool { return len(clientLines(r)) == len(ids) })
-			answers = append(answers, r.Answers...)
-			r.Answers = answers
-			return r
-		})
+		r := g.ask(string(step), func(r peers.Result) bool { return len(clientLines(r)) == len(ids) })
 		killed, gaps = int64(len(clientLines(r))), append(gaps, r.Gaps...)
 		g.hangsUp = strings.Contains(r.Answers[0].Text, fmt.Sprintf("id=%d ", g.callerID))
 	}
@@ -88,7 +82,13 @@ func mergeKill(g *gathering) []byte {
 func findClients(g *gathering, f command.ClientFilter) (ids []int64, gaps []peers.Gap, err error) {
 	unique := f.IDs != nil && f.IDs[0] >= minClientID
 	enough := func(r peers.Result) bool { return unique && clientLines(r) != nil }
-	r := g.askSettled(func() peers.Result { return g.ask(findStep, enough) })
+	var r peers.Result
+	if unique && g.masterDown { // a client of this proxy is found without a master
+		r = g.ask(findStep, enough)
+	}
+	if !enough(r) {
+		r = g.askSettled(func() peers.Result { return g.ask(findStep, enough) })
+	}
 	found := clientLines(r)
 	for _, line := range found {
 		if first := found[0].from; line.from.ID != first.ID && (f.Addr != nil || f.IDs != nil) {

@@ -30,9 +30,7 @@ func mergeUnblock(g *gathering) []byte {
 		}
 		if found != nil {
 			r := g.ask("", func(r peers.Result) bool { return anyText(r) != "" })
-			if outcome, gaps = anyText(r), r.Gaps; r.Unasked {
-				outcome = stillMoving
-			}
+			outcome, gaps = anyText(r), r.Gaps
 		}
 		outcome = cmp.Or(outcome, explainGaps(gaps))
 	}

@@ -153,7 +153,11 @@ func (g *gathering) askSettled(ask func() peers.Result) peers.Result {
 			}
 			return 0
 		})
-		if m := eng.masters.newMaster(0); !g.masterDown && !m.lacksClients() {
+		m := eng.masters.newMaster(0)
+		if g.masterDown && g.group != nil && g.group.Serves() && time.Since(g.began) > gatherWait && !m.isRecent() { // no change of master is the cause
+			break
+		}
+		if !g.masterDown && !m.lacksClients() {
 			if r := ask(); !r.Unasked && eng.peers.Enlisted() && m == eng.masters.newMaster(0) || !g.mayWait() {
 				return r
 			}

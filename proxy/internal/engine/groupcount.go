@@ -70,7 +70,7 @@ func (n *groupCount) start(g *gathering) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.slow = time.Since(began) >= countWait
-		if (r.Unasked || g.masterDown) && n.lines != "" { // the master has just changed, so the previous count is better
+		if (r.Unasked || g.masterDown) && n.lines != "" && (g.group == nil || !g.group.Serves() || g.engine.masters.newMaster(0).isRecent()) { // the master has just changed, so the previous count is better
 			return
 		}
 		n.expires = began.Add(time.Duration(1+len(r.Answers)/10) * time.Second)

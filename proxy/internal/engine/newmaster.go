@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/nodeconn"
@@ -27,7 +29,16 @@ type newMaster struct {
 	shard             int
 	node              topology.Node
 	since             time.Time
+	brief             time.Duration // the limit of route.BriefWait
 	clients, replicas condition
+}
+
+func newMasterOf(eng *Engine, shard int, t *topology.Topology) *newMaster {
+	m := &newMaster{engine: eng, shard: shard, node: t.Master, since: time.Now(), brief: briefClientWait}
+	if slices.ContainsFunc(t.Replicas, func(n topology.Node) bool { return !n.Up }) { // a proxy may be lost with it
+		m.brief /= 4
+	}
+	return m
 }
 
 // condition is polled only once a request needs it, because asking all proxies costs the square of their number.
@@ -38,7 +49,7 @@ type condition struct {
 
 const (
 	briefClientWait = 200 * time.Millisecond // for route.BriefWait, from newMaster.since
-	fullClientWait  = 2 * time.Second        // for route.FullWait
+	fullClientWait  = time.Second            // for route.FullWait
 	stillMoving     = "it is moving to the next master"
 )
 
@@ -54,16 +65,19 @@ func (m *newMaster) lacks(c *condition, limit time.Duration, holds func(context.
 			defer cancel()
 			master := eng.nodes.To(m.node.Addr, eng.own)
 			defer master.Close()
-			for ctx.Err() == nil && !holds(ctx, master) {
+			for ctx.Err() == nil && m == eng.masters.newMaster(m.shard) && !holds(ctx, master) {
 				time.Sleep(min(time.Millisecond+time.Since(m.since)/4, 100*time.Millisecond))
 				eng.eachLoop((*loop).settleAll) // a request may have reached its hold-timeout
 			}
-			c.over.Store(true)
+			c.over.Store(m == eng.masters.newMaster(m.shard)) // or the requests wait on, for its successor
 			eng.eachLoop((*loop).settleAll)
 		})
 	})
 	return true
 }
+
+// isRecent reports whether proxies may still be on their way to the master. m may be nil.
+func (m *newMaster) isRecent() bool { return m != nil && time.Since(m.since) < fullClientWait }
 
 // lacksClients reports whether rule 1 is in force. m may be nil.
 func (m *newMaster) lacksClients() bool {
@@ -137,7 +151,7 @@ func (m *newMaster) holdsBack(nq *nodeQueue, e *entry, frame []byte) bool {
 	}
 	switch route.PatienceOf(e.cmd, frame) {
 	case route.BriefWait: // outside a group, resubscription has made a write wait for all subscribers that the proxy knows
-		return (nq.shard.isGroup() || e.kind == kindRead) && time.Since(m.since) < briefClientWait && m.lacksClients()
+		return (nq.shard.isGroup() || e.kind == kindRead) && time.Since(m.since) < m.brief && m.lacksClients()
 	case route.FullWait:
 		return m.lacksClients() || nq.shard.resubscription != nil
 	}
@@ -158,10 +172,11 @@ func (m *newMaster) admit(nq *nodeQueue) int {
 		return math.MaxInt
 	}
 	var held fifo
-	waits, shared := map[*client]bool{}, !nq.dedicated && nq.set.key.tracker == nil
+	waits, shared := map[*client]bool{}, !nq.dedicated && nq.set.key.tracker == nil && !sh.lookups.closed.Load() // no write may pass an XREAD from $
 	nq.fifo.removeUnsent(func(e *entry, frame []byte) bool {
 		if waits[e.client] || !shared && held.len() > 0 || m.holdsBack(nq, e, frame) {
 			waits[e.client] = true
+			e.heldSince = cmp.Or(e.heldSince, m.engine.clock.now())
 			held.push(*e, frame)
 		}
 		return waits[e.client]
@@ -169,6 +184,13 @@ func (m *newMaster) admit(nq *nodeQueue) int {
 	if nq.fifo.len() > 0 && nq.fifo.peek().kind == kindLocalReply { // no reply of the node would trigger its delivery
 		nq.loop.io.Post(nq.settleSoon)
 	}
-	defer nq.fifo.pushAll(&held)
-	return nq.fifo.len() - nq.fifo.inFlight()
+	sendable := nq.fifo.len() - nq.fifo.inFlight()
+	nq.fifo.pushAll(&held)
+	bufpool.Put(held.log)
+	for c := range nq.loop.halfClosed { // the application may have given up, and repeat its write elsewhere
+		if waits[c] {
+			nq.loop.io.Post(c.conn.Close)
+		}
+	}
+	return sendable
 }

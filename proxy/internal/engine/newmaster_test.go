@@ -39,6 +39,7 @@ func TestPatienceOfScriptsAndTransactions(t *testing.T) {
 		"EVAL redis.call('incr','n') 0":               route.NoWait,
 		"EVAL redis.call('Publish','c','m') 0":        route.BriefWait,
 		"EVAL_RO redis.call('pubsub','numpat') 0":     route.FullWait,
+		"EVAL return(1) 1 user:info:pubsub":           route.NoWait,
 		"FCALL run 0 PUBSUB NUMSUB c":                 route.FullWait,
 		"MULTI|SET publish info|NOSUCH|EXEC":          route.NoWait,
 		"MULTI|SET k v|SPUBLISH c m|EXEC":             route.BriefWait,
@@ -82,6 +83,9 @@ func TestWritesWaitForTheReplicasOfANewMaster(t *testing.T) {
 		}
 		writers[c] = replies
 	}
+	quitter := connect(t, addr)
+	quitter.Interject("INCR", "abandoned")
+	quitter.Close()
 	redistest.Start(t, "--replicaof", master.Host, master.Port)
 	testkit.Eventually(t, "a lasting refusal arrives", func() bool { return strings.HasPrefix(late.do("INCR", "n"), "-NOREPLICAS ") })
 	reader.want("nil", "GET", "a")
@@ -89,6 +93,7 @@ func TestWritesWaitForTheReplicasOfANewMaster(t *testing.T) {
 	for c, replies := range writers {
 		wantInOrder(c, strings.Split(replies, "|")...)
 	}
+	reader.want("nil", "GET", "abandoned")
 	second.Kill()
 	testkit.Eventually(t, "a later refusal arrives", func() bool { return strings.HasPrefix(reader.do("INCR", "n"), "-NOREPLICAS ") })
 }

@@ -38,7 +38,7 @@ type queueConn struct {
 	knowsLease      bool   // the node follows the rules of the read lease
 	timed           timedRequest
 	slow            slowInFlight
-	needsReplicas   bool   // min-replicas-to-write was in effect at the handshake
+	needsReplicas   bool // min-replicas-to-write was in effect at the handshake
 	node            *node
 	hello           protocol.HelloReply // the reply to HOLDFAST HELLO; zero for a plain Redis
 	progress        *freshness.Progress // of the process at the other end, which need not be the one that addr leads to now; nil for a plain Redis

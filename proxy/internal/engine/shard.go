@@ -89,8 +89,8 @@ func (sh *shard) setTopology(t *topology.Topology) {
 
 // followNewMaster makes the loop's requests wait for what the latest master lacks.
 func (sh *shard) followNewMaster() {
-	if sh.newMaster = sh.loop.engine.masters.newMaster(sh.index); sh.newMaster != nil && time.Since(sh.newMaster.since) < briefClientWait {
-		sh.loop.io.After(briefClientWait+time.Millisecond-time.Since(sh.newMaster.since), sh.loop.settleAll)
+	if sh.newMaster = sh.loop.engine.masters.newMaster(sh.index); sh.newMaster != nil && time.Since(sh.newMaster.since) < sh.newMaster.brief {
+		sh.loop.io.After(sh.newMaster.brief+time.Millisecond-time.Since(sh.newMaster.since), sh.loop.settleAll)
 	}
 }
 

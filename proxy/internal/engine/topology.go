@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -67,7 +66,7 @@ func (eng *Engine) announce(m discovery.Map, shards []int) (waits []*resubscript
 	loops := eng.allLoops()
 	for _, i := range shards {
 		waits = append(waits, newResubscription(eng, i, len(loops)))
-		eng.masters.newest.Store(i, &newMaster{engine: eng, shard: i, node: eng.masters.serving[i].Master, since: time.Now()})
+		eng.masters.newest.Store(i, newMasterOf(eng, i, eng.masters.serving[i]))
 	}
 	for _, l := range loops {
 		l.io.Post(func() {

@@ -3,6 +3,7 @@ package route
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/resp"
@@ -29,11 +30,16 @@ func PatienceOf(cmd *command.Command, frames []byte) (p Patience) {
 	case "publish", "spublish", "info", "memory|stats":
 		return BriefWait
 	case "eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro":
-		text := bytes.ToLower(frames)
-		names := func(word string) bool { return bytes.Contains(text, []byte(word)) }
-		if names("pubsub") && slices.ContainsFunc([]string{"numsub", "numpat", "channels"}, names) {
+		var parser resp.Requests
+		args, _, _ := parser.Next(frames)
+		hasCode := strings.TrimSuffix(cmd.Name, "_ro") == "eval"
+		names := func(word string) bool {
+			return hasCode && len(args) > 1 && bytes.Contains(bytes.ToLower(args[1]), []byte(word)) ||
+				slices.ContainsFunc(args, func(arg []byte) bool { return bytes.EqualFold(arg, []byte(word)) })
+		}
+		if names("pubsub") {
 			return FullWait
-		} else if hasCode := cmd.Name == "eval" || cmd.Name == "eval_ro"; !hasCode || names("publish") || names("info") {
+		} else if !hasCode || names("publish") || names("spublish") || names("info") {
 			return BriefWait
 		}
 	case "exec":

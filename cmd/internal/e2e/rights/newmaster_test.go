@@ -74,7 +74,7 @@ func TestAnswersAreWholeAfterAChangeOfMaster(t *testing.T) {
 			for range strings.SplitSeq(q, "|") {
 				last = c.next()
 			}
-			if !strings.Contains(last, questions[q]) && time.Since(began) >= 2*time.Second {
+			if !strings.Contains(last, questions[q]) && time.Since(began) >= time.Second {
 				t.Logf("change %d, %s: this machine was too slow for the proxy's limit", i, q)
 			} else if !strings.Contains(last, questions[q]) {
 				t.Errorf("change %d, %s: got %q, want %q", i, q, last, questions[q])
