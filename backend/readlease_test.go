@@ -84,7 +84,7 @@ func TestWhichCommandsRecallTheReadLease(t *testing.T) {
 	t.Parallel()
 	alsoRecall := strings.Fields(`eval evalsha eval_ro evalsha_ro fcall fcall_ro function|list function|dump script|load script|flush
 		publish spublish subscribe psubscribe ssubscribe client|tracking monitor debug client|pause client|unpause
-		config|set config|rewrite acl|setuser acl|deluser acl|load acl|save holdfast|head holdfast|lastid holdfast|linkpos`)
+		config|set config|rewrite acl|setuser acl|deluser acl|load acl|save holdfast|head holdfast|lastid`)
 	p, locked := begin(t, t.TempDir()), begin(t, t.TempDir(), "--requirepass", "secret")
 	command.Each(func(c *command.Command) {
 		request := strings.Split(c.Full, "|")
@@ -366,4 +366,22 @@ func TestReplicaAnswersWhileItsRecallHangs(t *testing.T) {
 	m.node.Mu.Lock()
 	defer m.node.Mu.Unlock()
 	replica.after("GET k;SUBSCRIBE news")
+}
+
+func TestReplicaLeavesExpiredKeysToTheMaster(t *testing.T) {
+	t.Parallel()
+	m, _, link := withFreshReads(t)
+	m.after("MULTI;SET live v;SET s v PX 1;RPUSH l v;PEXPIRE l 1;CLIENT PAUSE 600000 WRITE;EXEC") // the pause stops the deletion
+	refers := func(request string) bool {
+		link.post(strings.Fields(request)...)
+		link.post("ECHO", "done")
+		return strings.Contains(link.Through("done\r\n"), "+"+protocol.MetExpired)
+	}
+	for _, request := range []string{"GET s", "MGET live s", "EXISTS s", "PTTL s", "TYPE l", "LRANGE l 0 -1"} {
+		testkit.Eventually(t, request+" is referred", func() bool { return refers(request) })
+	}
+	if refers("MGET live missing") {
+		t.Error("a read without an expired key is referred")
+	}
+	m.must("CLIENT UNPAUSE")
 }

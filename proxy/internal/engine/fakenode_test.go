@@ -286,6 +286,9 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		s.said = p
 		out = protocol.AppendNodePosition(out, p)
 	}
+	if n.role == "replica" && args[len(args)-1] == "expired" {
+		out = protocol.AppendReplicaConfirmed(out, protocol.MetExpired, protocol.Position{})
+	}
 	if s.cursors && name == "SUBSCRIBE" {
 		out = protocol.AppendCursor(out, protocol.Cursor{Position: p})
 	}

@@ -191,7 +191,7 @@ func (r *readRounds) keepKnown(nq *nodeQueue) {
 // areLate applies rule 7 when nq's node reports a new position. r may be nil.
 func (r *readRounds) areLate(nq *nodeQueue) bool {
 	n := nq.node
-	return r != nil && n != nil && r.hasOldReads(nq, lateAfter) && !n.executesLong && nq.loop.engine.clock.since(n.longRead.seenAt) >= longReadMemory
+	return r != nil && n != nil && r.hasOldReads(nq, lateAfter) && !n.hasRunLong(nq.loop.engine.clock)
 }
 
 func (r *readRounds) hasOldReads(nq *nodeQueue, age uint32) (has bool) {

@@ -162,6 +162,32 @@ func TestReplicaReachesTheMastersPosition(t *testing.T) {
 	c.want("newer", "GET", "k")
 }
 
+func TestMasterDecidesWhetherAKeyHasExpired(t *testing.T) {
+	t.Parallel()
+	g, c := startFreshGroup(t, "replica")
+	g.a.set(func() { g.a.data["expired"] = "extended" })
+	c.wantPipeline("", "GET k => old", "GET expired => extended", "PING => PONG", "GET k => old")
+	awaitReadAtReplica(t, g.p, c, "old")
+}
+
+func TestMasterRepeatsReadsThatAReplicaAnswersLate(t *testing.T) {
+	t.Parallel()
+	g, c := startFreshGroup(t, "replica")
+	g.a.write("new")
+	g.b.set(func() {
+		g.b.reach = func() {
+			g.b.data["k"], g.b.offset = "late", g.b.offset+20
+			g.p.sumLoops(func(l *loop) int {
+				for p := range l.pools {
+					p.rounds.knownAt, p.rounds.asking = p.rounds.knownAt-lateAfter, true
+				}
+				return 0
+			})
+		}
+	})
+	c.want("new", "GET", "k")
+}
+
 func TestOnlyCostlyFreshReadsGoToReplicas(t *testing.T) {
 	t.Parallel()
 	g, c := startFreshGroup(t, "prefer-replica")

@@ -172,7 +172,7 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 		other.send(nq, specOf(nil), route.Read, freshness.NoKeys, []byte("GET b\r\n"))
 		nq.fifo.markSent(nq.fifo.len())
 		nq.conn.takeRefusal([]byte("-MASTERDOWN no link\r\n"))
-		nq.moveOthersToMaster([]*client{busy})
+		nq.repeatAtMaster(func(c *client) bool { return c != busy })
 		nq.conn.fail("it has ended")
 		return 1
 	}

@@ -84,6 +84,11 @@ type longRead struct {
 // that time.
 const longReadMemory = 2 * time.Second
 
+// hasRunLong reports whether the node is executing a long request, or has just done so.
+func (n *node) hasRunLong(c *clock) bool {
+	return n.executesLong || n.longRead.seenAt != 0 && c.since(n.longRead.seenAt) < longReadMemory
+}
+
 var argsSeed = maphash.MakeSeed()
 
 // hashArgs returns a hash of a request's arguments, without the command's name, whose case may vary.
@@ -99,7 +104,7 @@ func hashArgs(args [][]byte) (sum uint64) {
 func (sh *shard) ranLong(cmd *command.Command, args [][]byte) bool {
 	return sh.anyReplica(func(n *node) bool {
 		r := &n.longRead
-		return r.cmd == cmd && (n.executesLong || sh.loop.engine.clock.since(r.seenAt) < longReadMemory) && r.args == hashArgs(args)
+		return r.cmd == cmd && n.hasRunLong(sh.loop.engine.clock) && r.args == hashArgs(args)
 	})
 }
 

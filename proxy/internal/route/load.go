@@ -29,7 +29,7 @@ func (l *Load) Note(took time.Duration, p Place, now time.Time) {
 		l.longest = max(l.longest, took)
 	}
 	if period := now.Sub(l.began); period >= loadPeriod {
-		if l.waited > period*2/3 {
+		if l.waited > period/3*2 {
 			l.limitUntil, l.limitTook = now.Add(limitLasts), l.longest
 		}
 		l.began, l.waited, l.longest = now, 0, 0

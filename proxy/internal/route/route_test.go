@@ -47,7 +47,7 @@ func TestReadsThatOnlyTheMasterAnswers(t *testing.T) {
 	}
 	slices.Sort(got)
 	want := strings.Fields(`eval_ro evalsha_ro fcall_ro memory|usage object|encoding object|freq object|idletime object|refcount
-		touch xinfo|consumers xinfo|groups xinfo|stream`)
+		pfcount touch xinfo|consumers xinfo|groups xinfo|stream`)
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
