@@ -150,6 +150,9 @@ func (s *session) routing(h *handler, c *command.Command) string {
 
 // asksMaster reports whether a command changes nothing, but only a master can answer it.
 func asksMaster(c *command.Command) bool {
+	if c.Full == "watch" || c.Full == "holdfast|rewatch" { // they need a mark (rewatch.go)
+		return true
+	}
 	return c.Full == "wait" || c.Full == "waitaof" || c.Full == "holdfast|lastid" || c.Full == "holdfast|head"
 }
 

@@ -305,6 +305,7 @@ func (n *Node) reloadLog() error {
 		n.Loading.Store(false)
 		n.saves.MarkClean()
 		n.backup.NoteUnrecorded()
+		n.watchProof.NoteUnrecorded()
 		n.refreshFlags()
 		n.Mu.Unlock()
 	}()

@@ -119,6 +119,14 @@ func (t *commandTable) lookupReplayed(args [][]byte) *handler {
 	return t.lookup(args) // a Redis with renamed commands sends the new names
 }
 
+// replayedCommand is like lookupReplayed, but returns the command's description.
+func (t *commandTable) replayedCommand(args [][]byte) *command.Command {
+	if h := t.lookupReplayed(args); h != nil {
+		return h.cmd
+	}
+	return nil
+}
+
 func (t *commandTable) handlerOf(c *command.Command, args [][]byte) *handler {
 	if c == nil || c.Subs != nil && len(args) > 1 { // an unknown subcommand
 		return nil

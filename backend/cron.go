@@ -123,6 +123,7 @@ func (n *Node) everySecond() {
 	}
 	n.memory.LimitTables()
 	n.forgetStreamIfDue()
+	n.watchProof.Trim()
 	n.reviewCutoff()
 	n.refreshFeatures()
 	n.setup.AnnounceIfDue()

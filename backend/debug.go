@@ -159,6 +159,7 @@ func debugSleep(_ *session, x *commands.Ctx) {
 // debugPopulate creates keys without replicating them.
 func debugPopulate(s *session, x *commands.Ctx) {
 	s.node.backup.NoteUnrecorded()
+	s.node.watchProof.NoteUnrecorded()
 	debugcmd.Populate(x)
 }
 

@@ -65,6 +65,7 @@ func (n *Node) reload(how reloading) error {
 	}
 	if how.noSave {
 		n.backup.NoteUnrecorded()
+		n.watchProof.NoteUnrecorded()
 	}
 	if how.noFlush {
 		defer fresh.Close()

@@ -187,6 +187,7 @@ func (n *Node) propagate(x *commands.Ctx) {
 	n.saves.AddChanges(int64(x.Dirty()))
 	if !n.Unit.Leads && !n.applying && x.Dirty() > 0 { // a client has written to a replica
 		n.backup.NoteUnrecorded()
+		n.watchProof.NoteUnrecorded()
 	}
 	borrow := x == &n.ctx.client && !n.InExec // the arguments need no copy if no other command runs before they are replicated
 	switch {

@@ -42,6 +42,20 @@ MULTI | INCR t | SET t2 x | GET t | LPUSH t y | EXEC | MULTI | SET t3 x | EXEC |
 SELECT 4 | SET other db | SELECT 0 | SET back home | FLUSHDB | SET after flush | FLUSHALL | SET after flushall
 `
 
+// wordsOfWrite decodes one request of everyWrite.
+func wordsOfWrite(line string) []string {
+	words := strings.Fields(line)
+	for i := range words {
+		if text, err := strconv.Unquote(`"` + words[i] + `"`); err == nil {
+			words[i] = text
+		}
+		if script, ok := strings.CutPrefix(words[i], "#"); ok {
+			words[i] = strings.ReplaceAll(script, "return+", "return ")
+		}
+	}
+	return words
+}
+
 // The next master has the reply to each request of a link that has changed something. It equals
 // what the client got, byte for byte, in both protocols, and also if a script has called the command.
 func TestSuccessorHasEveryReply(t *testing.T) {
@@ -69,17 +83,9 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 			begin, answered, changed := c.at, map[uint64]string{}, map[uint64]bool{}
 			asked := map[string]bool{}
 			for _, line := range strings.FieldsFunc(everyWrite, func(r rune) bool { return r == '|' || r == '\n' }) {
-				words := strings.Fields(line)
+				words := wordsOfWrite(line)
 				if len(words) == 0 {
 					continue
-				}
-				for i := range words {
-					if text, err := strconv.Unquote(`"` + words[i] + `"`); err == nil {
-						words[i] = text
-					}
-					if script, ok := strings.CutPrefix(words[i], "#"); ok {
-						words[i] = strings.ReplaceAll(script, "return+", "return ")
-					}
 				}
 				args := make([][]byte, len(words))
 				for i, w := range words {

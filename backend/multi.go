@@ -188,6 +188,7 @@ func (s *session) refusedAtExec(x *commands.Ctx, t *transaction) bool {
 type watchSet struct {
 	keys   map[dbKey]bool // for each watched key, whether it existed when WATCH was called
 	broken bool           // a watched key was changed
+	since  uint64         // on a link, an offset after the last change of the keys before WATCH (rewatch.go)
 }
 
 // dbKey identifies a key and its database.
@@ -204,7 +205,11 @@ func watch(s *session, x *commands.Ctx) {
 	if !s.watch.broken {
 		for _, key := range x.Args[1:] {
 			s.watchKey(dbKey{s.db, string(key)})
+			s.watch.since = max(s.watch.since, s.node.Unit.Keys.Of(s.db, key))
 		}
+	}
+	if s.native && s.node.Role.Managed { // the mark must survive a failover
+		s.batch.waitsFor = max(s.batch.waitsFor, s.node.Unit.Keys.Unconfirmed(s.watch.since))
 	}
 	x.OK()
 }

@@ -23,6 +23,7 @@ var nativeRows = []row{
 	{"holdfast|answer", nativeAnswer},
 	{"holdfast|config", notForTokens(nativeConfig)},
 	{"holdfast|lastid", nativeLastID},
+	{"holdfast|rewatch", nativeRewatch},
 	{"holdfast|head", nativeEpoch}, // differs from EPOCH in that only a serving master answers (reach.go)
 	{"holdfast|reach", nativeReach},
 	{"holdfast|lease", nativeLease},
@@ -86,15 +87,16 @@ func nativeLastID(s *session, x *commands.Ctx) {
 }
 
 // insertPosition inserts, before the replies in out[start:], a message that tells the proxy this
-// node's epoch and replication offset. It does nothing if the proxy already knows that position.
+// node's epoch and replication offset. It does nothing if the proxy already knows that position, unless the link
+// watches keys and gets its mark too.
 func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
 	now := n.Stream.Position()
-	if now == s.reported || len(out) == start {
+	if now == s.reported && s.watch.keys == nil || len(out) == start {
 		return out
 	}
 	s.reported = now
-	var space [64]byte
-	f := protocol.AppendNodePosition(space[:0], now)
+	var space [160]byte
+	f := appendWatchMark(protocol.AppendNodePosition(space[:0], now), s)
 	out = append(out, f...)
 	copy(out[start+len(f):], out[start:len(out)-len(f)])
 	copy(out[start:], f)

@@ -31,6 +31,7 @@ import (
 	"holdfast/backend/internal/standby"
 	"holdfast/backend/internal/standbyfeed"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/watchproof"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -109,10 +110,12 @@ type Node struct {
 	links    proxyLinks
 	blocking blocking
 	watchers map[dbKey]map[*session]struct{}
-	pause    pause
-	hub      broker
-	tracker  tracker
-	denials  denialLog
+
+	watchProof watchproof.Index
+	pause      pause
+	hub        broker
+	tracker    tracker
+	denials    denialLog
 
 	readLease     readLease
 	leaseRecaller leaseRecaller

@@ -44,6 +44,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	})
 	n.Stream.Stamps().Grouped = func() bool { return n.Role.Managed }
 	n.Unit.Init(n.Stream, &n.links.replies)
+	n.watchProof.Stream, n.watchProof.Lookup = n.Stream, n.commands.replayedCommand
 	n.Confirm = repl.NewConfirm(n.gate.onAckProgress)
 	n.Feeds = n.newFeeds()
 	n.features = features.New(&n.SharedRole, n.Feeds)

@@ -13,6 +13,7 @@ var nativeCommands = []*Command{
 		native("gather", -6, AllowBusy),
 		native("answer", 5, AllowBusy),
 		native("lastid", 3, Fast),
+		native("rewatch", -7, 0),
 		native("head", 2, Fast),
 		native("reach", 4, Fast|AllowBusy),
 		native("lease", -2, Fast|AllowBusy),

@@ -30,6 +30,7 @@ const (
 	Unconfirmed                       // +hfn: the request was executed, but replicas did not acknowledge it in time; Text is the error for the client
 	SlowScript                        // +hfs: a slow script is delaying all later requests on this connection
 	MessageCursor                     // +hfa +cursor: a subscriber link's new place in the messages (see Frame.Cursor)
+	WatchReport                       // +hfa +watch: the link's WatchMark, whose StreamID is in Text
 )
 
 // Frame is one push frame. Its byte slices alias the buffer that it was decoded from.
@@ -96,6 +97,10 @@ func ParseFrame(frame []byte) (f Frame) {
 		f.Position, _ = cutPosition(rest)
 		if string(f.RunID) == cursorTag {
 			f.Kind, f.Text = MessageCursor, rest
+		} else if string(f.RunID) == watchTag {
+			_, rest = cutPosition(rest)
+			f.Kind = WatchReport
+			f.Text, _ = cutSimple(rest)
 		}
 	case 'w':
 		f.Kind = StillBlocked

@@ -19,7 +19,7 @@ import (
 //
 // Package link has the rules for a request in flight. A plain Redis cannot be asked, so there a write gets -UNKNOWN.
 // A blocked pop counts as a write: only if it is known to have taken nothing is it resent, with the rest of its timeout.
-// The proxy buffers a transaction until EXEC, and sends it as one request. An open one thus loses only its WATCH.
+// The proxy buffers a transaction until EXEC, and sends it as one request. Only its WATCH needs care (rewatch.go).
 
 // Closed implements netio.Session: the node, or an error, has ended the connection.
 func (qc *queueConn) Closed(_ *netio.Conn, err error) {
@@ -68,9 +68,7 @@ func (nq *nodeQueue) disconnect(cause link.Cause, why string) {
 	nq.set.key.tracker.lost(nq, qc) // in a cluster, a tracking client is told to flush its cache
 	nq.requeue(qc, cause)
 	nq.shard.lookups.addQueued(nq) // XREADs with $ get the IDs of their streams before the next master gets writes
-	if nq.owner != nil {
-		nq.owner.tx.watched.Lose() // its EXEC will return null
-	}
+	nq.interruptWatch()
 	nq.closeAtLinkGap(qc, why) // with subscriber-gaps close, outside a group
 	nq.loseSubscriptions(qc.master(), cause)
 	nq.settleSoon()
@@ -97,6 +95,7 @@ func (nq *nodeQueue) connected() {
 	}
 	nq.loop.engine.logReached(nq.conn.addr)
 	nq.resolveLost() // the requests that were in flight get their outcomes
+	nq.resolveWatch(nq.conn.handshake.rewatched)
 	nq.prepareHeldScripts()
 	nq.resolveRefusedScripts()
 	nq.sendHeld()

@@ -52,6 +52,9 @@ func (c *client) sendDedicated(pool *queuePool, cmd *command.Command, k route.Cl
 // has to wait because too many requests are already waiting for a master.
 func (nq *nodeQueue) pushForOwner(e entry, frame []byte) bool {
 	c := nq.owner
+	if e.kind != kindRead && c.tx.guard.Incomplete() { // rule 2 in rewatch.go
+		return false
+	}
 	if ok, expired := c.fitsHold(nq); !ok {
 		return expired && c.replyUnavailable(nq)
 	}

@@ -24,7 +24,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 		Authenticated: c.access.authenticated, Options: c.Options, Totals: c.totals,
 		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
 		Watching: c.tx.watching(), WatchLost: c.tx.watched == multi.Lost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
-		UserGeneration: uint64(c.generation),
+		UserGeneration: uint64(c.generation), Guard: c.tx.guard.Clone(),
 	}
 	if c.lastCommand != nil {
 		s.LastCommand = c.lastCommand.Full
@@ -119,7 +119,7 @@ func (t *transaction) restore(s *reload.Client, c *client) {
 			commands: m.Commands, bytes: m.Bytes, frames: m.Frames, frameCount: m.FrameCount, keys: freshness.AnyKey,
 		}
 	}
-	t.client, t.watchedKeys = c, s.WatchedKeys
+	t.client, t.watchedKeys, t.guard = c, s.WatchedKeys, s.Guard
 	if t.watched.Answer(s.Watching); s.WatchLost {
 		t.watched.Lose()
 	}
@@ -198,9 +198,7 @@ func (eng *Engine) lacksTLS(link net.Conn) bool {
 // reconnect arranges for a node queue that was handed over without a connection to connect again and restore its
 // subscriptions.
 func (nq *nodeQueue) reconnect(s *reload.NodeQueue) {
-	if nq.owner != nil {
-		nq.owner.tx.watched.Lose()
-	}
+	nq.interruptWatch()
 	group := "?" // unknown, so the subscribers are closed if the master turns out to be in a group
 	if nq.loop.engine.reload.otherData {
 		group = ""

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/login"
+	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -33,6 +34,7 @@ type handshake struct {
 	unfenced     bool                   // the master has not admitted the grant, which clients are not told either
 	numbering    bool                   // the last phase has begun
 	outcomes     *protocol.LinkOutcomes // what the node knows of the requests of the previous connection; may be nil
+	rewatched    *multi.Guard           // the WATCH that the node continues; may be nil
 	applicant    int64                  // ID of the client to which the node attributes the login
 	generation   generation             // of the session's user, as the node has reported it
 	deletions    login.Deletions        // of a plain master, before the login
@@ -250,6 +252,7 @@ func (h *handshake) numberRequests(qc *queueConn) {
 			return ""
 		}, question.Args()...)
 	}
+	h.rewatch(qc)
 	if qc.offersCursors() {
 		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
 	}
@@ -321,6 +324,9 @@ func (qc *queueConn) loginFailed(text string) {
 	mayBeDeleted := nq.set.hasDeletableUser() && nq.cutBy == qc.nodeProcess() // Redis closes such clients without an error
 	explain := func(c *client) {
 		c.access.oldPassword = c.access.oldPassword || barred && !mayBeDeleted && c.access.authenticated && !c.leaving && strings.HasPrefix(text, "WRONGPASS ")
+	}
+	if owner != nil {
+		owner.tx.watched.Lose() // or the proxy would keep reconnecting for it
 	}
 	for nq.fifo.len() > 0 {
 		e := *nq.fifo.peek()

@@ -84,7 +84,7 @@ func (nq *nodeQueue) hold() {
 	limitSilence(nq)
 	nq.expire()
 	nq.held.set(nq.shard, int64(nq.fifo.len()), int64(nq.fifo.bytes()))
-	if nq.fifo.len() > 0 || nq.mirror != nil || nq.broadcast.any() || nq.login.Doubted() && nq.set.sessions > 0 || nq.watchesUser() {
+	if nq.fifo.len() > 0 || nq.mirror != nil || nq.broadcast.any() || nq.login.Doubted() && nq.set.sessions > 0 || nq.watchesUser() || nq.guard() != nil {
 		nq.dial()
 	}
 	if first := nq.fifo.firstUnsent(); first != nil && nq.holdTimer == nil {

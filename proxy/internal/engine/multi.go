@@ -36,6 +36,7 @@ type transaction struct {
 	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
 	changesConnection bool // true if a command queued since MULTI changes connection state
 	watched           multi.Watch
+	guard             *multi.Guard // nil without WATCH, and outside a group
 }
 
 // watching reports whether the client has run WATCH.
@@ -220,7 +221,7 @@ func (t *transaction) send(nq *nodeQueue) {
 		c.router.send(q)
 	} else {
 		x := &extra{lastOnly: true, replies: replies}
-		x.exec = multi.Exec{Watched: t.watching(), Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores}
+		x.exec = multi.Exec{Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores}
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
 			e.kind = kindRead
@@ -327,17 +328,29 @@ func (t *transaction) watch(args [][]byte) bool {
 func (t *transaction) sendWatch(nq *nodeQueue, args [][]byte, x *extra, onReply func(reply []byte) []byte) {
 	c, first := t.client, t.watched.Send()
 	t.watchedKeys += int32(len(args) - 1)
+	if first && nq.shard.isGroup() {
+		t.guard = new(multi.Guard)
+	}
+	guard, request := t.guard, resp.AppendRequest(nil, args)
+	if guard != nil {
+		guard.Unanswered++
+	}
 	x.rewriteWith(func(reply []byte) []byte {
+		if guard != nil {
+			if guard.Unanswered--; reply[0] != '-' && nq.conn != nil { // without a connection, dropReadState follows
+				guard.Add(multi.WatchRequest{DB: c.queues.key.DB, Frame: request}, nq.conn.watchMark)
+			}
+		}
 		if reply = onReply(reply); first {
 			t.watched.Answer(reply[0] != '-')
 		}
 		if first && !t.watching() {
-			t.watchedKeys = 0
+			t.watchedKeys, t.guard = 0, nil
 			c.giveBackDedicated()
 		}
 		return reply
 	})
-	c.enqueue(nq, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, resp.AppendRequest(nil, args))
+	c.enqueue(nq, entry{client: c, cmd: watchCommand, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
 }
 
 var errWatchInMulti = appendError("ERR WATCH inside MULTI is not allowed")
@@ -367,6 +380,6 @@ func (t *transaction) endWatch() {
 		c.dedicated.fifo.last().ownExtra().origin = origin{c, c.lastCommand != unwatchCommand}
 	}
 	t.watched.End()
-	t.watchedKeys, t.pin = 0, slotPin{}
+	t.watchedKeys, t.guard, t.pin = 0, nil, slotPin{}
 	c.giveBackDedicated()
 }

@@ -34,6 +34,8 @@ func (qc *queueConn) takePush(frame []byte) bool {
 		}
 	case protocol.MessageCursor:
 		qc.nodeQueue.restorer.Mark(f.Cursor())
+	case protocol.WatchReport:
+		qc.takeWatchMark(f)
 	case protocol.StillBlocked:
 		if q := &qc.nodeQueue.fifo; q.inFlight() > 0 && q.peek().kind == kindBlocking {
 			qc.link.Unchanged(f.Position)

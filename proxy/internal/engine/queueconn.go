@@ -46,6 +46,7 @@ type queueConn struct {
 	reached         protocol.Position   // the position of the last HOLDFAST REACH that was queued
 	positionIsNew   bool                // no reply has arrived since the node last reported its replication position
 	positionAsked   bool                // a HOLDFAST EPOCH query for the node's position is unanswered
+	watchMark       protocol.WatchMark  // the latest that the node has reported
 
 	link    link.Link
 	notices pipelineNotices

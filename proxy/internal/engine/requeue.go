@@ -119,7 +119,7 @@ func (nq *nodeQueue) resolveLost() {
 func (e *entry) facts(frame []byte, later laterWrites, place int) link.Request {
 	return link.Request{
 		Cmd: e.cmd, Number: e.number(), Commands: e.requests(), Abandoned: e.client == nil, Own: e.kind == kindOwn, Local: e.kind == kindLocalReply,
-		Read: e.kind == kindRead, MayChange: e.mayHaveChanged(), Watched: e.extra != nil && e.extra.exec.Watched,
+		Read: e.kind == kindRead, MayChange: e.mayHaveChanged(), Watched: e.extra != nil && e.extra.exec.Watched && !e.extra.exec.Guard.Resumable(),
 		Followed: later.follow(e, place), Covered: later.cover(e, frame, place),
 	}
 }

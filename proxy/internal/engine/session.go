@@ -77,7 +77,7 @@ func byID[F any](named map[string]F) []F {
 // serve handles a command that the proxy answers itself, such as PING or SELECT. It returns false if
 // the request has to wait.
 func (c *client) serve(cmd *command.Command, args [][]byte) bool {
-	if c.current.changesSubscriptions() || c.tx.watched == multi.Pending || !c.answer(cmd, args) {
+	if c.current.changesSubscriptions() || c.tx.watched == multi.Pending || c.tx.guard.Incomplete() && cmd != watchCommand || !c.answer(cmd, args) {
 		return false
 	}
 	if c.dedicated != nil && !c.tx.inMulti {

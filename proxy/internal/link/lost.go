@@ -33,7 +33,7 @@ type Request struct {
 	Local     bool             // it is no request, but a reply of the proxy that waits for its turn
 	Read      bool             // it changes nothing and does not block
 	MayChange bool             // it is a write, or a blocking command that writes, such as BLPOP
-	Watched   bool             // it is an EXEC after WATCH
+	Watched   bool             // it is an EXEC after a WATCH that the next connection cannot continue
 	Followed  bool             // it reads keys, and a later write of its client may have taken effect
 	Covered   bool             // that write may have changed the same keys
 	MayKill   bool             // it may have been executing, rather than blocked or paused

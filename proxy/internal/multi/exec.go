@@ -17,10 +17,12 @@ const (
 
 // Exec is a transaction in flight: MULTI, the commands and EXEC, sent as one request. The exported fields do not change.
 type Exec struct {
-	Watched      bool // it follows a WATCH, so it must not run on another connection
+	Watched      bool // it follows a WATCH, so it may run only on a connection that has that WATCH
 	Reconfigures bool // it changes connection state, as SELECT does; if it ran on a lost connection, the proxy reconnects to apply that
 	Publishes    bool // a command is PUBLISH or SPUBLISH
 	Stores       bool // a command is a write that a replica refuses
+
+	Guard *Guard // of its WATCH; may be nil
 
 	progress progress
 	reason   []byte // the first error reply to a command, without '-'; nil if none

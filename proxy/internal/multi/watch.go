@@ -1,12 +1,13 @@
 package multi
 
-// Watch is the state of a client's WATCH. A node watches keys per connection, so the WATCH ends with that connection.
+// Watch is the state of a client's WATCH. A node watches keys per connection, so the WATCH ends with that connection,
+// unless a Guard continues it.
 type Watch uint8
 
 const (
 	Off     Watch = iota
 	Pending       // the first WATCH is unanswered. It may still fail, and is resent if the connection is lost.
-	On            // the node watches the keys
+	On            // the node watches the keys, or the next master will be asked to
 	Lost          // it no longer does, so EXEC must return null
 )
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"holdfast/backend/protocol"
+	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/usage"
 )
 
@@ -28,6 +29,8 @@ type Client struct {
 	SharedSubscriptions Names      // channels and patterns on shared connections
 	NodeQueue           *NodeQueue `json:"Upstream"`   // the name in JSON is that of earlier releases
 	UserGeneration      uint64     `json:",omitempty"` // see protocol.UserArgs; 0 if unknown, and from earlier releases
+
+	Guard *multi.Guard `json:",omitempty"` // of the WATCH; 0.3.0 drops it
 }
 
 // Options are the settings of a client that only the proxy knows. The engine holds this very type, as it does Selection
