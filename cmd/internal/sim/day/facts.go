@@ -39,7 +39,7 @@ func (d *day) target() workload.Target {
 	t := workload.Target{
 		Endpoints: d.usualEndpoints,
 		Password:  d.password, Consistency: d.consistency, Unconfirmed: d.writeAcks == 0, HoldTimeout: d.holdTimeout,
-		NoPreamble: d.tuning["aof-use-rdb-preamble"] == "no",
+		NoPreamble: d.tuning["aof-use-rdb-preamble"] == "no", ShortBacklog: d.tuning["repl-backlog-size"] != "",
 	}
 	if *logRequests {
 		t.Log = kernel.Log("clients")

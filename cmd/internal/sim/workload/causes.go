@@ -23,7 +23,9 @@ func (c checker) checkReply(o *operation, sameKey []*operation) error {
 	case o.errorCode() != "" && !c.explainsError(o, sameKey):
 		return violation("an error has none of its listed causes", o)
 	case o.aborted() && !c.explainsAbort(o, sameKey):
-		return violation("a transaction was aborted, although neither its key nor the master changed", o.watch, o)
+		return violation("a transaction was aborted, although the master could prove its key unchanged", o.watch, o)
+	case o.watch != nil && o.applied() && c.conflictOf(o, sameKey) != nil:
+		return violation("a transaction ran, although its watched key had changed", o.watch, c.conflictOf(o, sameKey), o)
 	case o.reply == null && o.took() < o.blocksFor()-timerSlack:
 		return violation("a blocking pop ended before its timeout", o)
 	case o.reply != "" && o.ended > o.awaited.add(o.blocksFor()+promptly) && !c.explainsWait(o):
@@ -122,13 +124,6 @@ func largestReply(o *operation, sameKey []*operation) int {
 		largest = sum
 	}
 	return len(o.commands) * (largest + framing)
-}
-
-func (c checker) explainsAbort(o *operation, sameKey []*operation) bool {
-	return c.LostLinks.touch(o.conn.endpoint, o.watch.sent, o.ended) || c.Standby.touch(o.conn.endpoint, o.watch.sent, o.ended) ||
-		slices.ContainsFunc(sameKey, func(w *operation) bool {
-			return w.mayHaveWritten() && w.sent < o.ended && o.watch.sent < c.latestEffect(w)
-		})
 }
 
 // checkEnd judges how a connection has ended.

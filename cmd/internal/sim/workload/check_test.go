@@ -152,7 +152,9 @@ func TestCheck(t *testing.T) {
 		{"timeout without a fault", calm, "a1 0 900 TIMEOUT", noCause},
 
 		{"abort without a cause", calm, watching + "a1 8 9 GET k; SET k u = nil", "aborted"},
-		{"abort in a failover", failover, watching + "a1 8 9 GET k; SET k u = nil", ""},
+		{"abort in a failover", failover, watching + "a1 8 9 GET k; SET k u = nil", "aborted"},
+		{"abort without a proof", checker{Facts: failover.Facts, target: Target{ShortBacklog: true}}, watching + "a1 8 9 GET k; SET k u = nil", ""},
+		{"no abort after a write that was undone", failover, watching + "b1 4 5 SET k v = +OK | b1 6 7 GETDEL k = v | a1 8 9 GET k; SET k u = [nil +OK]", "had changed"},
 		{"abort after a write", calm, watching + "b1 4 5 SET k v = +OK | a1 8 9 GET k; SET k u = nil", ""},
 		{"no abort after a write", failover, watching + "b1 4 5 SET k v = +OK | a1 8 9 GET k; SET k u = [v +OK]", noOrder},
 

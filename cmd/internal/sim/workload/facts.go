@@ -12,7 +12,7 @@ type Facts struct {
 	// reply, in the client's timeout or, after the product's own timeouts, in NOACKS, UNAVAILABLE or UNKNOWN.
 	Delays Spans
 	// LostLinks are the times in which a proxy may have lost its connection to the master, as it does when the master
-	// changes. They excuse an aborted EXEC, an uncounted subscriber, and the loss of a large reply.
+	// changes. They excuse an uncounted subscriber, the loss of a large reply, and an aborted EXEC that lacks its proof.
 	LostLinks Spans
 	// Stalls are the times in which a node may have been held up within a command. They excuse NOTAPPLIED, and NOACKS
 	// for a write that waited only for the disk.

@@ -20,6 +20,8 @@ type Target struct {
 	NoPreamble  bool          // aof-use-rdb-preamble is off
 	HoldTimeout time.Duration // of the proxies; 0 means their default
 	Log         *slog.Logger  // gets every request; may be nil
+
+	ShortBacklog bool // repl-backlog-size is below its default
 }
 
 func (t Target) holdTimeout() time.Duration { return cmp.Or(t.HoldTimeout, 15*time.Second) }
@@ -59,6 +61,11 @@ func Start(mix Mix, t Target) *Workload {
 		c := w.newClient("reader", firstReader+i)
 		c.home += i
 		w.clients.Go(c.watch)
+	}
+	if mix.has(transactions) {
+		for i := range deliberators {
+			w.clients.Go(w.newClient("deliberator", firstDeliberator+i).deliberate)
+		}
 	}
 	if mix.has(subscriptions) {
 		for i := range 3 {
