@@ -76,6 +76,7 @@ var directions = []struct {
 	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
+	{"backend/internal/watchproof", []string{"backend/resp", "backend/command", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/ackgate", []string{"backend/internal/latency"}},
 	{"backend/internal/tracking", nil},
 	{"backend/internal/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},

@@ -3,6 +3,8 @@ package backends
 import (
 	"fmt"
 	"strings"
+
+	"holdfast/cmd/internal/sessions"
 )
 
 func openTransaction(c *cell) {
@@ -11,7 +13,7 @@ func openTransaction(c *cell) {
 	client.call("+QUEUED", "INCR #n").call("*[:1 :2]", "EXEC").call("$2", "GET #n")
 }
 
-// watchedKey checks that EXEC runs only if the same master has watched the key throughout, and nobody has changed it.
+// watchedKey checks that EXEC runs only if nobody has changed the key. Outside a group, the master must also be the same.
 func watchedKey(c *cell) {
 	exec := func(client *caller, want string) {
 		c.Helper()
@@ -24,7 +26,7 @@ func watchedKey(c *cell) {
 	other.call("+OK", "SET #late changed")
 	exec(early, "*nil")
 	exec(late, "*nil")
-	if !c.event.is(steady) {
+	if !c.event.is(steady) && c.servers != sessions.Group {
 		exec(quiet, "*nil")
 		quiet.call("+OK", "WATCH #quiet")
 	}

@@ -87,11 +87,16 @@ type celery struct {
 }
 
 func (s *server) startCelery(role string) *celery {
+	return s.startPython("testdata/celery_app.py", role)
+}
+
+// startPython starts an application that prints a line for each call, and stops at the end of its input.
+func (s *server) startPython(script, role string) *celery {
 	stdin, input, err := os.Pipe()
 	s.must(err)
 	defer stdin.Close()
 	c, log := &celery{t: s.t, input: input, out: new(harness.SafeBuffer)}, new(harness.SafeBuffer)
-	cmd := exec.Command("ip", "netns", "exec", s.namespace, debianPython, "testdata/celery_app.py", role)
+	cmd := exec.Command("ip", "netns", "exec", s.namespace, debianPython, "-B", script, role)
 	cmd.Env = append(os.Environ(), "REDIS_URL=redis://:"+servePassword+"@"+s.ip+":6380")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, c.out, log
 	c.process, err = child.Start(cmd)

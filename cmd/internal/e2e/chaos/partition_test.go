@@ -40,7 +40,7 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v",
 		"-chaos.runs", strconv.Itoa(*harness.ChaosRuns), "-chaos.scenes", strconv.Itoa(*chaosScene), "-chaos.seed", strconv.FormatUint(*chaosSeed, 10)}
 	flag.Visit(func(f *flag.Flag) {
-		if strings.HasPrefix(f.Name, "celery.") || f.Name == "chaos.all" {
+		if strings.HasPrefix(f.Name, "celery.") || f.Name == "rq.path" || f.Name == "chaos.all" {
 			args = append(args, "-"+f.Name+"="+f.Value.String())
 		}
 	})
