@@ -66,6 +66,20 @@ func TestRewatchAgreesWithLiveWatch(t *testing.T) {
 	}
 }
 
+// The next master may lack another client's unconfirmed write, so the mark stays before it.
+func TestMarkIsConfirmed(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	m, b := all[0], all[1]
+	c := m.counted("aa", 2)
+	b.group("", "SEAL g 2")
+	m.wrote("SET other v")
+	mark := c.mark("WATCH", "k")
+	if replace(t, m, b); !b.counted("bb", 2).rewatches(mark, "0", "k") {
+		t.Errorf("the next master refuses %v", mark)
+	}
+}
+
 func TestRewatchNeedsAProof(t *testing.T) {
 	t.Parallel()
 	all := found(t, 2, 1, "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-var rqPath = flag.String("rq.path", "", "run TestRQ with RQ 2 from this `directory`")
+var rqPath = flag.String("rq.path", "", "run TestRQ with RQ 2.10 from this `directory`")
 
-// RQ ends each job with WATCH and EXEC. After a null reply it leaves the job registered as running, and repeats it later.
+// RQ 2.10 ends each job with WATCH and EXEC. After a null reply it leaves the job registered as running, and repeats it later.
 func TestRQ(t *testing.T) {
 	if *rqPath == "" {
 		t.Skip("it takes minutes: run it with -rq.path")

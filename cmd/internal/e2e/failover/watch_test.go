@@ -92,8 +92,9 @@ func TestWatchInFlight(t *testing.T) {
 		p, key := dialPeer(t, a), strconv.Itoa(i)
 		clients.Go(func() {
 			for n := 1; !stop.Load(); n++ {
-				p.send("WATCH "+key, "WATCH none", "SET other 1", "GET none", "MULTI", "INCR "+key, "EXEC")
-				p.expect("+OK", "+OK", "+OK", "$nil", "+OK", "+QUEUED", fmt.Sprintf("*[:%d]", n))
+				// The first SET would show a WATCH that has outlived its transaction.
+				p.send("SET w"+key+" 1", "WATCH w"+key, "WATCH none", "SET other 1", "GET none", "MULTI", "INCR "+key, "EXEC")
+				p.expect("+OK", "+OK", "+OK", "+OK", "$nil", "+OK", "+QUEUED", fmt.Sprintf("*[:%d]", n))
 				time.Sleep(time.Duration(i) * time.Millisecond)
 			}
 		})

@@ -16,6 +16,7 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 		p := start("proxy")
 		c, popper, reader := app.dial(t, p.Port), app.dial(t, p.Port), app.dial(t, p.Port)
 		subscriber := app.dial(t, p.Port).want("SUBSCRIBE app:news", ":1")
+		watcher := app.dial(t, p.Port).want("WATCH app:quiet", "OK")
 		popper.Inline("BLPOP app:list 0")
 		reader.Inline("XREAD BLOCK 0 STREAMS app:stream $")
 		c.want("SELECT 1", "OK").want("CLIENT SETNAME writer", "OK")
@@ -41,6 +42,7 @@ func TestProxyDoesAllItsWork(t *testing.T) {
 		}
 		c.want("GET app:n", fmt.Sprint(writes)).want("EVALSHA "+sha+" 1 app:n", fmt.Sprint(writes)).want("WAIT 1 0", ":1")
 		c.want("SELECT 0", "OK").want("RPUSH app:list job", ":1").want("XADD app:stream * f entry", "$").want("PUBLISH app:news message", ":")
+		watcher.want("MULTI", "OK").want("INCR app:quiet", "QUEUED").want("EXEC", ":1")
 		popper.Through("job")
 		reader.Through("entry")
 		subscriber.Through("message")

@@ -22,7 +22,7 @@ func (c *client) deliberate() {
 			continue
 		}
 		use := oneOf(c.r, overwrites, overwrites, expiry)
-		c.slowCheckAndSet(c.uncrowded(key{use, c.db, fmt.Sprint("watched-", use, ":", c.r.IntN(3))}))
+		c.slowCheckAndSet(c.uncrowded(key{use, c.db, fmt.Sprint("watched-", use, ":", oneOf(c.r, "shared", c.name))}))
 		if c.socket != nil && len(c.doubts) > 0 {
 			c.resolveDoubts()
 		}
@@ -35,6 +35,11 @@ func (c *client) deliberate() {
 func (c *client) slowCheckAndSet(k key) {
 	if k.use == expiry && !c.require(request(k, "SET", k.name, c.value(), "PX", strconv.Itoa(1+c.r.IntN(3000)))) {
 		return
+	}
+	if k.use != expiry && c.r.IntN(2) == 0 { // a fault may lose the write just before WATCH
+		if c.w.pace.think(c.r); !c.require(request(k, "SET", k.name, c.value())) {
+			return
+		}
 	}
 	watch, get := request(key{}, "WATCH", k.name), request(k, read(k)...)
 	if !c.require(watch, get) {
