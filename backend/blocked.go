@@ -297,7 +297,6 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 		if s.strongReads {
 			gate = max(gate, n.gate.readIndex())
 		}
-		x.Out = slices.Insert(x.Out, 0, appendWatchMark(nil, s)...)
 		s.reply(x.Out, gate)
 		x.LetGo()
 		s.conn.Loop().Post(s.resume)

@@ -178,6 +178,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.tracker.broadcast()
 		if first {
 			n.hub.cursors.renewForEvents()
+			renewWatchMarks(n)
 			e = n.expiry.adapted(e)
 		}
 		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)

@@ -132,6 +132,8 @@ func (n *Node) keyChanged(db int, key []byte) {
 		}
 		n.Unit.Keys.Touch(db, key)
 		n.Unit.EndWithout()
+	default: // a replica's own client has written, or it has evicted the key
+		n.watchProof.NoteUnrecorded()
 	}
 	if n.Role.Kind == role.Replica {
 		n.rememberOwn(db, key)

@@ -110,13 +110,12 @@ type Node struct {
 	links    proxyLinks
 	blocking blocking
 	watchers map[dbKey]map[*session]struct{}
+	pause    pause
+	hub      broker
+	tracker  tracker
+	denials  denialLog
 
-	watchProof watchproof.Index
-	pause      pause
-	hub        broker
-	tracker    tracker
-	denials    denialLog
-
+	watchProof    watchproof.Index
 	readLease     readLease
 	leaseRecaller leaseRecaller
 

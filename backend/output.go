@@ -15,6 +15,7 @@ import (
 func (s *session) reply(b []byte, gate uint64) {
 	switch s.replyMode {
 	case replyOn:
+		s.send(appendWatchMark(nil, s), gate, 0)
 		s.send(b, gate, 1)
 	case replySkip:
 		s.send(b, gate, 1)

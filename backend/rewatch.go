@@ -17,6 +17,7 @@ import (
 //  2. Once a key has changed, the mark is zero. The client may read the change, and a failover may then lose it.
 //  3. The next master watches the keys only if its history contains the mark, and its stream since then changes none.
 //  4. It refuses a key that has expired but is not deleted yet, because the stream does not show that.
+//  5. Idle links get new marks as the stream grows, and at a drain, because the next master keeps only the stream's end.
 
 // appendWatchMark applies rules 1 and 2.
 func appendWatchMark(b []byte, s *session) []byte {
@@ -24,7 +25,7 @@ func appendWatchMark(b []byte, s *session) []byte {
 	switch {
 	case s.watch.keys == nil || !s.native || !n.Role.Managed:
 		return b
-	case s.watch.broken:
+	case s.watch.broken, (n.Store.Follows() || n.expiry.grace.active) && s.watchBroken(): // a read may have found a key expired
 		return protocol.WatchMark{}.AppendTo(b)
 	case n.Role.Kind != role.Master: // the previous mark stays valid
 		return b
@@ -34,6 +35,20 @@ func appendWatchMark(b []byte, s *session) []byte {
 	m.Offset = min(max(s.watch.since, n.gate.HighestConfirmed()), n.Stream.Offset())
 	m.Epoch, _ = history.EpochAt(m.Offset)
 	return m.AppendTo(b)
+}
+
+// markEvery is how many bytes of the stream make a mark worth renewing.
+const markEvery = 64 << 10
+
+// renewWatchMarks applies rule 5.
+func renewWatchMarks(n *Node) {
+	if len(n.watchers) == 0 || n.Role.Kind != role.Master || n.Stream.Offset()-n.links.markedAt < markEvery {
+		return
+	}
+	n.links.markedAt = n.Stream.Offset()
+	for _, s := range n.links.conns {
+		s.send(appendWatchMark(nil, s), 0, 0)
+	}
 }
 
 // nativeRewatch implements HOLDFAST REWATCH replication-id epoch offset db key [db key ...], by rules 3 and 4.

@@ -149,7 +149,8 @@ func (n *Node) wireReplication(state *engine.State) {
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
 		FenceAddress: func() { n.links.address.enforce(n.links.conns) },
-		AfterChange:  func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh() }, InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
+		AfterChange:  func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh(); renewWatchMarks(n) },
+		InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}
 	n.failover.Deps = failovercmd.Deps{

@@ -420,7 +420,9 @@ func (s *Stream) Publish() {
 		s.withheldEnd.Store(s.Offset())
 	}
 	s.log.Publish()
-	s.log.markUnitEnd(s.db)
+	if len(s.unit.text) == 0 { // an open unit may have selected another database
+		s.log.markUnitEnd(s.db)
+	}
 }
 
 // Wake makes the replicas' goroutines send what was published.

@@ -145,7 +145,7 @@ func (c *client) pack() (s *reload.Client, fds []int) {
 // because its connection is being replaced or other replies are outstanding.
 func (nq *nodeQueue) freeze(blocked int) bool {
 	qc := nq.conn
-	if qc == nil { // only subscriptions make an idle node queue connect, so without them there is nothing to wait for
+	if qc == nil { // without subscriptions there is nothing to wait for: the next process can continue a WATCH
 		return nq.fifo.len() == 0 && (nq.isDown() || nq.mirror == nil && !nq.broadcast.any())
 	}
 	idle := qc.takesRequests() && nq.graceTimer == nil && nq.lost == nil && !nq.restorer.Missing() &&

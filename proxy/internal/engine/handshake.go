@@ -382,7 +382,11 @@ func (qc *queueConn) loginFailed(text string) {
 func (qc *queueConn) rejectOwner(text string) {
 	nq := qc.nodeQueue
 	owner := nq.owner
-	if owner == nil || nq.lost != nil && nq.fifo.len() > 0 {
+	onlyWatches := owner != nil && nq.fifo.len() == 0 && nq.mirror == nil && nq.guard() != nil
+	if onlyWatches {
+		owner.tx.watched.Lose()
+	}
+	if owner == nil || onlyWatches || nq.lost != nil && nq.fifo.len() > 0 {
 		qc.fail(qc.addr + ": " + text)
 		return
 	}

@@ -341,6 +341,9 @@ func (t *transaction) sendWatch(nq *nodeQueue, args [][]byte, x *extra, onReply 
 				guard.Add(multi.WatchRequest{DB: c.queues.key.DB, Frame: request}, nq.conn.watchMark)
 			}
 		}
+		if !first && bytes.Equal(reply, errAborted) { // no master took it, and EXEC must not run without its keys
+			t.watched.Lose()
+		}
 		if reply = onReply(reply); first {
 			t.watched.Answer(reply[0] != '-')
 		}

@@ -164,7 +164,7 @@ func (qc *queueConn) deliver(in []byte) int {
 	if qc.resend != nil && qc.nodeQueue != nil && nq.fifo.inFlight() == 0 {
 		qc.fail(qc.resend.why) // the refused requests are resent on the next connection
 	}
-	if nq.graceTimer != nil && qc.nodeQueue == nq.pool.master && nq.fifo.inFlight() == 0 {
+	if nq.graceTimer != nil && (qc.nodeQueue == nq.pool.master || nq.mirror == nil && nq.guard() != nil) && nq.fifo.inFlight() == 0 {
 		nq.disconnect(link.Dropped, masterChanged) // the replaced master has answered everything
 	}
 	return off

@@ -39,6 +39,8 @@ func (qc *queueConn) takeWatchMark(f protocol.Frame) {
 	}
 	if c := qc.nodeQueue.owner; qc.open && c != nil && c.tx.guard.Resumable() {
 		c.tx.guard.Mark = qc.watchMark
+	} else if g := qc.nodeQueue.guard(); qc.open && g != nil && len(f.Text) == 0 { // its EXEC is queued; another mark may be the next WATCH's
+		g.Mark = qc.watchMark
 	}
 }
 

@@ -46,6 +46,13 @@ func TestWatchSurvivesEvents(t *testing.T) {
 		func() { dialPeer(t, c.Master().Addr, "CLIENT KILL TYPE normal") },
 		func() { c.SwitchMaster(); c.AwaitHealthy(); c.SwitchMaster() },
 		func() { harness.ReplaceProxy(t, c.State().Proxies[0].PID, c.Opts.Dir+"/p1/log"); c.SwitchMaster() },
+		func() { // the stream outgrows the backlog while the watchers are idle
+			for range 40 {
+				dialPeer(t, b, "SET ballast "+strings.Repeat("x", 256<<10))
+				harness.Sleep(20)
+			}
+			c.SwitchMaster()
+		},
 		func() { c.Kill(c.Master()) },
 	} {
 		c.AwaitHealthy()
