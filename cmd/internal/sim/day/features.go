@@ -26,6 +26,7 @@ type features struct {
 	tuning                         map[string]string
 
 	hasVisitors bool // all other clients use one proxy
+	calmMorning bool // several visitors come before the first fault
 	clients     workload.Mix
 	latency     time.Duration
 	bufferSize  int
@@ -62,6 +63,7 @@ func drawFeatures(r *rand.Rand) features {
 		if !oneIn(r, 4) { // the residents' replica takes reads, and writes do not wait for it
 			f.witness, f.zones, f.writeAcks = false, 0, min(f.writeAcks, f.machines/2)
 			delete(f.tuning, "read-policy")
+			f.calmMorning = oneIn(r, 4)
 		}
 	}
 	return f

@@ -151,16 +151,18 @@ func (p *plan) keepOnly(numbers []string) {
 	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
 }
 
-// String describes the features, and the faults that last.
+// String describes the features, the faults that last, and those of sieges.
 func (p plan) String() string {
 	w := new(strings.Builder)
-	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
-		p.machines, p.witness, p.zones, p.floating, p.hasVisitors, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
+	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t calm=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
+		p.machines, p.witness, p.zones, p.floating, p.hasVisitors, p.calmMorning, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
 	for _, r := range p.rounds {
 		for _, e := range r.events {
-			if r.style != storm {
+			if r.siege {
+				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
+			} else if r.style != storm {
 				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
 			}
 		}

@@ -55,6 +55,7 @@ func (d *day) awaitTrustedDisks(r round) {
 // checkDuring makes the checks that need lasting faults.
 func (d *day) checkDuring(r round, strikes []*strike) {
 	first, settled := strikes[0], time.After(progressLimit)
+	time.AfterFunc(progressLimit*4/5, d.visitors.Summon) // a replaced master excuses no stale read by then
 	if r.style == ailment && survivesLossOf(first.group, first.machine) {
 		d.report(checkProgress(strikes))
 	}

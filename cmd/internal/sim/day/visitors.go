@@ -20,6 +20,25 @@ var (
 	proxyLink   = &kind{"bad link of a proxy", 0, oneMachine, silences, func(s *strike) func() { return s.spoilLinks(s.machine.Proxy) }}
 )
 
+var deafProxy = &kind{"deaf proxy", 0, oneMachine, silences, deafenProxy}
+
+// deafenProxy keeps a recall and all news of the group from a proxy, and the stream from its replica, while a visitor
+// writes. The other sentinels still reach that replica.
+func deafenProxy(s *strike) (end func()) {
+	m, master := s.machine, s.group.Master()
+	if m.Proxy == nil || master == nil {
+		return nil
+	}
+	cuts := []kernel.Impairment{{Dialer: m.Proxy.Process()}, {Dialer: m.Node.Process()}, {Dialer: m.Sentinel.Process()}, {Ports: m.Sentinel.Ports}}
+	end = each(cuts, func(i kernel.Impairment) func() { return s.impair(s.peers(), inward, i) })
+	if oneIn(s.r, 2) {
+		s.describe("reset by the master")
+		master.ResetConnectionsFrom(m.Proxy.Process())
+	}
+	time.AfterFunc(20*time.Millisecond, s.day.visitors.Summon)
+	return end
+}
+
 func (s *strike) spoilLinks(c *deploy.Component) (end func()) {
 	if s.component = c; c == nil || s.group.Master() == nil {
 		return nil
@@ -43,6 +62,10 @@ func drawSiege(r *rand.Rand) (events []event) {
 			gap := between(r, time.Millisecond, 100*time.Millisecond)
 			events = append(events, event{kind: oneOf(r, kinds...), role: who, gap: gap, length: between(r, 150*time.Millisecond, 4*time.Second), r: fork(r)})
 		}
+	}
+	if oneIn(r, 2) {
+		events = append(events, event{kind: deafProxy, role: resident, length: time.Second, r: fork(r)})
+		add(master, kindNamed(switchover), kindNamed(switchover), kindNamed(processCrash))
 	}
 	for len(events) == 0 {
 		add(resident, replicaLink)
@@ -73,13 +96,16 @@ func (d *day) usualEndpoints() []string {
 }
 
 func (d *day) admitVisitors() {
-	d.visitors.Entrances, d.visitors.Lag = d.entrances, d.lagAtHome
+	d.visitors.Entrances, d.visitors.Replicas, d.visitors.Lag = d.entrances, d.replicas, d.lagAtHome
 	d.workload.Admit(&d.visitors)
 	go func() {
 		for ; ; time.Sleep(2 * time.Second) {
 			d.leases.sample(d.sites.choose(false))
 		}
 	}()
+	if d.calmMorning {
+		time.Sleep(8 * workload.Solitude)
+	}
 }
 
 func (d *day) entrances() (addrs []string) {
@@ -95,15 +121,27 @@ func (d *day) entrances() (addrs []string) {
 	return addrs
 }
 
-func (d *day) lagAtHome() (end func()) {
-	m := d.home()
-	if m == nil {
+// replicas returns the nodes that do not lag with the residents' one, or else the usual entrances.
+func (d *day) replicas() (addrs []string) {
+	g := d.sites.choose(false)
+	for _, m := range except(except(servers(g), g.Master()), d.home()) {
+		addrs = append(addrs, m.NodeAddr())
+	}
+	if addrs == nil {
+		return d.entrances()
+	}
+	return addrs
+}
+
+// lagAtHome may delay only some of the packets for the proxy, so that a message can overtake the reply to its publisher.
+func (d *day) lagAtHome(lag time.Duration) (end func()) {
+	m, master := d.home(), d.sites.choose(false).Master()
+	if m == nil || master == nil {
 		return func() {}
 	}
-	lag := between(d.visits, 10*time.Millisecond, 50*time.Millisecond)
 	return kernel.Impair(
 		kernel.Impairment{To: m.Machine, Dialer: m.Node.Process(), Delay: lag},
-		kernel.Impairment{To: m.Machine, Dialer: m.Proxy.Process(), Delay: oneOf(d.visits, 1, lag/2)})
+		kernel.Impairment{From: master.Machine, To: m.Machine, Dialer: m.Proxy.Process(), Delay: oneOf(d.visits, 1, lag/2, lag), Percent: oneOf(d.visits, 50, 100)})
 }
 
 // leaseCounts has the latest INFO replication of each process that was a master.
@@ -132,8 +170,13 @@ func (l leaseCounts) total(what string) (sum int) {
 	return sum
 }
 
-// awaitRound keeps the visitors away before a siege, so that it finds the lease out.
+// awaitRound keeps the visitors away before a siege, so that it finds the lease out. So it does before the master is
+// cut off for long, and moves the residents to its machine.
 func (d *day) awaitRound(r round) {
+	if e := r.events[0]; d.hasVisitors && !d.floating && r.style == outage && e.kind.name == groupCut && e.role == master {
+		d.residence, r.pause = d.sites.choose(false).Master(), 2*workload.Solitude
+		d.visitors.KeepAway(r.pause + e.gap + progressLimit)
+	}
 	if r.siege {
 		r.pause = workload.Solitude
 		d.visitors.KeepAway(r.pause + time.Second)

@@ -18,11 +18,12 @@ const (
 // Visitors looks for stale reads on a day on which all other clients, the residents, use one proxy. In each encounter
 // somebody learns that a key has changed, and a resident reads it at once. A request that fails only ends its encounter.
 type Visitors struct {
-	Entrances func() []string     // the other proxies, and the master
-	Lag       func() (end func()) // delays the residents' replica and replies, by too little to excuse anything
+	Entrances func() []string // the other proxies, and the master
+	Replicas  func() []string
+	Lag       func(time.Duration) (end func()) // delays the residents' replica and replies, by too little to excuse anything
 
-	residents, guests Workload // they share a ledger, which the other checks do not judge
-	summons           chan struct{}
+	residents, guests, onlookers Workload // they share a ledger, which the other checks do not judge
+	summons                      chan struct{}
 
 	mu        sync.Mutex
 	awayUntil time.Time
@@ -35,16 +36,18 @@ type encounter struct {
 	writer, reader, witness *client    // the witness learns of the change; only it may be a visitor
 	setup, read             *operation // before and after the change
 	scene, want             string
+	lag                     time.Duration
+	needsLinks              bool // the witness may see a write that a failover delays, or its replica may fail to recall the lease
 }
 
 // Admit runs the encounters until Stop.
 func (w *Workload) Admit(v *Visitors) {
 	w.visitors, v.summons = v, make(chan struct{})
 	l := newLedger()
-	for _, side := range []*Workload{&v.residents, &v.guests} {
+	for _, side := range []*Workload{&v.residents, &v.guests, &v.onlookers} {
 		side.mix, side.target, side.pace, side.ledger = Mix{seed: w.mix.seed, uses: w.mix.uses}, w.target, w.pace, l
 	}
-	v.guests.target.Endpoints = v.Entrances
+	v.guests.target.Endpoints, v.onlookers.target.Endpoints = v.Entrances, v.Replicas
 	w.clients.Go(v.keepReading)
 	w.clients.Go(func() { v.repeat(100, v.amongResidents) })
 	w.clients.Go(func() { v.repeat(110, v.withVisitor) })
@@ -123,8 +126,8 @@ func (e *encounter) warmUp() bool {
 
 func (v *Visitors) amongResidents(e *encounter) {
 	e.witness = v.residents.newClient("resident", 1000+e.writer.ledger.unique())
-	if v.sleep(upTo(e.writer.r, 3*time.Second)) {
-		v.play(e, 0, e.anyScene())
+	if v.sleep(upTo(e.writer.r, time.Second)) {
+		v.play(e, 0, oneOf(e.writer.r, e.anyScene(), e.anyScene(), "invalidation", "deadline"))
 	}
 }
 
@@ -135,7 +138,11 @@ func (v *Visitors) withVisitor(e *encounter) {
 			return
 		}
 	}
-	v.play(e, oneOf(r, 0, 0, Solitude), e.anyScene())
+	scene := e.anyScene()
+	if r.IntN(4) == 0 {
+		scene, e.witness, e.needsLinks = "read", v.onlookers.newClient("onlooker", 1000+e.writer.ledger.unique()), true
+	}
+	v.play(e, oneOf(r, 0, Solitude), scene)
 }
 
 func (v *Visitors) onSummons(e *encounter) {
@@ -154,14 +161,18 @@ func (e *encounter) anyScene() string {
 // play lets the witness learn of a change. One that blocks or subscribes does so for the time stay before it.
 func (v *Visitors) play(e *encounter, stay time.Duration, scene string) {
 	defer e.witness.hangUp(nil)
+	e.witness.resp3 = e.witness.resp3 || scene == "invalidation"
 	if e.scene = scene; !e.witness.connect() {
 		return
 	}
+	e.lag = 10*time.Millisecond + upTo(e.writer.r, 30*time.Millisecond)
 	change, learn := e.arrange()
 	if scene == "pop" || scene == "message" || scene == "notification" {
 		v.sleep(stay + 10*time.Millisecond)
 	}
-	time.AfterFunc(300*time.Millisecond, v.Lag())
+	endLag := sync.OnceFunc(v.Lag(e.lag))
+	defer endLag()
+	time.AfterFunc(400*time.Millisecond, endLag) // outlasts a lease
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	writing.Go(func() { e.writer.do(change...) })
@@ -191,14 +202,37 @@ func (e *encounter) arrange() (change []*operation, learn func() bool) {
 	case "notification":
 		c.require(request(key{}, "SUBSCRIBE", "__keyspace@0__:"+e.key.name))
 		return e.vanish(), told
+	case "invalidation":
+		pause := oneOf(c.r, 0, 80*time.Millisecond) // in which the proxy may renew its lease
+		e.needsLinks, e.lag = true, e.lag+pause
+		c.require(request(key{}, "CLIENT", "TRACKING", "ON"), request(e.key, read(e.key)...))
+		return []*operation{request(e.key, write...)}, thenPause(told, pause)
 	}
 	c.require(request(e.key, "RENAME", e.key.name, e.key.name)) // a replaced master may never have had the key
+	if e.scene == "deadline" && c.socket != nil {               // PERSIST races with the expiry; a key that was seen gone must not return
+		e.want = e.absent()
+		almost := time.After(100*time.Millisecond - upTo(c.r, 5*time.Millisecond))
+		c.require(request(e.key, "PEXPIRE", e.key.name, "100"))
+		<-almost
+		return []*operation{request(e.key, "PERSIST", e.key.name)}, thenPause(e.poll, 60*time.Millisecond)
+	}
 	return e.vanish(), e.poll
+}
+
+func thenPause(learn func() bool, d time.Duration) func() bool {
+	return func() bool {
+		defer time.Sleep(d)
+		return learn()
+	}
+}
+
+func (e *encounter) absent() string {
+	return map[feature]string{overwrites: null, queues: array()}[e.key.use]
 }
 
 // vanish returns requests after which the key expires, or may be evicted.
 func (e *encounter) vanish() []*operation {
-	e.want = map[feature]string{overwrites: null, queues: array()}[e.key.use]
+	e.want = e.absent()
 	if c := e.writer; c.sometimes(eviction, 2) {
 		return []*operation{request(e.key, "PEXPIRE", e.key.name, "1800000"), c.ballast(), c.ballast(), c.ballast()}
 	}
@@ -224,12 +258,16 @@ func (e *encounter) write(value string) command {
 // inAnyForm returns the command alone, in a transaction or in a script. In lower case, EVAL is sent as it is.
 func (e *encounter) inAnyForm(c command) *operation {
 	script := slices.Concat(command{"eval", "return redis.call(unpack(ARGV))", "1", e.key.name}, c)
+	if e.needsLinks { // a replica would keep the script to itself, and then differ from the other nodes
+		script = c
+	}
 	return &operation{key: e.key, commands: oneOf(e.witness.r, []command{c}, []command{c}, []command{{"PING"}, c}, []command{script})}
 }
 
 func (c checker) checkEncounter(e *encounter) error {
 	whole := &operation{conn: e.read.conn, sent: e.setup.sent, ended: e.read.ended}
-	if e.read.reply == e.want || c.earliestEffect(e.read) < e.read.sent || c.mayHaveLost(whole) || c.Standby.during(whole) {
+	if e.read.reply == e.want || c.earliestEffect(e.read) < e.read.sent || c.mayHaveLost(whole) || c.Standby.during(whole) ||
+		e.needsLinks && c.LostLinks.during(e.read) {
 		return nil
 	}
 	related := slices.DeleteFunc(slices.Clone(c.visits), func(o *operation) bool { return !slices.Contains(slices.Concat(o.commands...), e.key.name) })
