@@ -103,6 +103,7 @@ func (c *client) ready() bool {
 // repeat prepares each key and the residents' connections in advance, so that a fault does not prevent the encounter.
 func (v *Visitors) repeat(number int, meet func(*encounter)) {
 	writer, reader := v.residents.newClient("resident", number), v.residents.newClient("resident", number+1)
+	reader.resp3 = true // on most days, it then shares no link with writes, which get stuck at a master that is cut off
 	visitor := v.guests.newClient("visitor", number+2)
 	defer writer.hangUp(nil)
 	defer reader.hangUp(nil)
@@ -149,7 +150,9 @@ func (v *Visitors) onSummons(e *encounter) {
 	select {
 	case <-v.summons:
 		v.KeepAway(Solitude)
-		v.play(e, 0, "write")
+		if e.reader.ready() { // the residents may have moved
+			v.play(e, 0, "write")
+		}
 	case <-v.residents.pace.stopped:
 	}
 }
