@@ -144,7 +144,7 @@ func (r *readRounds) choose(c *client, spec *commandSpec, covered bool) bool {
 		if leased {
 			return r.readers.choose(c, costly)
 		}
-		if !covered && !costly && !r.readers.masterIsLimit(c) {
+		if !covered && !costly && !r.readers.sparesMaster(r.gathering.IsShared()) {
 			return false
 		}
 	}

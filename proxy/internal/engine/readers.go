@@ -16,7 +16,7 @@ import (
 //  2. While a node is the limit (route.Load), it shares its reads with the next one, unless the way there takes longer than
 //     the wait. Each read goes to the shortest queue.
 //  3. Without the lease, a read at a replica costs the master a query. So the master keeps the cheap reads until it is
-//     the limit.
+//     the limit and several of them can share a query.
 type readers struct {
 	pool      *queuePool
 	order     []int // indexes in queuePool.replicas; their number stands for the master
@@ -25,6 +25,10 @@ type readers struct {
 
 // orderEvery is how often the order follows what the proxy has learned about the nodes, in ms.
 const orderEvery = 100
+
+// leastBatch is the step in which the lengths of queues are compared. Smaller batches would cost the nodes more wakeups than
+// they save work.
+const leastBatch = 8
 
 // forgetOrder must be called when the pool's replicas have changed.
 func (r *readers) forgetOrder() { r.order = nil }
@@ -59,7 +63,7 @@ func (r *readers) choose(c *client, costly bool) bool {
 			!nq.leadsToMaster() && !costly && (n.executesLong || n.progress.SlowReads.Load() > 0),
 			best != nil && !best.load.Exceeds(n.place):
 			continue
-		case best == nil || nq.fifo.len() < best.fifo.len():
+		case best == nil || nq.fifo.len()/leastBatch < best.fifo.len()/leastBatch:
 			best, c.reads.lastReplica = nq, int32(i)
 		}
 		if !nq.load.IsLimit(c.loop.turnBegan) {
@@ -69,9 +73,10 @@ func (r *readers) choose(c *client, costly bool) bool {
 	return best == nil || !best.leadsToMaster()
 }
 
-// masterIsLimit applies rule 3.
-func (r *readers) masterIsLimit(c *client) bool {
-	return r.pool.master.load.IsLimit(c.loop.turnBegan) && r.pool.master.fifo.len() > 0
+// sparesMaster applies rule 3. shared tells that recent queries have served several clients.
+func (r *readers) sparesMaster(shared bool) bool {
+	master := r.pool.master
+	return master.load.IsLimit(r.pool.loop.turnBegan) && (shared || master.fifo.len() > 0)
 }
 
 // slowInFlight counts a connection in freshness.Progress.SlowReads.

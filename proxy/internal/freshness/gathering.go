@@ -25,6 +25,9 @@ const (
 // IsComplete reports whether to send the query for that many clients now.
 func (g *Gathering) IsComplete(clients int) bool { return clients >= g.expected || g.pause > 0 }
 
+// IsShared reports whether several clients were waiting when the last query ended.
+func (g *Gathering) IsShared() bool { return g.expected > 1 }
+
 // NoteTimeout records how many clients were waiting when GatherLimit passed.
 func (g *Gathering) NoteTimeout(clients int) {
 	if clients <= 1 {

@@ -2,7 +2,7 @@ package route
 
 import "time"
 
-// Load decides from response times whether a node limits the throughput. It does so if, for most of a period, requests
+// Load decides from response times whether a node limits the throughput. It does so if, for a quarter of a period, requests
 // were waiting for it much longer than the network needs. The length of its queue would not show that for clients that
 // do not pipeline.
 type Load struct {
@@ -25,11 +25,11 @@ const (
 // Note records a response time of the node at p. The measurements must not overlap.
 func (l *Load) Note(took time.Duration, p Place, now time.Time) {
 	if wait := took - p.roundTrip; wait > max(longWait, p.roundTrip) {
-		l.waited += min(wait, loadPeriod/2) // one slow command is no load
+		l.waited += min(wait, loadPeriod/5) // one slow command is no load
 		l.longest = max(l.longest, took)
 	}
 	if period := now.Sub(l.began); period >= loadPeriod {
-		if l.waited > period/3*2 {
+		if l.waited > period/4 {
 			l.limitUntil, l.limitTook = now.Add(limitLasts), l.longest
 		}
 		l.began, l.waited, l.longest = now, 0, 0

@@ -38,7 +38,7 @@ func TestWhenANodeIsTheLimit(t *testing.T) {
 		"prompt":           {ms / 10, 0, prompt(1), false},
 		"distant":          {30 * ms, 0, []time.Duration{35 * ms}, false},
 		"one slow command": {ms / 10, 0, append(prompt(2000), 500*ms), false},
-		"slow, and idle":   {ms / 10, 20 * ms, []time.Duration{5 * ms}, false},
+		"slow, and idle":   {ms / 10, 40 * ms, []time.Duration{5 * ms}, false},
 		"saturated":        {ms / 10, 0, []time.Duration{5 * ms}, true},
 		"throttled":        {ms / 10, 0, append(prompt(10), 18*ms), true},
 	} {
