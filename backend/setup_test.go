@@ -282,3 +282,14 @@ func TestUserDroppedFromAFileCountsAsDeleted(t *testing.T) {
 		}
 	}
 }
+
+// The new master would not replicate the script at its next use, because it has it already.
+func TestPromotedReplicaSharesItsOwnScripts(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	sha := all[1].must("SCRIPT LOAD return(7)").Text
+	all[0].sealFor(2)
+	all[1].leadAlone(2)
+	all[0].followIn(2, all[1])
+	testkit.Eventually(t, "the other node has the script", func() bool { return all[0].must("SCRIPT EXISTS " + sha).Elems[0].Int == 1 })
+}

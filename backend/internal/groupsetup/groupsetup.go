@@ -59,6 +59,8 @@ type Setup struct {
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
 	last   uint64     // replication offset just after the last change to scripts, users or settings
 
+	ownScripts bool // a client has given this node a script while it was no master, so the others may lack it
+
 	deletions deletions
 }
 
@@ -153,6 +155,8 @@ func (g *Setup) ShareChanges(before Before) {
 func (g *Setup) ShareScript(text string, stays bool) {
 	if g.Leads() {
 		g.Announce(scriptChange(text, stays))
+	} else {
+		g.ownScripts = true
 	}
 }
 
@@ -250,8 +254,8 @@ func (g *Setup) Lead() {
 	for c := range g.values.All() {
 		g.put(c)
 	}
-	g.due = g.due || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
-	g.whole = true
+	g.due = g.due || g.ownScripts || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.whole, g.ownScripts = true, false
 }
 
 // Adopt applies the shared scripts, users and settings from the header of a snapshot that replaces the
@@ -338,9 +342,11 @@ func (g *Setup) applyChange(c Change) {
 	case Flush:
 		g.Scripts.Forget()
 	case Loaded, Evaluated:
+		own := g.ownScripts // Learn calls ShareScript
 		if fail := g.Scripts.Learn(c.Text, c.Kind == Loaded); fail != "" {
 			g.Log.Warn("Cannot load a script replicated from the master: " + fail)
 		}
+		g.ownScripts = own
 	case Setting, User:
 		own := g.currentText(c.Key)
 		g.put(c)
