@@ -1,5 +1,7 @@
 package link
 
+import "holdfast/backend/command"
+
 // Suspicion is what speaks against one request.
 //
 // A request can crash its master, by using up all memory or by hanging the node until it is killed. If
@@ -29,7 +31,10 @@ func (l *Lost) suspect(r Request, s *Suspicion) (Outcome, string) {
 		return Pending, ""
 	}
 	if mayHaveKilled {
-		if s.deadMasters++; l.RunsLong(r.Number, r.Commands) {
+		if r.Cmd == nil || !r.Cmd.Has(command.Fast) { // small reads are in flight at every death of a replica
+			s.deadMasters++
+		}
+		if l.RunsLong(r.Number, r.Commands) {
 			return Suspected, l.ranLong()
 		}
 	}
