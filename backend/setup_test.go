@@ -287,9 +287,9 @@ func TestUserDroppedFromAFileCountsAsDeleted(t *testing.T) {
 func TestPromotedReplicaSharesItsOwnScripts(t *testing.T) {
 	t.Parallel()
 	all := found(t, 2, 1)
+	all[0].must("SCRIPT LOAD return(1)") // sends the whole setup, which replaces the replica's scripts
 	sha := all[1].must("SCRIPT LOAD return(7)").Text
-	all[0].sealFor(2)
-	all[1].leadAlone(2)
-	all[0].followIn(2, all[1])
+	all[1].awaitCopyOf(all[0]) // a full resync would bring the script too
+	takesOver(t, all[1], 2, all[0])
 	testkit.Eventually(t, "the other node has the script", func() bool { return all[0].must("SCRIPT EXISTS " + sha).Elems[0].Int == 1 })
 }
