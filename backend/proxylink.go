@@ -40,7 +40,7 @@ type proxyLinks struct {
 
 	notice protocol.Pipelines // reused for parsing
 
-	markedAt uint64 // the offset at the last renewWatchMarks
+	markedAt uint64 // the confirmed offset at the last renewWatchMarks
 	ledEpoch uint64 // the last epoch in which this process was the master; 0 if there is none
 }
 

@@ -377,7 +377,7 @@ func TestReplicaLeavesExpiredKeysToTheMaster(t *testing.T) {
 		link.post("ECHO", "done")
 		return strings.Contains(link.Through("done\r\n"), "+"+protocol.MetExpired)
 	}
-	for _, request := range []string{"GET s", "MGET live s", "EXISTS s", "PTTL s", "TYPE l", "LRANGE l 0 -1"} {
+	for _, request := range []string{"GET s", "MGET live s", "EXISTS s", "PTTL s", "TYPE l", "LRANGE l 0 -1", "SCAN 0 COUNT 100"} {
 		testkit.Eventually(t, request+" is referred", func() bool { return refers(request) })
 	}
 	if refers("MGET live missing") {

@@ -42,10 +42,11 @@ const markEvery = 64 << 10
 
 // renewWatchMarks applies rule 5.
 func renewWatchMarks(n *Node) {
-	if len(n.watchers) == 0 || n.Role.Kind != role.Master || n.Stream.Offset()-n.links.markedAt < markEvery {
+	confirmed := min(n.gate.HighestConfirmed(), n.Stream.Offset())
+	if len(n.watchers) == 0 || n.Role.Kind != role.Master || confirmed-n.links.markedAt < markEvery {
 		return
 	}
-	n.links.markedAt = n.Stream.Offset()
+	n.links.markedAt = confirmed
 	for _, s := range n.links.conns {
 		s.send(appendWatchMark(nil, s), 0, 0)
 	}

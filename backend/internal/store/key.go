@@ -108,6 +108,8 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, t Type)) uin
 			visit(db.ks.dict.Key(e), db.ks.typeOf(e))
 		} else if db.s.expiry == ExpiryDelete {
 			past = append(past, e)
+		} else {
+			db.s.hidden++
 		}
 	}
 	// Visit at most 10 buckets per requested key, as Redis does. After many deletions a table has far

@@ -291,7 +291,9 @@ func (c *client) Closed(*netio.Conn, error) {
 	if c.router.isBusy() {
 		c.router.close()
 	} else if nq := c.current; nq != nil && !nq.dedicated {
-		nq.fifo.forgetClient(c)
+		if nq.fifo.forgetClient(c); nq.conn != nil {
+			nq.conn.slow.update(nq.conn)
+		}
 		nq.settleSoon()
 	}
 	c.shared.leaveAll()

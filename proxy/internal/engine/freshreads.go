@@ -46,6 +46,7 @@ type readRounds struct {
 	gathering freshness.Gathering
 	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
 	askedAt   uint32       // when the query was queued, in ms since the proxy started
+	endedAt   uint32       // when the last one ended
 	knownAt   uint32       // when the master last knew of the reads, by a query or the lease
 	readiedAt uint32       // when keepReplicasReady last acted, in ms since the proxy started
 	readers   readers
@@ -93,8 +94,8 @@ func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
 // screen sends a read to the master if no replica should answer it. The results are those of client.screen.
 func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
 	pool, eng, round := r.pool, c.loop.engine, &c.reads.round
-	if !round.failed && eng.clock.coarse()-r.knownAt >= knownFor {
-		round.to = 0
+	if now := eng.clock.coarse(); !round.failed && min(now-r.knownAt, now-r.endedAt) >= knownFor {
+		round.to = 0 // the read would be late
 	}
 	if !round.covers(&c.input) || round.leased && c.current == nil {
 		r.keepReady()
@@ -291,7 +292,7 @@ func (r *readRounds) beforeSend(nq *nodeQueue) {
 // end finishes the round. It also wakes the clients that came too late for it, which then begin the next one.
 func (r *readRounds) end(head protocol.Position, answered bool) {
 	l := r.pool.loop
-	answered = answered && l.engine.clock.coarse()-r.askedAt < knownFor // the next query would be as late
+	r.endedAt = l.engine.clock.coarse()
 	if l.stats.Rounds++; !answered {
 		l.stats.FailedRounds++
 	} else {

@@ -43,8 +43,9 @@ func newMasterOf(eng *Engine, shard int, t *topology.Topology) *newMaster {
 
 // condition is polled only once a request needs it, because asking all proxies costs the square of their number.
 type condition struct {
-	poll sync.Once
-	over atomic.Bool // it holds, or its time is up
+	poll   sync.Once
+	over   atomic.Bool // it holds, or its time is up
+	missed atomic.Bool // a poll has found that it does not hold
 }
 
 const (
@@ -66,6 +67,7 @@ func (m *newMaster) lacks(c *condition, limit time.Duration, holds func(context.
 			master := eng.nodes.To(m.node.Addr, eng.own)
 			defer master.Close()
 			for ctx.Err() == nil && m == eng.masters.newMaster(m.shard) && !holds(ctx, master) {
+				c.missed.Store(true)
 				time.Sleep(min(time.Millisecond+time.Since(m.since)/4, 100*time.Millisecond))
 				eng.eachLoop((*loop).settleAll) // a request may have reached its hold-timeout
 			}
@@ -188,7 +190,7 @@ func (m *newMaster) admit(nq *nodeQueue) int {
 	nq.fifo.pushAll(&held)
 	bufpool.Put(held.log)
 	for c := range nq.loop.halfClosed { // the application may have given up, and repeat its write elsewhere
-		if waits[c] {
+		if waits[c] && m.replicas.missed.Load() && !m.replicas.over.Load() {
 			nq.loop.io.Post(c.conn.Close)
 		}
 	}

@@ -93,9 +93,9 @@ func (s *slowInFlight) add(nq *nodeQueue) {
 	s.counted, s.last = true, nq.fifo.popped()+uint(nq.fifo.len())+1
 }
 
-// update runs after replies, and when the connection is abandoned.
+// update runs after replies, when a client has left, and when the connection is abandoned.
 func (s *slowInFlight) update(qc *queueConn) {
-	if nq := qc.nodeQueue; s.counted && (nq == nil || nq.fifo.popped() >= s.last) {
+	if nq := qc.nodeQueue; s.counted && (nq == nil || nq.fifo.len() == 0 || nq.fifo.popped() >= s.last) {
 		s.counted = false
 		qc.progress.SlowReads.Add(-1)
 	}

@@ -145,10 +145,14 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 	return long, request
 }
 
-// referToMaster has the master answer the oldest read at this replica, and the later ones of its client.
+// referToMaster has the master answer the oldest read at this replica, and the later ones of its client. A long read
+// stays, because it would block the master.
 func (nq *nodeQueue) referToMaster() {
-	if !nq.leadsToMaster() && nq.fifo.inFlight() > 0 {
-		asker := nq.fifo.peek().client
+	if nq.leadsToMaster() || nq.fifo.inFlight() == 0 {
+		return
+	}
+	if e := nq.fifo.peek(); !specOf(e.cmd).slow || !nq.node.hasRunLong(nq.loop.engine.clock) {
+		asker := e.client
 		nq.repeatAtMaster(func(c *client) bool { return c == asker })
 	}
 }
