@@ -48,7 +48,7 @@ type readRounds struct {
 	askedAt   uint32       // when the query was queued, in ms since the proxy started
 	endedAt   uint32       // when the last one ended
 	knownAt   uint32       // when the master last knew of the reads, by a query or the lease
-	readiedAt uint32       // when keepReplicasReady last acted, in ms since the proxy started
+	readiedAt uint32       // when keepReady last acted, in ms since the proxy started
 	readers   readers
 }
 

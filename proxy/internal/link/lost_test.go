@@ -173,6 +173,16 @@ func TestReadThatMayHaveCrashedAReplica(t *testing.T) {
 	}
 }
 
+func TestSmallReadIsNotSuspectedOfAReplicasDeath(t *testing.T) {
+	for name, want := range map[string]uint8{"get": 0, "sinter": 1} {
+		l, s, r := lostNode(Closed), new(Suspicion), request(t, "get")
+		l.ToMaster, r.Cmd = false, command.Named(name)
+		if l.Decide(r, s); s.deadMasters != want {
+			t.Errorf("%s is suspected of %d deaths", name, s.deadMasters)
+		}
+	}
+}
+
 func TestLink(t *testing.T) {
 	var plain Link
 	l, at := Open(NewID(""), 8, protocol.Position{}), protocol.Position{Epoch: 2, Offset: 9}
