@@ -134,6 +134,9 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	if s.hits("proxy", stops|kills|resets) || s.does(wipes) { // after a lost directory, serve restarts all components
 		f.Disconnections = append(f.Disconnections, local...)
 	}
+	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // it stops whenever it learns of its removal
+		f.Disconnections = append(f.Disconnections, c.at(s.machine, workload.Span{From: s.from, To: time.Now()})...)
+	}
 }
 
 // spanOf returns the time in which an event was felt.

@@ -261,9 +261,6 @@ func (e *encounter) write(value string) command {
 // inAnyForm returns the command alone, in a transaction or in a script. In lower case, EVAL is sent as it is.
 func (e *encounter) inAnyForm(c command) *operation {
 	script := slices.Concat(command{"eval", "return redis.call(unpack(ARGV))", "1", e.key.name}, c)
-	if e.needsLinks { // a replica would keep the script to itself, and then differ from the other nodes
-		script = c
-	}
 	return &operation{key: e.key, commands: oneOf(e.witness.r, []command{c}, []command{c}, []command{{"PING"}, c}, []command{script})}
 }
 

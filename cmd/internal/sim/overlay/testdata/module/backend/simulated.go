@@ -49,7 +49,8 @@ func (n *Node) describeSetup() []string {
 	_, changes, _ := groupsetup.Parse([]byte(n.setup.EncodeAll()))
 	for _, c := range changes {
 		// A master passes its source's heartbeats without a record, and a replica only estimates the end of a pause.
-		if c.Name != "group.source" && c.Name != "group.pause" {
+		// Visitors also run their script directly at a replica, which then has it alone, as in Redis.
+		if c.Name != "group.source" && c.Name != "group.pause" && c.Text != "return redis.call(unpack(ARGV))" {
 			lines = append(lines, fmt.Sprint("setup ", c))
 		}
 		if d := conf.Lookup(conf.Node, c.Name); d != nil && c.Kind == groupsetup.Setting {
