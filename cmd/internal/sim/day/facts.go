@@ -134,8 +134,8 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	if s.hits("proxy", stops|kills|resets) || s.does(wipes) { // after a lost directory, serve restarts all components
 		f.Disconnections = append(f.Disconnections, local...)
 	}
-	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // it stops whenever it learns of its removal
-		f.Disconnections = append(f.Disconnections, c.at(s.machine, workload.Span{From: s.from, To: time.Now()})...)
+	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // after a freeze, it needs seconds to learn of its removal
+		f.Disconnections = append(f.Disconnections, c.at(s.machine, workload.Span{From: s.from, To: span.To.Add(5 * time.Second)})...)
 	}
 }
 
