@@ -221,8 +221,8 @@ type rest struct {
 }
 
 // observers lists the monitoring commands, which do not count as activity when the node decides
-// whether it is idle. They change nothing and are always fast.
-var observers = map[string]bool{"info": true, "ping": true, "role": true}
+// whether it is idle. They change no data and are always fast.
+var observers = map[string]bool{"info": true, "ping": true, "role": true, "holdfast|lease": true}
 
 // Over returns a channel that is closed when the idle node becomes active again. It returns nil if the
 // node is not idle.

@@ -198,10 +198,10 @@ func (f *follower) Durable() (pos uint64, ok, must bool) {
 	return n.aof.Durable.Synced(), cfg.AppendOnly, cfg.WriteAcksDurable
 }
 
-// readsToReport returns the arguments of the next REPLCONF READS, which tells the master which keys
+// readsToReport returns the next REPLCONF READS, which tells the master which keys
 // were read on this replica, or nil. It does not wait for the engine lock, which would delay
 // acknowledgements.
-func (n *Node) readsToReport() [][]byte {
+func (n *Node) readsToReport() []byte {
 	if !n.Mu.TryLock() {
 		return nil
 	}

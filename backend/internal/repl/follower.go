@@ -126,10 +126,10 @@ type LinkConfig struct {
 	// replication.
 	Setup func() Setup
 
-	// Reads returns the arguments for REPLCONF READS, which tells a Holdfast master which keys were
+	// Reads returns the next REPLCONF READS, which tells a Holdfast master which keys were
 	// read on this replica, or nil if there is nothing to report. Once a second it is called
 	// repeatedly until it returns nil. The function itself may be nil.
-	Reads func() [][]byte
+	Reads func() []byte
 
 	// Timeout returns repl-timeout: the link disconnects if the master is silent for that long. It is
 	// called often, so that CONFIG SET takes effect.

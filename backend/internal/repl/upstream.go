@@ -148,20 +148,12 @@ func (u *upstream) tellReads() error {
 	if !u.master.Native || u.l.cfg.Reads == nil {
 		return nil
 	}
-	for {
-		words := u.l.cfg.Reads()
-		if len(words) == 0 {
-			return nil
-		}
-		out := resp.AppendArray(nil, 2+len(words))
-		out = append(out, "$8\r\nREPLCONF\r\n$5\r\nREADS\r\n"...)
-		for _, w := range words {
-			out = resp.AppendBulk(out, w)
-		}
-		if err := u.write(out); err != nil {
+	for report := u.l.cfg.Reads(); report != nil; report = u.l.cfg.Reads() {
+		if err := u.write(report); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // apply passes the complete commands and transactions read so far to the Follower for execution. It

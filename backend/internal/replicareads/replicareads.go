@@ -11,10 +11,12 @@ package replicareads
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 
 	"holdfast/backend/internal/store"
+	"holdfast/backend/resp"
 )
 
 // Sample is a random sample of the keys read on a replica since its last report. The engine lock guards it.
@@ -43,63 +45,72 @@ func (r *Sample) Add(db int, key []byte, counter uint8) {
 	r.seen++
 	at := len(r.keys)
 	if at < readsKept {
-		r.keys = append(r.keys, keyRead{})
+		r.keys = slices.Grow(r.keys, 1)[:at+1] // with the buffer of an earlier report
 	} else if at = rand.IntN(r.seen); at >= readsKept {
 		return
 	}
 	r.keys[at] = keyRead{db, counter, append(r.keys[at].key[:0], key...)}
 }
 
-// Take removes from the sample as many keys as fit in one REPLCONF READS message. It returns three
+// Take removes from the sample as many keys as fit in one REPLCONF READS, and returns that message, or nil. It has three
 // arguments per key: the database, the access counter and the key.
-func (r *Sample) Take() (words [][]byte) {
-	for size := 0; len(r.keys) > 0 && size < readsAtOnce; {
-		last := r.keys[len(r.keys)-1]
-		r.keys = r.keys[:len(r.keys)-1]
-		words = append(words, strconv.AppendInt(nil, int64(last.db), 10), strconv.AppendInt(nil, int64(last.counter), 10), last.key)
-		size += len(last.key) + 32
+func (r *Sample) Take() []byte {
+	rest := len(r.keys)
+	for size := 0; rest > 0 && size < readsAtOnce; size += len(r.keys[rest].key) + 32 {
+		rest--
 	}
-	if len(r.keys) == 0 {
-		*r = Sample{}
+	taken := r.keys[rest:]
+	if r.keys = r.keys[:rest]; rest == 0 {
+		r.seen = 0
 	}
-	return words
+	if len(taken) == 0 {
+		return nil
+	}
+	b := resp.AppendArray(make([]byte, 0, readsAtOnce+2*readsKeyLimit), 2+3*len(taken))
+	b = append(b, "$8\r\nREPLCONF\r\n$5\r\nREADS\r\n"...)
+	var digits [20]byte
+	for _, k := range taken {
+		b = resp.AppendBulk(b, strconv.AppendInt(digits[:0], int64(k.db), 10))
+		b = resp.AppendBulk(b, strconv.AppendInt(digits[:0], int64(k.counter), 10))
+		b = resp.AppendBulk(b, k.key)
+	}
+	return b
 }
 
 // Inbox buffers the reports from replicas until the next cron tick, because the goroutine that reads from a
 // replica must not wait for the engine lock.
 type Inbox struct {
-	mu    sync.Mutex
-	words [][]byte
+	mu   sync.Mutex
+	keys []keyRead
 }
 
-const inboxLimit = 64 << 10 // maximum number of buffered arguments; further reports are dropped
+const inboxLimit = 5 * readsKept // maximum number of buffered keys; further ones are dropped
 
-// Add copies the arguments of a REPLCONF READS.
+// Add copies the arguments of a REPLCONF READS, skipping invalid entries.
 func (t *Inbox) Add(words [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(words)%3 != 0 || len(t.words)+len(words) > inboxLimit {
-		return
-	}
-	for _, w := range words {
-		t.words = append(t.words, bytes.Clone(w))
-	}
-}
-
-func (t *Inbox) take() (words [][]byte) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	words, t.words = t.words, nil
-	return words
-}
-
-// Apply records the reported reads as accesses in s, skipping invalid entries. The engine lock is held.
-func (t *Inbox) Apply(s *store.Store) {
-	for words := t.take(); len(words) > 0; words = words[3:] {
+	for ; len(words) > 0 && len(words)%3 == 0 && len(t.keys) < inboxLimit; words = words[3:] {
 		db, badDB := strconv.Atoi(string(words[0]))
 		counter, badCounter := strconv.ParseUint(string(words[1]), 10, 8)
-		if badDB == nil && badCounter == nil && db >= 0 && db < s.Databases() {
-			s.DB(db).AccessedElsewhere(words[2], uint8(counter))
+		if badDB == nil && badCounter == nil && db >= 0 {
+			t.keys = append(t.keys, keyRead{db, uint8(counter), bytes.Clone(words[2])})
+		}
+	}
+}
+
+func (t *Inbox) take() (keys []keyRead) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	keys, t.keys = t.keys, nil
+	return keys
+}
+
+// Apply records the reported reads as accesses in s. The engine lock is held.
+func (t *Inbox) Apply(s *store.Store) {
+	for _, k := range t.take() {
+		if k.db < s.Databases() {
+			s.DB(k.db).AccessedElsewhere(k.key, k.counter)
 		}
 	}
 }

@@ -91,7 +91,8 @@ func (eng *Engine) KeepReadLease(ctx context.Context, group *topology.Watch) {
 	eng.leases.Run(ctx, group)
 }
 
-// screen sends a read to the master if no replica should answer it. The results are those of client.screen.
+// screen sends a read to the master if no replica should answer it, and a simple read under the lease to its replica.
+// The results are those of client.screen.
 func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, done bool) {
 	pool, eng, round := r.pool, c.loop.engine, &c.reads.round
 	if now := eng.clock.coarse(); !round.failed && min(now-r.knownAt, now-r.endedAt) >= knownFor {
@@ -102,12 +103,13 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 		r.useLease(c)
 	}
 	covered := round.covers(&c.input)
-	switch {
-	case c.current == nil && !r.choose(c, spec, covered):
+	switch nq := r.choose(c, spec, covered); {
+	case nq == pool.master, covered && (round.failed || c.reads.token(pool.shard).Epoch != pool.shard.topology.Epoch):
+	case nq != nil && spec.class == route.Read && !spec.slow && spec.isNewerRead == nil: // chooseReader has nothing to add
+		c.reads.waitingSince, c.reads.replicaChecked = 0, false
+		return false, r.admit(c, nq, false) && c.send(nq, spec, route.Read, freshness.NoKeys, frame)
 	case covered:
-		if !round.failed && c.reads.token(pool.shard).Epoch == pool.shard.topology.Epoch {
-			return true, false
-		}
+		return true, false
 	default:
 		possible, known := r.arePossible()
 		if possible {
@@ -136,21 +138,23 @@ func (r *readRounds) useLease(c *client) {
 	}
 }
 
-// choose sets the replica that a client without pending requests tries first. It returns false if the master should
-// answer instead.
-func (r *readRounds) choose(c *client, spec *commandSpec, covered bool) bool {
-	leased := covered && c.reads.round.leased
-	costly := c.loop.readCost.FavorsReplica(spec.cmd)
+// choose sets the replica that a client without pending requests tries first. It returns the master if that should answer
+// instead, the replica if it is known to take a covered read, and otherwise nil.
+func (r *readRounds) choose(c *client, spec *commandSpec, covered bool) *nodeQueue {
+	if c.current != nil {
+		return nil
+	}
 	if c.loop.engine.policy == route.PreferReplica {
-		if leased {
+		costly := c.loop.readCost.FavorsReplica(spec.cmd)
+		if covered && c.reads.round.leased {
 			return r.readers.choose(c, costly)
 		}
 		if !covered && !costly && !r.readers.sparesMaster(r.gathering.IsShared()) {
-			return false
+			return r.pool.master
 		}
 	}
 	r.spread(c)
-	return true
+	return nil
 }
 
 // keepReady asks for the lease, and connects to all replicas, even while they get no reads. Otherwise the first slow read

@@ -52,9 +52,8 @@ func (r *readers) inOrder(now uint32) []int {
 	return r.order
 }
 
-// choose applies rules 1 and 2. Its result and effect are those of readRounds.choose.
-func (r *readers) choose(c *client, costly bool) bool {
-	var best *nodeQueue
+// choose applies rules 1 and 2. It returns nil for a costly read that no replica can take.
+func (r *readers) choose(c *client, costly bool) (best *nodeQueue) {
 	for _, i := range r.inOrder(c.loop.engine.clock.coarse()) {
 		nq, n := r.at(i)
 		switch {
@@ -70,7 +69,7 @@ func (r *readers) choose(c *client, costly bool) bool {
 			break
 		}
 	}
-	return best == nil || !best.leadsToMaster()
+	return best
 }
 
 // sparesMaster applies rule 3. shared tells that recent queries have served several clients.
