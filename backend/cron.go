@@ -131,7 +131,7 @@ func (n *Node) everySecond() {
 	n.feeder.ShareProgress()
 	n.hub.cursors.renew()
 	n.readLease.forgetOldUses()
-	n.leaseRecaller.serveListeners()
+	n.leaseConsent.review()
 	n.observer.ready.noteHolder(n.Stream)
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()

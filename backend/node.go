@@ -115,9 +115,9 @@ type Node struct {
 	tracker  tracker
 	denials  denialLog
 
-	watchProof    watchproof.Index
-	readLease     readLease
-	leaseRecaller leaseRecaller
+	watchProof   watchproof.Index
+	readLease    readLease
+	leaseConsent leaseConsent
 
 	saves          persist.Saver
 	aof            persist.AOF

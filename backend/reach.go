@@ -51,7 +51,8 @@ func nativeReach(s *session, x *commands.Ctx) {
 		n.refuseRouting(s, x, laggingText)
 		return
 	}
-	s.reach.epoch, n.leaseRecaller.needed = target.Epoch, true
+	s.reach.epoch = target.Epoch
+	n.leaseConsent.noteFreshProxy()
 	if applied.Before(target) {
 		n.upstream.reaching.add(s, target)
 	}

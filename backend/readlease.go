@@ -17,17 +17,14 @@ import (
 // While one proxy is the only user of the data, it sees all that any client sees. Its fresh reads then need not ask
 // the master for a position. Only the master can know that, and says so with a read lease. The rules:
 //
-//  1. The master grants the lease if nobody else has used the data for protocol.LeaseQuiet, or is listening for changes.
-//     The grant has the end of the stream, which covers all that others have seen.
+//  1. The master grants the lease if nobody else has used the data for protocol.LeaseQuiet, or is listening for changes,
+//     and if every replica allows it. The grant has the end of the stream, which covers all that others have seen.
 //  2. Anybody else's use of the data waits until the lease has been returned, or has run out. That includes reads, which
 //     could show a write whose reply has yet to reach the proxy, and reads at replicas (readlease_replica.go).
 //  3. The proxy learns the position of all output, also of messages and of replies to blocked clients.
 //  4. A master that drains or seals recalls the lease, and answers the sentinels only when it has ended.
 //
 // Package proxy/internal/readlease has the proxy's rules.
-
-// maxReadLease is the longest that a frozen proxy can delay the clients of the others.
-const maxReadLease = 300 * time.Millisecond
 
 // readLease is the master's record of the read lease. The engine lock guards the fields that are not atomic. Times are
 // those of State.Uptime.
@@ -76,10 +73,9 @@ func (l *readLease) isPossible() bool {
 	return l.Role.Managed && l.Role.Serving && l.Unit.Leads && !l.gate.lease.over && l.IsPrimary() && l.cursors.events != protocol.EventsAtRead
 }
 
-// mayGrant applies rule 1. The stream lacks the writes of a script that is still running, and a replica of 0.3.0 or Redis does not
-// follow rule 2.
+// mayGrant applies rule 1. The stream lacks the writes of a script that is still running.
 func (l *readLease) mayGrant(s *session, proxies []string) bool {
-	if !l.isPossible() || l.Mu.Yielded() || !l.Feeds.AllKnow(protocol.Release040Level) {
+	if !l.isPossible() || l.Mu.Yielded() || !l.Feeds.AllowLease() {
 		return false
 	}
 	if l.owner != nil {
@@ -95,7 +91,7 @@ func (l *readLease) mayGrant(s *session, proxies []string) bool {
 }
 
 func (l *readLease) grant(s *session, proxies []string) protocol.ReadLease {
-	length := cmp.Or(time.Duration(l.length.Load()), maxReadLease)
+	length := cmp.Or(time.Duration(l.length.Load()), protocol.MaxReadLease)
 	if l.owner == nil {
 		l.grants.Add(1)
 		l.isOut.Store(true)
@@ -109,7 +105,9 @@ func (l *readLease) grant(s *session, proxies []string) protocol.ReadLease {
 }
 
 // setDownAfter keeps the lease so short that it has ended before the sentinels replace a silent master. It needs no lock.
-func (l *readLease) setDownAfter(d time.Duration) { l.length.Store(int64(min(d/3, maxReadLease))) }
+func (l *readLease) setDownAfter(d time.Duration) {
+	l.length.Store(int64(min(d/3, protocol.MaxReadLease)))
+}
 
 func (l *readLease) forgetOldUses() {
 	old := l.Uptime() - int64(protocol.LeaseQuiet)
@@ -156,7 +154,7 @@ func (l *readLease) awaitRecall() {
 	if ended := l.recalled.Load(); ended != nil {
 		select {
 		case <-*ended:
-		case <-time.After(maxReadLease): // a long command keeps the lock from expire
+		case <-time.After(protocol.MaxReadLease): // a long command keeps the lock from expire
 		}
 	}
 }

@@ -20,3 +20,12 @@ func (n *Node) SkipLeaseQuiet() {
 	defer n.Mu.Unlock()
 	clear(n.readLease.lastUse)
 }
+
+// ConsentsAfterQuiet reports whether a replica consents to the lease after protocol.LeaseQuiet without a request.
+func (n *Node) ConsentsAfterQuiet() bool {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.leaseConsent.quietAt = 0
+	n.leaseConsent.review()
+	return n.leaseConsent.given
+}

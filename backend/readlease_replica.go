@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"holdfast/backend/internal/engine"
@@ -9,79 +10,104 @@ import (
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 )
 
-// The master does not see the reads of a replica's direct clients, and of proxies whose reads are not fresh. So the
-// replica sends REPLCONF RECALL before them, which the master takes for a use of the data, and repeats it while they
-// continue. Such reads must not depend on the master, so they also run if it does not answer.
-const (
-	recallTimeout = maxReadLease + 100*time.Millisecond
-	recallLasts   = protocol.LeaseQuiet * 19 / 20
-	recallAgain   = protocol.LeaseQuiet * 2 / 5
-)
+// The master does not see the reads of a replica's direct clients, and of proxies whose reads are not fresh. So a read
+// lease needs the consent of every replica. The rules:
+//
+//  1. A replica consents while it has had no such reads for protocol.LeaseQuiet, and has no listeners or replicas.
+//  2. It does so only once a proxy with fresh reads has connected, so the reads of other groups never wait.
+//  3. Before such a read, it withdraws its consent, and waits until the lease has run out.
+//  4. The reply to REPLCONF RECALL ends that wait early. It needs a new connection, because the stream has no replies.
+
+// recallTimeout leaves time for the withdrawal to reach the master.
+const recallTimeout = protocol.MaxReadLease + 100*time.Millisecond
 
 func isRecall(args [][]byte) bool { return len(args) == 2 && equalFold(string(args[1]), "recall") }
 
-// leaseRecaller sends REPLCONF RECALL for a replica. The engine lock guards it.
-type leaseRecaller struct {
+// leaseConsent is a replica's side of the read lease. The engine lock guards it.
+type leaseConsent struct {
 	*engine.State
 	clients  *clientTable
 	joiner   *join.Joiner
 	upstream *rolechange.Upstream
 
-	needed  bool   // a proxy with fresh reads has connected; other groups have no leases
-	epoch   uint64 // of the master that was asked last
-	askedAt int64  // State.Uptime at the beginning of the last finished recall
-	asking  bool
-	stalled stalledSessions
+	wanted    bool  // a proxy with fresh reads has connected
+	quietAt   int64 // the State.Uptime at which the last read is old enough
+	given     bool
+	recalling bool
+	stalled   stalledSessions
 }
 
 // admit is readLease.admit at a replica. The master knows of the reads on a link that has sent HOLDFAST REACH.
-func (r *leaseRecaller) admit(s *session, now int64) bool {
-	if s.reach.epoch != 0 || r.refresh(now) {
+func (c *leaseConsent) admit(s *session, now int64) bool {
+	if s.reach.epoch != 0 {
 		return true
 	}
-	r.stalled.add(s)
-	return false
+	c.quietAt = now + int64(protocol.LeaseQuiet)
+	if c.withdraw(); c.recalling {
+		c.stalled.add(s)
+	}
+	return !c.recalling
 }
 
-// isNeeded reports whether the group may have leases. No proxy tells a hidden replica.
-func (r *leaseRecaller) isNeeded() bool { return r.needed || !r.Config().ReplicaAnnounced }
-
-// serveListeners runs every second, for the clients that learn of changes without a request.
-func (r *leaseRecaller) serveListeners() {
-	if r.isNeeded() && r.Role.Kind == role.Replica && r.clients.anyListens(func(c *session) bool { return !c.native }) {
-		r.refresh(r.Uptime())
+// noteFreshProxy applies rule 2.
+func (c *leaseConsent) noteFreshProxy() {
+	if !c.wanted {
+		c.wanted = true
+		c.review()
 	}
 }
 
-// refresh begins a recall if one is due, and reports whether reads may run meanwhile.
-func (r *leaseRecaller) refresh(now int64) bool {
-	age, epoch, master := time.Duration(now-r.askedAt), r.Role.Epoch, r.Role.Master
-	if r.epoch != epoch {
-		age = recallLasts
+// review applies rule 1 every second. No proxy connects to a hidden replica. A replica without its stream withdraws in
+// advance, so that later reads do not wait for a master that is gone.
+func (c *leaseConsent) review() {
+	switch {
+	case !c.Role.Managed || c.Role.Kind != role.Replica:
+		c.set(false)
+	case !c.wanted && c.Config().ReplicaAnnounced, c.recalling, c.Uptime() < c.quietAt, !c.upstream.Connected(), c.Feeds.Any(),
+		c.clients.anyListens(func(s *session) bool { return !s.native }):
+		c.withdraw()
+	default:
+		c.set(true)
 	}
-	if !r.isNeeded() || age < recallAgain || !r.upstream.Connected() || r.Tasks.Canceled() {
-		return true
-	}
-	if !r.asking {
-		r.asking = true
-		r.Tasks.Go(func() {
-			r.ask(master)
-			r.Mu.LockDuringScript()
-			defer r.Mu.Unlock()
-			r.asking, r.askedAt, r.epoch = false, now, epoch
-			r.stalled.resume()
-		})
-	}
-	return age < recallLasts
 }
 
-func (r *leaseRecaller) ask(master string) {
-	ctx, cancel := context.WithTimeout(r.Tasks.Context(), recallTimeout)
+func (c *leaseConsent) set(given bool) {
+	c.given = given
+	if link := c.upstream.Link(); link != nil {
+		link.AllowLease(given)
+	}
+}
+
+// withdraw applies rule 3.
+func (c *leaseConsent) withdraw() {
+	if !c.given || c.Tasks.Canceled() {
+		return
+	}
+	c.set(false)
+	c.recalling = true
+	master := c.Role.Master
+	c.Tasks.Go(func() {
+		c.recall(master)
+		c.Mu.LockDuringScript()
+		defer c.Mu.Unlock()
+		c.recalling = false
+		c.stalled.resume()
+	})
+}
+
+// recall applies rule 4.
+func (c *leaseConsent) recall(master string) {
+	ctx, cancel := context.WithTimeout(c.Tasks.Context(), recallTimeout)
 	defer cancel()
-	if conn, err := r.joiner.ConnectAsReplica(ctx, master); err == nil {
-		_, _ = conn.Do(ctx, "REPLCONF", "RECALL") // a master of 0.3.0 answers with an error, and has no lease
+	conn, err := c.joiner.ConnectAsReplica(ctx, master)
+	if err == nil {
+		_, err = conn.Do(ctx, "REPLCONF", "RECALL")
 		conn.Close()
+	}
+	if err != nil && !errors.Is(err, resp.Error("ERR syntax error")) { // the reply of 0.3.0, which has no lease
+		<-ctx.Done()
 	}
 }

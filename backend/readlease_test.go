@@ -79,6 +79,19 @@ func (l lessee) wantRefusal(despite string) {
 func (l lessee) awaitRecall() { l.T.Helper(); l.Through("+RECALL\r\n") }
 func (l lessee) giveBack()    { l.T.Helper(); l.post(protocol.LeaseArgs()...); l.Through("+OK\r\n") }
 
+// consenting returns a master, and a replica that has told it of its consent to the lease.
+func consenting(t *testing.T, flags ...string) []*process {
+	all := found(t, 2, 1, flags...)
+	all[1].after(asProxy + "HOLDFAST REACH 1 0")
+	all[0].awaitConsent(true)
+	return all
+}
+
+func (p *process) awaitConsent(want bool) {
+	p.t.Helper()
+	testkit.Eventually(p.t, fmt.Sprint("the replicas' consent is ", want), func() bool { return p.node.Feeds.AllowLease() == want })
+}
+
 // The expectation comes from the ACL categories, which the node does not consult for this.
 func TestWhichCommandsRecallTheReadLease(t *testing.T) {
 	t.Parallel()
@@ -103,7 +116,7 @@ func TestWhichCommandsRecallTheReadLease(t *testing.T) {
 
 func TestOthersWaitForTheReadLease(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	for i, c := range []struct{ before, request, reply string }{
 		{"", "INCR n", ":1"},
@@ -138,7 +151,7 @@ func TestOthersWaitForTheReadLease(t *testing.T) {
 
 func TestWhatLeavesTheReadLeaseAlone(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	l.take()
 	for _, c := range []struct{ before, request string }{
@@ -164,7 +177,7 @@ func TestWhatLeavesTheReadLeaseAlone(t *testing.T) {
 
 func TestListenersPreventTheReadLease(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	for _, before := range []string{"HELLO 3", asOtherProxy + "HELLO 3"} {
 		for _, request := range []string{"SUBSCRIBE news", "SUBSCRIBE __sentinel__:hello news", "PSUBSCRIBE __sentinel__:hello", "SSUBSCRIBE news",
@@ -181,7 +194,7 @@ func TestListenersPreventTheReadLease(t *testing.T) {
 
 func TestReadLeaseFollowsQuiet(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l, began := m.lastingLessee(), time.Now()
 	m.must("SET k v")
 	written := m.must("HOLDFAST EPOCH").Elems[1].Int
@@ -200,7 +213,7 @@ func TestWhoGivesNoReadLease(t *testing.T) {
 	t.Parallel()
 	begin(t, t.TempDir()).lessee().wantRefusal("the lack of a group")
 	masterInState(t, "following").lessee().wantRefusal("being a standby")
-	all := found(t, 2, 1)
+	all := consenting(t)
 	all[1].lessee().wantRefusal("being a replica")
 
 	l, own := all[0].lastingLessee(), all[0].counted("ax1", 2)
@@ -211,13 +224,15 @@ func TestWhoGivesNoReadLease(t *testing.T) {
 	l.wantRefusal("events for missed keys")
 	own.ask("CONFIG", "SET", "notify-keyspace-events", "EA")
 	l.take()
+	l.giveBack()
 	newMuteAs(t, all[0], strings.Repeat("a", 40))
 	l.wantRefusal("a replica of an earlier release")
+	found(t, 2, 1)[0].lessee().wantRefusal("a replica that no proxy with fresh reads has reached")
 }
 
 // withFreshReads returns a master and a replica to which a proxy with fresh reads has connected, and that link.
 func withFreshReads(t *testing.T) (m, replica *process, link *counting) {
-	all := found(t, 2, 1)
+	all := consenting(t)
 	return all[0], all[1], all[1].after(asProxy + "HOLDFAST LINK ax1;HOLDFAST REACH 1 0")
 }
 
@@ -246,7 +261,7 @@ func TestUnansweredRecallWaitsForTheEndOfTheLease(t *testing.T) {
 
 func TestRecallLosesNoWriteOfAClientThatHasLeft(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	for i, requests := range [][]string{{"INCR n"}, {"CLIENT REPLY OFF", "INCR n"}, {"INCR n", "QUIT"}, {"SELECT 0", "INCR n"}, {"MULTI", "INCR n", "EXEC"}} {
 		l.take()
@@ -262,7 +277,7 @@ func TestRecallLosesNoWriteOfAClientThatHasLeft(t *testing.T) {
 
 func TestRepliesBeforeAWaitingRequestArrive(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1)[0]
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	for request, reply := range map[string]string{"INCR n": ":1\r\n", "GET k": "$-1\r\n", "CLIENT REPLY OFF\r\nGET k": "", "BLPOP list 0": ""} {
 		l.take()
@@ -278,7 +293,7 @@ func TestRepliesBeforeAWaitingRequestArrive(t *testing.T) {
 // Output on one link may reach the proxy before the writer's reply on another.
 func TestLesseeLearnsThePositionOfAllOutput(t *testing.T) {
 	t.Parallel()
-	m := found(t, 2, 1, "--notify-keyspace-events", "Es")[0]
+	m := consenting(t, "--notify-keyspace-events", "Es")[0]
 	m.lastingLessee().take()
 	writer := m.counted("ax0", 2)
 	for i, c := range []struct{ before, listen, write, output string }{
@@ -339,25 +354,58 @@ func TestSealedNodesRefuseFreshReads(t *testing.T) {
 	}
 }
 
-func TestSubscriberAtAReplicaKeepsRecalling(t *testing.T) {
+func TestUsersOfAReplicaEndTheReadLease(t *testing.T) {
 	t.Parallel()
-	m, replica, link := withFreshReads(t)
+	for _, request := range []string{"GET k", "SUBSCRIBE news", "CLIENT TRACKING ON", "MONITOR", "PSYNC ? -1"} {
+		t.Run(request, func(t *testing.T) {
+			t.Parallel()
+			m, replica, link := withFreshReads(t)
+			l := m.lastingLessee()
+			l.take()
+			link.ask("GET", "k")
+			replica.after("INFO;SUBSCRIBE __sentinel__:hello")
+			l.silent()
+			user := replica.wire()
+			user.command(request)
+			l.awaitRecall()
+			m.awaitConsent(false)
+			l.giveBack()
+			user.Through("\r\n")
+			if request == "PSYNC ? -1" {
+				replica.awaitInfo("connected_slaves", "1")
+			}
+			if stays := request != "GET k"; replica.node.ConsentsAfterQuiet() == stays {
+				t.Errorf("the replica consents: %v", stays)
+			}
+			user.Close()
+			l.take()
+		})
+	}
+}
+
+func TestNewReplicaRecallsTheReadLease(t *testing.T) {
+	t.Parallel()
+	m := consenting(t)[0]
 	l := m.lastingLessee()
 	l.take()
-	link.ask("GET", "k")
-	replica.after("INFO;SUBSCRIBE __sentinel__:hello")
+	m.wire().command("PSYNC ? -1")
+	l.awaitRecall()
+	l.giveBack()
+	m.awaitConsent(false)
+}
+
+func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
+	t.Parallel()
+	m, replica, _ := withFreshReads(t)
+	l := m.lessee()
+	m.must("CONFIG SET maxclients 1")
+	until := l.take()
+	replica.after("GET k")
+	if left := time.Until(until); left > 0 {
+		t.Errorf("the read has run %v before the end of the lease", left)
+	}
+	m.awaitConsent(false)
 	l.silent()
-	replica.wire().command("SUBSCRIBE news")
-	calls := func() int64 {
-		return resp.ParseInfo(m.must("INFO commandstats").Text).Sub("cmdstat_replconf").Int("calls")
-	}
-	for range 2 {
-		l.awaitRecall()
-		before := calls()
-		l.giveBack()
-		testkit.Eventually(t, "the recall has ended", func() bool { return calls() > before })
-		l.take()
-	}
 }
 
 func TestReplicaAnswersWhileItsRecallHangs(t *testing.T) {

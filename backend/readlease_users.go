@@ -20,7 +20,7 @@ func stallsForLease(s *session, args [][]byte) bool {
 		return false
 	}
 	if n.Role.Kind == role.Replica {
-		return !n.leaseRecaller.admit(s, n.timing.clock)
+		return !n.leaseConsent.admit(s, n.timing.clock)
 	}
 	return !n.readLease.admit(s, n.timing.clock)
 }
@@ -45,6 +45,8 @@ func usesData(s *session, args [][]byte) bool {
 		return len(args) > 2 || string(args[1]) != helloChannel
 	case "holdfast|head": // on a link for strong reads, a proxy only asks the master to confirm its role
 		return !s.strongReads
+	case "psync", "sync": // the new replica has not consented to the lease
+		return n.readLease.owner != nil || n.leaseConsent.given || n.leaseConsent.recalling
 	case "replconf":
 		return isRecall(args)
 	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|lastid":

@@ -66,7 +66,7 @@ func (n *Node) wireClients(state *engine.State) {
 	n.hub = broker{Hub: pubsub.NewHub[*session]()}
 	n.hub.cursors.init(state, &n.current, &n.gate, &n.clients)
 	n.readLease = readLease{State: state, clients: &n.clients, cursors: &n.hub.cursors, gate: &n.gate, lastUse: map[string]int64{}}
-	n.leaseRecaller = leaseRecaller{State: state, clients: &n.clients, joiner: &n.joiner, upstream: &n.upstream.Upstream}
+	n.leaseConsent = leaseConsent{State: state, clients: &n.clients, joiner: &n.joiner, upstream: &n.upstream.Upstream}
 	n.tracker = tracker{State: state, clients: &n.clients, current: &n.current}
 }
 

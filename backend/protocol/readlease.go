@@ -13,6 +13,8 @@ type ReadLease struct {
 }
 
 const (
+	// MaxReadLease is the longest that a frozen proxy can delay the clients of the others.
+	MaxReadLease = 300 * time.Millisecond
 	// LeaseQuiet is how long after a client's use of the data no other proxy gets the read lease.
 	LeaseQuiet = 2 * time.Second
 	// MaxLeaseProxies is how many IDs a proxy may name in HOLDFAST LEASE.

@@ -161,7 +161,7 @@ type damage struct {
 func (d *deployment) suffer(ctx context.Context, n network, f fault) (sum damage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
-	master, err := readInfo(d.nodes[0], "server")
+	master, err := readInfo(d.nodes[0], "default")
 	if err != nil {
 		return sum, err
 	}
@@ -169,6 +169,9 @@ func (d *deployment) suffer(ctx context.Context, n network, f fault) (sum damage
 	pid := int(master.Int("process_id"))
 	if !slices.Contains(family(d.pids[masterRole][0]), pid) {
 		return sum, fmt.Errorf("the master reports the process %d, which is not one of its machine", pid)
+	}
+	if master["holdfast_read_lease"] != "" && await(ctx, func() error { return d.asks(d.addr()) }, d.leased) != nil { // the proxy keeps it for 10 s without reads
+		return sum, errors.New("the proxy does not get the read lease")
 	}
 	clients, err := d.startWriters(ctx)
 	if err != nil {

@@ -46,7 +46,8 @@ type feed struct {
 	receiver string      // the replica's name in a cutoff; "" if no cutoff applies to it
 	streams  atomic.Bool // the resync is over, so every further write checks the cutoff
 
-	reading lastReport // when the replica last said that a slow read delays it
+	reading     lastReport  // when the replica last said that a slow read delays it
+	allowsLease atomic.Bool // by its latest REPLCONF LEASE
 
 	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
 
@@ -258,7 +259,7 @@ func (f *feed) write(p []byte) error {
 	return err
 }
 
-// handle executes one request from the replica. Only REPLCONF ACK and REPLCONF READS have an effect;
+// handle executes one request from the replica. Only REPLCONF ACK, READS, READING and LEASE have an effect;
 // other REPLCONF requests are ignored. Any other command closes the connection, because its sender is
 // an ordinary client that would mistake the replication stream for replies.
 func (f *feed) handle(args [][]byte) error {
@@ -279,6 +280,9 @@ func (f *feed) handle(args [][]byte) error {
 		return nil
 	case len(args) > 1 && is(args[1], "reading"):
 		f.noteReading()
+		return nil
+	case len(args) == 3 && is(args[1], "lease"):
+		f.allowsLease.Store(is(args[2], "yes"))
 		return nil
 	case len(args) < 3, !is(args[1], "ack"):
 		return nil

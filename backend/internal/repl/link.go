@@ -33,6 +33,7 @@ type Link struct {
 	reading   chan struct{} // signals that the master should hear of a slow read (see TellReading); capacity 1
 	retryNow  chan struct{} // ends the pause before the next attempt (see RetryNow); capacity 1
 
+	consent leaseConsent
 	retries retries     // reconnection backoff; used only by the Link's goroutine
 	stalled atomic.Bool // status.Stalled, for readers that take no lock
 
@@ -44,6 +45,7 @@ type Link struct {
 func StartLink(cfg LinkConfig) *Link {
 	cfg.fill()
 	l := &Link{cfg: cfg, done: make(chan struct{}), applyLock: make(chan struct{}, 1), ackNow: make(chan struct{}, 1), reading: make(chan struct{}, 1), retryNow: make(chan struct{}, 1)}
+	l.consent.changed = make(chan struct{}, 1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.status = LinkStatus{State: LinkConnect, Master: Master{Addr: cfg.Addr}, DownSince: time.Now()}
 	l.retries = retries{least: cfg.RetryMin, most: cfg.RetryMax}
@@ -226,6 +228,7 @@ func (l *Link) attempt() error {
 	var acks sync.WaitGroup
 	acks.Go(func() { l.acknowledge(ctx, u) })
 	acks.Go(func() { l.reportReading(ctx, u) })
+	acks.Go(func() { l.consent.report(ctx, u) })
 	err = u.follow()
 	cancel()
 	conn.Close() // ends the write of an acknowledgement that is in progress

@@ -42,11 +42,6 @@ func (m *Feeds) Older() (addr string) {
 	return ""
 }
 
-// AllKnow reports whether every connected replica is a Holdfast node that knows the level.
-func (m *Feeds) AllKnow(level protocol.FeatureLevel) bool {
-	return !slices.ContainsFunc(m.all(), func(f *feed) bool { return !f.hello.Native || f.hello.lacks(level) })
-}
-
 // RequireLevel refuses the Holdfast replicas that do not know the level. Those that are connected get
 // nothing that is published after it returns.
 func (m *Feeds) RequireLevel(level protocol.FeatureLevel) {

@@ -78,6 +78,7 @@ type modelTerm struct {
 type leasedReads struct {
 	seen        modelPosition      // of the newest write that was acknowledged or read
 	steppedDown map[modelTerm]bool // the masters that have answered DRAIN or SEAL
+	downAt      map[string]time.Time
 	served      int
 }
 
@@ -88,6 +89,7 @@ type leaseProxy struct {
 	highest         modelPosition
 	grantor         modelTerm
 	until, returned time.Time
+	leftBehind      func() bool // the sentinels have found the grantor down since the request, or were already replacing it
 }
 
 func (p *modelPosition) raise(to modelPosition) {
@@ -114,6 +116,11 @@ func (p *leaseProxy) note(at modelPosition, unless fault) {
 func (p *leaseProxy) run() {
 	w := p.w
 	w.later(1, p.run)
+	for _, addr := range w.addrs {
+		if w.down(addr) {
+			w.reads.downAt[addr] = w.now
+		}
+	}
 	p.busy = p.busy != (w.r.IntN(300) == 0)
 	if w.r.IntN(2) == 0 && w.now.Before(p.until) && (p.highest.epoch == p.grantor.epoch || w.fault == leaseInAnyEpoch) {
 		p.read(p.highest, p.until, true)
@@ -158,6 +165,7 @@ func (p *leaseProxy) query(m *modelNode) {
 	p.use(m, admitsQueries, func() {
 		g, at, term := &m.grant, m.end(), modelTerm{m.runID(), m.acted}
 		granted := m.clock()-g.userSince > modelQuiet && (m.clock() >= g.until || g.holder == p && !g.recalled)
+		replaced := w.group().Epoch > m.acted
 		if granted {
 			g.holder, g.until, g.recalled = p, m.clock()+modelReadLease, false
 		}
@@ -167,6 +175,7 @@ func (p *leaseProxy) query(m *modelNode) {
 				return
 			}
 			p.note(at, ignoresGrant)
+			p.leftBehind = func() bool { return replaced || w.reads.downAt[m.addr].After(asked) }
 			p.grantor, p.until = term, asked.Add(modelReadLease-modelReadLease/20)
 			switch w.fault {
 			case leaseFromGrant:
@@ -183,7 +192,7 @@ func (p *leaseProxy) query(m *modelNode) {
 func (p *leaseProxy) read(from modelPosition, deadline time.Time, leased bool) {
 	w, began, grantor := p.w, p.w.now, p.grantor
 	n, seen := w.nodes[w.addrs[w.r.IntN(len(w.addrs))]], w.reads.seen
-	cutOff := seen.epoch > grantor.epoch && !w.reads.steppedDown[grantor]
+	cutOff := leased && p.leftBehind() && seen.epoch > grantor.epoch && !w.reads.steppedDown[grantor]
 	w.later(w.r.IntN([]int{2, 2, 400}[w.r.IntN(3)]), func() {
 		at, follows := n.end(), n.role == protocol.RoleReplica && n.promised == from.epoch
 		if w.fault == readsWhileSealed {
@@ -216,7 +225,7 @@ func leasedHistory(t *testing.T, f fault, seed uint64) (served int, came violati
 		}
 	}()
 	w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3)})
-	w.fault, w.durable, w.reads = f, seed%2 == 1, &leasedReads{steppedDown: map[modelTerm]bool{}}
+	w.fault, w.durable, w.reads = f, seed%2 == 1, &leasedReads{steppedDown: map[modelTerm]bool{}, downAt: map[string]time.Time{}}
 	w.group().Settings.DownAfter = 3 * modelReadLease
 	proxies := []*leaseProxy{{}, {}}
 	for _, p := range proxies {
@@ -242,8 +251,8 @@ func leasedHistory(t *testing.T, f fault, seed uint64) (served int, came violati
 	return w.reads.served, ""
 }
 
-// A leased read is stale only if the process that granted the lease has answered neither DRAIN nor SEAL, and the
-// replica has not sealed. That includes a master that has restarted, and one whose reply the leader does not await.
+// A leased read is stale only at a proxy that is cut off together with its master, which has answered neither DRAIN nor
+// SEAL, and with a replica that has not sealed.
 func TestModelLeasedReads(t *testing.T) {
 	t.Parallel()
 	total := 0

@@ -32,7 +32,7 @@ const (
 //     reports how much data it has (sealing). Only replies to this epoch's SEAL from
 //     processes that are still running count.
 //  4. Choose a master (choose.go) when the sealed nodes are certain to have every acknowledged write and
-//     the old master's lease has expired (lease.go).
+//     the old master's leases have expired (lease.go, readlease.go).
 //  5. Commit the chosen master to the raft log, together with its holders. Then send PROMOTE to that node and FOLLOW to
 //     the others in parallel (promoting).
 //  6. Barrier: the new master serves only after enough holders have acknowledged its first replication
@@ -108,6 +108,10 @@ func (s *step) sealing() {
 		waiting = waiting || n.maySealSoon(s.g.Epoch)
 	}
 	if left := sealGrace - s.inPhase(); waiting && left > 0 {
+		s.wake(left)
+		return
+	}
+	if left := s.readLeaseLeft(); left > 0 {
 		s.wake(left)
 		return
 	}

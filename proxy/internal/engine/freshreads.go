@@ -164,15 +164,20 @@ func (r *readRounds) keepReady() {
 	if now := eng.clock.coarse(); (r.readiedAt == 0 || now-r.readiedAt > wantEvery) && r.pool.shard.term == 0 && len(r.pool.replicas) > 0 {
 		r.readiedAt = now
 		r.pool.learnAboutReplicas(&freshness.Requirement{})
+		for _, nq := range r.pool.replicas {
+			r.introduce(nq)
+		}
 		eng.leases.Want()
 	}
 }
 
-// introduce tells a replica at the given position that the group has fresh reads, so that it recalls the lease for its
-// other clients. r may be nil.
-func (r *readRounds) introduce(nq *nodeQueue, at protocol.Position) {
-	if sh := nq.shard; r != nil && sh.serves && sh.term == 0 && at.Epoch == sh.topology.Epoch && nq.conn.knowsLease {
-		nq.reach(at)
+// introduce tells a replica of the current epoch that the group has fresh reads, so that it consents to the lease. r may
+// be nil.
+func (r *readRounds) introduce(nq *nodeQueue) {
+	if sh := nq.shard; r != nil && sh.serves && sh.term == 0 && nq.ready() && nq.conn.knowsLease {
+		if start := (protocol.Position{Epoch: sh.topology.Epoch}); nq.conn.progress.Covers(start, start.Epoch) {
+			nq.reach(start)
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func (qc *queueConn) askPosition() {
 	qc.nodeQueue.askPosition(func(at protocol.Position, known bool) {
 		if qc.positionAsked = false; known && qc.nodeQueue != nil {
 			qc.progress.Advance(at)
-			qc.nodeQueue.pool.rounds.introduce(qc.nodeQueue, at)
+			qc.nodeQueue.pool.rounds.introduce(qc.nodeQueue)
 			qc.nodeQueue.loop.waitingReads.retry()
 		}
 	}, nil)

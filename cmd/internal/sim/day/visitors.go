@@ -23,13 +23,20 @@ var (
 var deafProxy = &kind{"deaf proxy", 0, oneMachine, silences, deafenProxy}
 
 // deafenProxy keeps a recall and all news of the group from a proxy, and the stream from its replica, while a visitor
-// writes. The other sentinels still reach that replica.
+// writes. The other sentinels may still reach that replica.
 func deafenProxy(s *strike) (end func()) {
 	m, master := s.machine, s.group.Master()
 	if m.Proxy == nil || master == nil {
 		return nil
 	}
 	cuts := []kernel.Impairment{{Dialer: m.Proxy.Process()}, {Dialer: m.Node.Process()}, {Dialer: m.Sentinel.Process()}, {Ports: m.Sentinel.Ports}}
+	if oneIn(s.r, 3) {
+		s.describe("with its node")
+		cuts = []kernel.Impairment{{}}
+		for _, other := range except(s.group.Machines(), m) { // the leader would otherwise wait for the node's reply to SEAL
+			m.ResetConnectionsFrom(other.Sentinel.Process())
+		}
+	}
 	end = each(cuts, func(i kernel.Impairment) func() { return s.impair(s.peers(), inward, i) })
 	if oneIn(s.r, 2) {
 		s.describe("reset by the master")
@@ -97,6 +104,7 @@ func (d *day) usualEndpoints() []string {
 
 func (d *day) admitVisitors() {
 	d.visitors.Entrances, d.visitors.Replicas, d.visitors.Lag = d.entrances, d.replicas, d.lagAtHome
+	d.visitors.Shun = d.shunReplicas
 	d.workload.Admit(&d.visitors)
 	go func() {
 		for ; ; time.Sleep(2 * time.Second) {
@@ -142,6 +150,17 @@ func (d *day) lagAtHome(lag time.Duration) (end func()) {
 	return kernel.Impair(
 		kernel.Impairment{To: m.Machine, Dialer: m.Node.Process(), Delay: lag},
 		kernel.Impairment{From: master.Machine, To: m.Machine, Dialer: m.Proxy.Process(), Delay: oneOf(d.visits, 1, lag/2, lag), Percent: oneOf(d.visits, 50, 100)})
+}
+
+// shunReplicas acts only before the day's first event, because it would delay a failover.
+func (d *day) shunReplicas() (end func()) {
+	var cuts []kernel.Impairment
+	if len(d.strikes) == 0 {
+		for _, m := range servers(d.sites.choose(false)) {
+			cuts = append(cuts, kernel.Impairment{Dialer: m.Node.Process(), Opening: true})
+		}
+	}
+	return kernel.Impair(cuts...)
 }
 
 // leaseCounts has the latest INFO replication of each process that was a master.

@@ -21,6 +21,7 @@ type Visitors struct {
 	Entrances func() []string // the other proxies, and the master
 	Replicas  func() []string
 	Lag       func(time.Duration) (end func()) // delays the residents' replica and replies, by too little to excuse anything
+	Shun      func() (end func())              // the replicas keep their streams, but cannot open a connection for a recall
 
 	residents, guests, onlookers Workload // they share a ledger, which the other checks do not judge
 	summons                      chan struct{}
@@ -141,7 +142,7 @@ func (v *Visitors) withVisitor(e *encounter) {
 	}
 	scene := e.anyScene()
 	if r.IntN(4) == 0 {
-		scene, e.witness, e.needsLinks = "read", v.onlookers.newClient("onlooker", 1000+e.writer.ledger.unique()), true
+		scene, e.witness, e.needsLinks = oneOf(r, "read", "second read"), v.onlookers.newClient("onlooker", 1000+e.writer.ledger.unique()), true
 	}
 	v.play(e, oneOf(r, 0, Solitude), scene)
 }
@@ -167,6 +168,10 @@ func (v *Visitors) play(e *encounter, stay time.Duration, scene string) {
 	e.witness.resp3 = e.witness.resp3 || scene == "invalidation"
 	if e.scene = scene; !e.witness.connect() {
 		return
+	}
+	if scene == "second read" {
+		time.AfterFunc(100*time.Millisecond, v.Shun())
+		e.witness.require(request(e.key, read(e.key)...))
 	}
 	e.lag = 10*time.Millisecond + upTo(e.writer.r, 30*time.Millisecond)
 	change, learn := e.arrange()
@@ -194,7 +199,7 @@ func (e *encounter) arrange() (change []*operation, learn func() bool) {
 	switch e.scene {
 	case "write":
 		return nil, func() bool { return c.do(e.inAnyForm(write)) }
-	case "read":
+	case "read", "second read":
 		return []*operation{e.inAnyForm(write)}, e.poll
 	case "pop":
 		c.send(appendCommand(nil, command{"BLPOP", signal, "4"}))
