@@ -17,7 +17,8 @@ import (
 // lease needs the consent of every replica. The rules:
 //
 //  1. A replica consents while it has had no such reads for protocol.LeaseQuiet, and has no listeners or replicas.
-//  2. It does so only once a proxy with fresh reads has connected, so the reads of other groups never wait.
+//  2. It does so only once a proxy with fresh reads has connected, so the reads of other groups do not wait. A hidden
+//     replica, which gets no such connection, needs none.
 //  3. Before such a read, it withdraws its consent, and waits until the lease has run out.
 //  4. The reply to REPLCONF RECALL ends that wait early. It needs a new connection, because the stream has no replies.
 
@@ -60,13 +61,12 @@ func (c *leaseConsent) noteFreshProxy() {
 	}
 }
 
-// review applies rule 1 every second. No proxy connects to a hidden replica. A replica without its stream withdraws in
-// advance, so that later reads do not wait for a master that is gone.
+// review applies rule 1 every second.
 func (c *leaseConsent) review() {
 	switch {
 	case !c.Role.Managed || c.Role.Kind != role.Replica:
 		c.set(false)
-	case !c.wanted && c.Config().ReplicaAnnounced, c.recalling, c.Uptime() < c.quietAt, !c.upstream.Connected(), c.Feeds.Any(),
+	case !c.wanted && c.Config().ReplicaAnnounced, c.recalling, c.Uptime() < c.quietAt, c.Feeds.Any(),
 		c.clients.anyListens(func(s *session) bool { return !s.native }):
 		c.withdraw()
 	default:
@@ -100,7 +100,11 @@ func (c *leaseConsent) withdraw() {
 
 // recall applies rule 4.
 func (c *leaseConsent) recall(master string) {
-	ctx, cancel := context.WithTimeout(c.Tasks.Context(), recallTimeout)
+	wait := recallTimeout
+	if down := c.upstream.Status().DownSince; !down.IsZero() { // a later grant covers all that this replica has
+		wait = protocol.MaxReadLease - time.Since(down)
+	}
+	ctx, cancel := context.WithTimeout(c.Tasks.Context(), wait)
 	defer cancel()
 	conn, err := c.joiner.ConnectAsReplica(ctx, master)
 	if err == nil {

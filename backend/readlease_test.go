@@ -388,8 +388,10 @@ func TestNewReplicaRecallsTheReadLease(t *testing.T) {
 	m := consenting(t)[0]
 	l := m.lastingLessee()
 	l.take()
-	m.wire().command("PSYNC ? -1")
+	replica := m.wire()
+	replica.command("PSYNC ? -1")
 	l.awaitRecall()
+	replica.silent()
 	l.giveBack()
 	m.awaitConsent(false)
 }
@@ -398,7 +400,7 @@ func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
 	t.Parallel()
 	m, replica, _ := withFreshReads(t)
 	l := m.lessee()
-	m.must("CONFIG SET maxclients 1")
+	replica.must("CONFIG SET bind-source-addr ::1") // from which it cannot reach an IPv4 address
 	until := l.take()
 	replica.after("GET k")
 	if left := time.Until(until); left > 0 {

@@ -45,8 +45,8 @@ func usesData(s *session, args [][]byte) bool {
 		return len(args) > 2 || string(args[1]) != helloChannel
 	case "holdfast|head": // on a link for strong reads, a proxy only asks the master to confirm its role
 		return !s.strongReads
-	case "psync", "sync": // the new replica has not consented to the lease
-		return n.readLease.owner != nil || n.leaseConsent.given || n.leaseConsent.recalling
+	case "psync", "sync": // a new replica has not consented to the lease, and a standby need not
+		return s.replica.hello.Standby == "" && (n.readLease.owner != nil || n.leaseConsent.given || n.leaseConsent.recalling)
 	case "replconf":
 		return isRecall(args)
 	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|lastid":

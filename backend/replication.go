@@ -115,6 +115,7 @@ func psync(s *session, x *commands.Ctx) {
 	s.replica.hello.Loop, s.replica.hello.PeerDialect = s.conn.Loop(), n.PeerDialect()
 	s.replica.hello.TooNewForPeer = n.Store.ExpiringHashes() > 0 && !n.ServerFields
 	s.replica.detached = true
+	n.Feeds.Arriving.Add(1)
 }
 
 // forgetStreamIfDue stops recording the stream when no replica has read it for repl-backlog-ttl
@@ -148,6 +149,7 @@ func (n *Node) reviewCutoff() {
 // replication stream. The argument holds the bytes that the replica has already sent after PSYNC.
 // handOver runs on the event loop, without the engine lock.
 func (s *session) handOver(rest []byte) {
+	defer s.node.Feeds.Arriving.Add(-1)
 	rest = append([]byte(nil), rest...)
 	conn, _, err := s.conn.Detach()
 	if err != nil {

@@ -170,7 +170,7 @@ func (d *deployment) suffer(ctx context.Context, n network, f fault) (sum damage
 	if !slices.Contains(family(d.pids[masterRole][0]), pid) {
 		return sum, fmt.Errorf("the master reports the process %d, which is not one of its machine", pid)
 	}
-	if master["holdfast_read_lease"] != "" && await(ctx, func() error { return d.asks(d.addr()) }, d.leased) != nil { // the proxy keeps it for 10 s without reads
+	if master["holdfast_read_lease"] != "" && await(ctx, func() error { return errors.Join(d.asks(d.addr()), d.leased()) }) != nil { // the proxy keeps it for 10 s without reads
 		return sum, errors.New("the proxy does not get the read lease")
 	}
 	clients, err := d.startWriters(ctx)

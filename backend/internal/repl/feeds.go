@@ -95,6 +95,8 @@ func (r ReplicaInfo) Addr() string { return net.JoinHostPort(r.IP, strconv.Itoa(
 
 // Feeds is the master side of replication: it serves the replicas of this node.
 type Feeds struct {
+	Arriving atomic.Int32 // replicas whose PSYNC has been accepted, and that Serve has yet to register
+
 	cfg          FeedsConfig
 	ctx          context.Context
 	cancel       context.CancelFunc

@@ -42,5 +42,5 @@ func (c *leaseConsent) report(ctx context.Context, u *upstream) {
 
 // AllowLease reports whether every connected replica consents to a read lease. Those of 0.3.0 or Redis never do.
 func (m *Feeds) AllowLease() bool {
-	return !slices.ContainsFunc(m.all(), func(f *feed) bool { return !f.allowsLease.Load() })
+	return m.Arriving.Load() == 0 && !slices.ContainsFunc(m.all(), func(f *feed) bool { return !f.allowsLease.Load() })
 }

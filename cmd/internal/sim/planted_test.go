@@ -18,9 +18,6 @@ type plantedFault struct {
 	Check string // that must fail; if empty, any but a crash
 	Match string // skips the seeds in which it is unlikely to show, like the flag
 	Edit  []overlay.Edit
-
-	// Besides names the fault that removes a second safeguard, which would hide this one. The seed must pass with that alone.
-	Besides string
 }
 
 func readPlanted(t *testing.T, name string) (f plantedFault) {
@@ -31,7 +28,6 @@ func readPlanted(t *testing.T, name string) (f plantedFault) {
 	if must(t, err); len(meta.Undecoded()) > 0 {
 		t.Fatalf("%s has unknown keys: %v", name, meta.Undecoded())
 	}
-	f.Edit = append(f.Edit, readPlanted(t, f.Besides).Edit...)
 	return f
 }
 
@@ -60,13 +56,10 @@ func TestPlanted(t *testing.T) {
 	}
 	sound := build(t, "day")
 	forEachPlanted(t, *planted, func(t *testing.T, f plantedFault) {
-		faulty, without := build(t, "day", f.Edit...), sound
-		if f.Besides != "" {
-			without = build(t, "day", readPlanted(t, f.Besides).Edit...)
-		}
+		faulty := build(t, "day", f.Edit...)
 		all := trials(t, "1-5000", f.Match)
 		for o := range faulty.tryAll(all) {
-			if f.explains(o) && without.try(trial{seed: o.seed}).violation == "" {
+			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
 				t.Logf("found by seed %d: %s", o.seed, o.headline())
 				return
 			}

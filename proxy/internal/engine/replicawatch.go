@@ -145,8 +145,8 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 	return long, request
 }
 
-// referToMaster has the master answer the oldest read at this replica, and the later ones of its client. A long read
-// stays, because it would block the master.
+// referToMaster has the master answer the oldest read at this replica, and the later ones of its client. A slow command
+// stays if the replica has just run a long read, because it could block the master.
 func (nq *nodeQueue) referToMaster() {
 	if nq.leadsToMaster() || nq.fifo.inFlight() == 0 {
 		return

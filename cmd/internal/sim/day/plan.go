@@ -57,7 +57,7 @@ func drawPlan(seed uint64) plan {
 			next.events = drawCascade(fork(r))
 		}
 		if s == storm && p.hasVisitors && oneIn(r, 2) {
-			next.events, next.siege = drawSiege(fork(r)), true
+			next.events, next.siege = drawSiege(fork(r), p.machines), true
 		}
 		for i := range next.events {
 			number++

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
@@ -20,30 +21,38 @@ var (
 	proxyLink   = &kind{"bad link of a proxy", 0, oneMachine, silences, func(s *strike) func() { return s.spoilLinks(s.machine.Proxy) }}
 )
 
-var deafProxy = &kind{"deaf proxy", 0, oneMachine, silences, deafenProxy}
+var (
+	deafProxy   = &kind{"deaf proxy", 0, oneMachine, silences, func(s *strike) func() { return s.deafenProxy(0) }}
+	lateProxy   = &kind{"late proxy", 0, oneMachine, silences, func(s *strike) func() { return s.deafenProxy(protocol.MaxReadLease * 9 / 10) }}
+	deafMachine = &kind{"deaf machine", 0, oneMachine, silences, deafenMachine}
+)
 
 // deafenProxy keeps a recall and all news of the group from a proxy, and the stream from its replica, while a visitor
-// writes. The other sentinels may still reach that replica.
-func deafenProxy(s *strike) (end func()) {
+// writes. The other sentinels still reach that replica. With a delay, the stream and the proxy's packets do arrive, and a
+// grant is among them.
+func (s *strike) deafenProxy(delay time.Duration) (end func()) {
 	m, master := s.machine, s.group.Master()
 	if m.Proxy == nil || master == nil {
 		return nil
 	}
-	cuts := []kernel.Impairment{{Dialer: m.Proxy.Process()}, {Dialer: m.Node.Process()}, {Dialer: m.Sentinel.Process()}, {Ports: m.Sentinel.Ports}}
-	if oneIn(s.r, 3) {
-		s.describe("with its node")
-		cuts = []kernel.Impairment{{}}
-		for _, other := range except(s.group.Machines(), m) { // the leader would otherwise wait for the node's reply to SEAL
-			m.ResetConnectionsFrom(other.Sentinel.Process())
-		}
-	}
+	cuts := []kernel.Impairment{{Dialer: m.Proxy.Process(), Delay: delay}, {Dialer: m.Node.Process(), Delay: delay},
+		{Dialer: m.Sentinel.Process()}, {Ports: m.Sentinel.Ports}}
 	end = each(cuts, func(i kernel.Impairment) func() { return s.impair(s.peers(), inward, i) })
-	if oneIn(s.r, 2) {
+	if delay == 0 && oneIn(s.r, 2) {
 		s.describe("reset by the master")
 		master.ResetConnectionsFrom(m.Proxy.Process())
 	}
-	time.AfterFunc(20*time.Millisecond, s.day.visitors.Summon)
+	time.AfterFunc(20*time.Millisecond+delay/2, s.day.visitors.Summon)
 	return end
+}
+
+// deafenMachine also keeps SEAL from the replica. It resets the sentinels' connections, so that they expect no reply.
+func deafenMachine(s *strike) (end func()) {
+	for _, other := range except(s.group.Machines(), s.machine) {
+		s.machine.ResetConnectionsFrom(other.Sentinel.Process())
+	}
+	time.AfterFunc(20*time.Millisecond, s.day.visitors.Summon)
+	return s.impair(s.peers(), inward, kernel.Impairment{})
 }
 
 func (s *strike) spoilLinks(c *deploy.Component) (end func()) {
@@ -63,15 +72,25 @@ func (s *strike) spoilLinks(c *deploy.Component) (end func()) {
 
 // drawSiege returns a storm in which the residents' replica lags, their proxy is hindered, and the master is replaced
 // before the proxy's lease has run out. Any of the three may be missing.
-func drawSiege(r *rand.Rand) (events []event) {
+func drawSiege(r *rand.Rand, machines int) (events []event) {
 	add := func(who role, kinds ...*kind) {
 		if !oneIn(r, 3) {
 			gap := between(r, time.Millisecond, 100*time.Millisecond)
 			events = append(events, event{kind: oneOf(r, kinds...), role: who, gap: gap, length: between(r, 150*time.Millisecond, 4*time.Second), r: fork(r)})
 		}
 	}
-	if oneIn(r, 2) {
-		events = append(events, event{kind: deafProxy, role: resident, length: time.Second, r: fork(r)})
+	atOnce := func(who role, length time.Duration, kinds ...*kind) {
+		events = append(events, event{kind: oneOf(r, kinds...), role: who, length: length, r: fork(r)})
+	}
+	switch {
+	case machines == 5 && !oneIn(r, 3): // only they replace a crashed master while another machine is deaf
+		atOnce(resident, time.Second, deafProxy, deafMachine)
+		atOnce(master, time.Second, kindNamed(processCrash))
+	case oneIn(r, 10): // as in a suspend
+		atOnce(resident, time.Second, deafProxy)
+		atOnce(resident, protocol.MaxReadLease, kindNamed(processFreeze))
+	case oneIn(r, 2):
+		atOnce(resident, time.Second, deafProxy, deafProxy, lateProxy, deafMachine)
 		add(master, kindNamed(switchover), kindNamed(switchover), kindNamed(processCrash))
 	}
 	for len(events) == 0 {
