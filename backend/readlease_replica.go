@@ -64,8 +64,9 @@ func (c *leaseConsent) noteFreshProxy() {
 // review applies rule 1 every second.
 func (c *leaseConsent) review() {
 	switch {
-	case !c.Role.Managed || c.Role.Kind != role.Replica:
+	case !c.Role.Managed || c.Role.Kind == role.Master:
 		c.set(false)
+	case c.Role.Kind != role.Replica: // the lease of a crashed master outlasts SEAL
 	case !c.wanted && c.Config().ReplicaAnnounced, c.recalling, c.Uptime() < c.quietAt, c.Feeds.Any(),
 		c.clients.anyListens(func(s *session) bool { return !s.native }):
 		c.withdraw()

@@ -398,16 +398,21 @@ func TestNewReplicaRecallsTheReadLease(t *testing.T) {
 
 func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
 	t.Parallel()
-	m, replica, _ := withFreshReads(t)
-	l := m.lessee()
-	replica.must("CONFIG SET bind-source-addr ::1") // from which it cannot reach an IPv4 address
-	until := l.take()
-	replica.after("GET k")
-	if left := time.Until(until); left > 0 {
-		t.Errorf("the read has run %v before the end of the lease", left)
+	for _, sealed := range []bool{false, true} {
+		m, replica, _ := withFreshReads(t)
+		replica.must("CONFIG SET bind-source-addr ::1") // from which it cannot reach an IPv4 address
+		l := m.lessee()
+		until := l.take()
+		if sealed {
+			replica.group("", "SEAL g 2")
+		}
+		replica.after("GET k")
+		if left := time.Until(until); left > 0 {
+			t.Errorf("sealed %v: the read has run %v before the end of the lease", sealed, left)
+		}
+		m.awaitConsent(sealed) // a replica without a stream does not count
+		l.silent()
 	}
-	m.awaitConsent(false)
-	l.silent()
 }
 
 func TestReplicaAnswersWhileItsRecallHangs(t *testing.T) {

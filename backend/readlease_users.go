@@ -19,10 +19,8 @@ func stallsForLease(s *session, args [][]byte) bool {
 	if s.batch.usesData = usesData(s, args); !s.batch.usesData {
 		return false
 	}
-	if n.Role.Kind == role.Replica {
-		return !n.leaseConsent.admit(s, n.timing.clock)
-	}
-	return !n.readLease.admit(s, n.timing.clock)
+	kind, now := n.Role.Kind, n.timing.clock // a sealed node may have had either role
+	return kind != role.Master && !n.leaseConsent.admit(s, now) || kind != role.Replica && !n.readLease.admit(s, now)
 }
 
 // usesData reports whether a request may change what reads return, or tell its client of such a change, now or later.
@@ -46,7 +44,7 @@ func usesData(s *session, args [][]byte) bool {
 	case "holdfast|head": // on a link for strong reads, a proxy only asks the master to confirm its role
 		return !s.strongReads
 	case "psync", "sync": // a new replica has not consented to the lease, and a standby need not
-		return s.replica.hello.Standby == "" && (n.readLease.owner != nil || n.leaseConsent.given || n.leaseConsent.recalling)
+		return s.replica.hello.Standby == "" && (n.readLease.owner != nil || n.Role.Kind == role.Replica)
 	case "replconf":
 		return isRecall(args)
 	case "spublish", "psubscribe", "ssubscribe", "client|tracking", "monitor", "debug", "holdfast|lastid":
