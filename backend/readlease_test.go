@@ -400,6 +400,7 @@ func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
 	t.Parallel()
 	for _, sealed := range []bool{false, true} {
 		m, replica, _ := withFreshReads(t)
+		m.must("SET k v")
 		replica.must("CONFIG SET bind-source-addr ::1") // from which it cannot reach an IPv4 address
 		l := m.lessee()
 		until := l.take()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"holdfast/conf"
@@ -23,7 +24,13 @@ func (g *Group) Snapshot() (file []byte, err error) {
 	if m == nil {
 		return nil, errors.New("there is no master")
 	}
-	if err = g.send(m.NodeAddr(), "SAVE"); err == nil {
+	for range 50 { // as in Redis, SAVE fails while another snapshot is being made
+		if err = g.send(m.NodeAddr(), "SAVE"); err == nil || !strings.Contains(err.Error(), "already in progress") {
+			break
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	if err == nil {
 		m.Run("cp", func() { file, err = os.ReadFile(filepath.Join(Dir, snapshotFile)) })
 	}
 	return file, err

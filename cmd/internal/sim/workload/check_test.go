@@ -73,11 +73,12 @@ func happenToConnection(o *operation) bool {
 
 func TestCheck(t *testing.T) {
 	const (
-		noOrder     = "no order"
-		noCause     = "listed cause"
-		overwritten = "a1 0 1 SET k u = +OK | a1 100 101 SET k v = +OK | "
-		watching    = "a1 0 1 WATCH k = +OK | a1 2 3 GET k = nil | "
-		published   = "b1 0 1 SUBSCRIBE k | a1 2 3 PUBLISH k u = :1 | a1 4 5 PUBLISH k v = :1 | "
+		noOrder      = "no order"
+		noCause      = "listed cause"
+		overwritten  = "a1 0 1 SET k u = +OK | a1 100 101 SET k v = +OK | "
+		watching     = "a1 0 1 WATCH k = +OK | a1 2 3 GET k = nil | "
+		watchingLate = "a1 70 71 WATCH k = +OK | a1 72 73 GET k = nil | a1 80 81 GET k; SET k u = nil"
+		published    = "b1 0 1 SUBSCRIBE k | a1 2 3 PUBLISH k u = :1 | a1 4 5 PUBLISH k v = :1 | "
 	)
 	var (
 		calm     checker
@@ -155,6 +156,8 @@ func TestCheck(t *testing.T) {
 		{"abort in a failover", failover, watching + "a1 8 9 GET k; SET k u = nil", "aborted"},
 		{"abort without a proof", checker{Facts: failover.Facts, target: Target{ShortBacklog: true}}, watching + "a1 8 9 GET k; SET k u = nil", ""},
 		{"no abort after a write that was undone", failover, watching + "b1 4 5 SET k v = +OK | b1 6 7 GETDEL k = v | a1 8 9 GET k; SET k u = [nil +OK]", "had changed"},
+		{"abort after WATCH at a replaced master", cutOff, "b1 60 61 SET k v = +OK | " + watchingLate, ""},
+		{"abort after a write that the replaced master has", cutOff, "b1 20 21 GETDEL k = nil | " + watchingLate, "aborted"},
 		{"abort after a write", calm, watching + "b1 4 5 SET k v = +OK | a1 8 9 GET k; SET k u = nil", ""},
 		{"no abort after a write", failover, watching + "b1 4 5 SET k v = +OK | a1 8 9 GET k; SET k u = [v +OK]", noOrder},
 

@@ -70,6 +70,11 @@ func (c checker) conflictOf(o *operation, sameKey []*operation) *operation {
 
 func (c checker) explainsAbort(o *operation, sameKey []*operation) bool {
 	endpoint, from := o.conn.endpoint, o.watch.sent
+	for _, m := range c.Masters {
+		if c.CutOffs.reachBack(endpoint, o.watch.sent) <= m.start() { // a replaced master may have answered WATCH
+			from = min(from, m.start())
+		}
+	}
 	return o.key.use == expiry || c.Standby.touch(endpoint, from, o.ended) || c.LostLinks.touch(endpoint, from, o.ended) && c.mayLackProof(o) ||
 		slices.ContainsFunc(sameKey, func(w *operation) bool {
 			return w.mayHaveWritten() && w.sent < o.ended && from < c.latestEffect(w)
