@@ -402,6 +402,8 @@ func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
 		m, replica, _ := withFreshReads(t)
 		m.must("SET k v")
 		replica.must("CONFIG SET bind-source-addr ::1") // from which it cannot reach an IPv4 address
+		// That command has withdrawn the consent, which the master may not have heard yet. The quiet that take skips covers this.
+		testkit.Eventually(t, "the replica consents again", replica.node.ConsentsAfterQuiet)
 		l := m.lessee()
 		until := l.take()
 		if sealed {
