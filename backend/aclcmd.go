@@ -48,7 +48,7 @@ func aclInspect(s *session, x *commands.Ctx) {
 
 func aclSetUser(s *session, x *commands.Ctx) {
 	n, name := s.node, string(x.Args[2])
-	rules, before := texts(x.Args[3:]), n.setup.BeforeUsers(name)
+	rules := texts(x.Args[3:])
 	err := n.locksOut(false, func(next *acl.Users) error { _, err := next.Set(name, rules); return err })
 	if err == nil {
 		err = n.features.AllowRules(rulesAfter(n.users, name, rules))
@@ -57,13 +57,14 @@ func aclSetUser(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
+	n.setup.NoteRules(name, rules...)
 	user, err := n.users.Set(name, rules)
 	if err != nil {
 		x.Err("ERR " + err.Error())
 		return
 	}
 	n.rulesChanged(user)
-	n.setup.ShareChanges(before)
+	n.setup.ShareUsers(name)
 	x.OK()
 }
 
@@ -85,14 +86,14 @@ func aclDelUser(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	before, deleted := s.node.setup.BeforeUsers(names...), 0
+	deleted := 0
 	for _, name := range names {
 		if user := s.node.users.Delete(name); user != nil {
 			s.node.killUser(s, user)
 			deleted++
 		}
 	}
-	s.node.setup.ShareChanges(before)
+	s.node.setup.ShareUsers(names...)
 	x.Int(int64(deleted))
 }
 
@@ -117,7 +118,6 @@ func aclLoad(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	before := n.setup.BeforeUsers(n.userNames()...)
 	err := n.locksOut(true, func(next *acl.Users) error { _, err := groupsetup.UsersIn(n.Config()).Load(next); return err })
 	if err == nil {
 		err = n.allowACLFile()
@@ -136,21 +136,8 @@ func aclLoad(s *session, x *commands.Ctx) {
 	}
 	n.rulesChanged(n.users.Default())
 	n.clients.kill(s, (*session).hasForbiddenSubscription)
-	for k := range n.setup.BeforeUsers(n.userNames()...) {
-		if _, known := before[k]; !known { // new users are replicated too
-			before[k] = ""
-		}
-	}
-	n.setup.ShareChanges(before)
-	n.setup.ShareSave(groupsetup.SavedUsers, n.users.File())
+	n.setup.Loaded()
 	x.OK()
-}
-
-func (n *Node) userNames() (names []string) {
-	for _, user := range n.users.All() {
-		names = append(names, user.Name())
-	}
-	return names
 }
 
 func aclSave(s *session, x *commands.Ctx) {
@@ -168,7 +155,7 @@ func aclSave(s *session, x *commands.Ctx) {
 		x.Err(userconf.NotSaved)
 		return
 	}
-	n.setup.ShareSave(groupsetup.SavedUsers, n.users.File())
+	n.setup.Saved()
 	x.OK()
 }
 

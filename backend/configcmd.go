@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/backend/acl/userconf"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/groupsetup"
@@ -68,11 +67,12 @@ func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool, from conf.
 	if err := n.locksOutBySettings(changes); err != nil {
 		return err
 	}
-	before := n.setup.BeforeSettings(changes, from)
 	if err := n.Settings.Set(mayProtected, changes...); err != nil {
 		return err
 	}
-	n.setup.ShareChanges(before)
+	if from == conf.FromCommand {
+		n.setup.ShareSettings(changes)
+	}
 	n.logInAgain(changes)
 	return nil
 }
@@ -242,10 +242,7 @@ func configRewrite(s *session, x *commands.Ctx) { s.node.rewriteFor(x, false) }
 func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	next, err := n.Settings.AfterRewrite()
 	if err == nil {
-		err = userconf.Keep(n.Settings, n.users, next, groupsetup.UsersIn)
-	}
-	if err == nil {
-		err = n.Settings.Rewrite(all)
+		err = n.setup.Rewrite(next, func() error { return n.Settings.Rewrite(all) })
 	}
 	switch {
 	case errors.Is(err, conf.ErrNoFile):
@@ -255,7 +252,9 @@ func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 		x.Err("ERR Rewriting config file: " + err.Error())
 	default:
 		n.Log.Info("CONFIG REWRITE executed with success.")
-		groupsetup.UsersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
+		if !n.Role.Managed { // a group stores its users with the data
+			groupsetup.UsersIn(n.Config()).WarnOfUnsaved(n.users, n.Log)
+		}
 		n.setup.ShareSave(groupsetup.SavedConfig, "")
 		x.OK()
 	}

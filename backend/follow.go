@@ -29,12 +29,16 @@ type upstream struct {
 // linkConfig returns the settings and callbacks that this node uses to replicate from a master.
 func (n *Node) linkConfig() repl.LinkConfig {
 	st := n.SharedRole.Load()
+	var files repl.Files
+	if st.Managed {
+		files = n.setup
+	}
 	return repl.LinkConfig{
 		Group: st.GroupID(), Epoch: st.ActedEpoch, Follower: (*follower)(n), Clock: &n.clock.Clock,
 		Login:    func() (string, string) { cfg := n.Config(); return cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth) },
 		Announce: func() (string, int) { return n.Config().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
 		RunID:    n.RunID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
-		Reads: n.readsToReport,
+		Reads: n.readsToReport, Files: files,
 		// In a failover, the replicas are redirected at the same moment as the new master is promoted,
 		// so they may connect before it is ready. They must retry soon, because writes wait for their
 		// acknowledgements.

@@ -2,21 +2,23 @@ package backend
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
-// nativeConfig implements HOLDFAST CONFIG, which explains this node's settings, and HOLDFAST CONFIG RESET name …,
+// nativeConfig implements HOLDFAST CONFIG, which explains this node's settings and users, and HOLDFAST CONFIG RESET name …,
 // which undoes CONFIG SET. At the master that also ends the group's and the proxies' values.
 func nativeConfig(s *session, x *commands.Ctx) {
 	n, args := s.node, texts(x.Args[2:])
 	switch {
 	case len(args) == 0:
-		text, _ := json.Marshal(n.Settings.Explain()) // no field can fail to marshal
+		text, _ := json.Marshal(append(n.Settings.Explain(), n.setup.ExplainUsers()...)) // no field can fail to marshal
 		x.Bulk(text)
 	case len(args) < 2 || !strings.EqualFold(args[0], "reset") || slices.Contains(args, "requirepass"):
 		x.Err(errSyntax)
@@ -25,6 +27,10 @@ func nativeConfig(s *session, x *commands.Ctx) {
 	case n.Loading.Load():
 		x.Err(loadingText)
 	default:
+		if err := resetUsers(s, args[1:]); err != nil {
+			x.Err(err.Error())
+			return
+		}
 		n.setup.Unset(args[1:])
 		err := n.Settings.Reset(slices.DeleteFunc(args[1:], n.setup.Holds), true, func(configured ...conf.Pair) error {
 			return n.changeSettings(configured, s.isTrusted(n.Config().EnableProtectedConfigs), conf.FromFile)
@@ -38,3 +44,20 @@ func nativeConfig(s *session, x *commands.Ctx) {
 }
 
 var configSetCommand = command.Named("config|set")
+
+// resetUsers gives the users among the names of HOLDFAST CONFIG RESET back to the files.
+func resetUsers(s *session, names []string) error {
+	for _, name := range names {
+		user, isUser := strings.CutPrefix(name, protocol.UserPrefix)
+		if !isUser {
+			continue
+		}
+		if !maySetUsers(s) {
+			return errors.New("NOPERM User " + s.user.Name() + " has no permissions to run the 'acl|setuser' command")
+		}
+		if err := s.node.setup.ResetUser(user); err != nil {
+			return errors.New("ERR " + err.Error())
+		}
+	}
+	return nil
+}

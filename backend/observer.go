@@ -26,7 +26,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	o.reportRejoin(&cs)
 	n.keeper.Report(&cs)
 	n.clock.report(&cs)
-	cs.NotInForce("", n.setup.UserWarnings())
+	cs = append(cs, n.setup.Notices()...)
 	cs.NotInForce("", n.Settings.NotInForce())
 	if warning, _ := n.Config().Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)

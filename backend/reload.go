@@ -33,6 +33,7 @@ func Reload(n *Node) error {
 		n.Log.Warn("The configuration file was read again, and nothing was changed: " + err.Error())
 		return err
 	}
+	n.setup.AwaitListing()
 	n.Log.Info("The configuration file was read again", "changed", strings.Join(changed, " "), "needs-restart", strings.Join(fixed, " "))
 	_, warnings := n.Settings.Unapplied()
 	for _, w := range warnings {
@@ -44,7 +45,10 @@ func Reload(n *Node) error {
 // Unapplied returns the directives that the last Reload has left for a restart, and its warnings.
 func Unapplied(n *Node) (restart, notes []string) {
 	restart, notes = n.Settings.Unapplied()
-	return restart, append(notes, n.setup.UserWarnings()...)
+	for _, c := range n.setup.Notices() {
+		notes = append(notes, c.Text)
+	}
+	return restart, notes
 }
 
 // userSources lists the directives that define users and passwords. Reloading the configuration file
@@ -56,6 +60,13 @@ var userSources = []string{"user", "aclfile", "password", "password-file", "pass
 func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
 	next := *n.Config()
 	next.MasterUser = read.MasterUser
+	var requirePass *string
+	if slices.ContainsFunc(changes, func(p conf.Pair) bool { return p.Name == "requirepass" }) {
+		next.RequirePass, requirePass = read.RequirePass, &read.RequirePass
+	}
+	if n.Role.Managed && !slices.Equal(read.Users, next.Users) && !slices.Contains(others, "user") { // an edit has undone a CONFIG REWRITE
+		others = append(others, "user")
+	}
 	if slices.Contains(others, "user") {
 		next.Users = read.Users
 	}
@@ -107,23 +118,5 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	if len(users.Names()) > 0 && to.File != "" && !slices.Contains(changed, "aclfile") {
 		changed = append(changed, "aclfile")
 	}
-	return changed, fixed, n.changeUsers(users)
-}
-
-// changeUsers applies the user changes found in the reloaded files, as ACL SETUSER and ACL DELUSER
-// would.
-func (n *Node) changeUsers(changes userconf.Changes) error {
-	before := n.setup.BeforeUsers(changes.Names()...)
-	deleted, err := changes.Apply(n.users)
-	for _, user := range deleted {
-		n.killUser(nil, user)
-	}
-	for _, u := range changes.Users {
-		if user := n.users.Find(u.Name()); user != nil {
-			n.rulesChanged(user)
-		}
-	}
-	n.setup.ShareChanges(before)
-	n.setup.CheckUsers()
-	return err
+	return changed, fixed, n.setup.Reloaded(users, requirePass)
 }

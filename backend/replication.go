@@ -53,6 +53,9 @@ func replconf(s *session, x *commands.Ctx) {
 	n := s.node
 	s.replica.hello.MastersGroup, s.replica.hello.MastersClock = n.Role.GroupID(), n.clock.reading()
 	s.replica.hello.MastersLineage = n.lastCopy.origin().Lineage
+	if len(x.Args) > 1 && equalFold(string(x.Args[1]), "holdfast") {
+		s.replica.hello.MastersSaves = n.setup.SavesFrom()
+	}
 	x.Out = s.replica.hello.Replconf(x.Out, x.Args, n.RunID, n.Stream.History())
 }
 
@@ -178,6 +181,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home()},
 		Standby:    &n.feeder,
 		Reads:      n.reportedReads.Add,
+		Reported:   func() { n.setup.CheckSoon() },
 		Resumed:    func() { n.links.assureAfterOmissions(&n.State) },
 	})
 }

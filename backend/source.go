@@ -3,7 +3,6 @@ package backend
 import (
 	"slices"
 
-	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
@@ -16,8 +15,7 @@ func sourceDeps(n *Node) sourcelink.Deps {
 	return sourcelink.Deps{
 		State: &n.State, Setup: n.setup, Memory: &n.memory, Disk: &n.disk, AOF: &n.aof, Limits: limits(n.Config()),
 		InUnit: w.inUnit, Check: w.check, Execute: w.execute, Confirmed: n.gate.confirmed,
-		Keep:     n.replaced.Keep,
-		LocksOut: func(change func(*acl.Users) error) error { return n.locksOut(false, change) },
+		Keep: n.replaced.Keep,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/groupsetup"
 	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
@@ -216,6 +217,25 @@ func (n *Node) nodeLogins() []componentLogin {
 		}
 	}
 	return all
+}
+
+// componentUsers returns the users that the connected components, and this node itself, log in with.
+func (n *Node) componentUsers() (names []string) {
+	for _, l := range append(n.nodeLogins(), n.logins.all()...) {
+		names = append(names, l.User)
+	}
+	return names
+}
+
+// isPeer reports whether a replica logs in as this node would, or may change users anyway. The right to replicate
+// alone must not let a client define users.
+func (n *Node) isPeer(r repl.ReplicaInfo) bool {
+	s, ok := r.Client.(*session)
+	return ok && (s.user.Name() == n.Config().MasterUser || maySetUsers(s))
+}
+
+func maySetUsers(s *session) bool {
+	return s.user.Check(command.Named("acl|setuser"), [][]byte{[]byte("acl"), []byte("setuser"), nil}).OK()
 }
 
 // logInAgain makes a replica connect to its master again after CONFIG SET has changed how it logs

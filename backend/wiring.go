@@ -112,6 +112,8 @@ func (n *Node) wireGroup(state *engine.State) {
 		HoldReply: n.current.holdReply, UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
 		UserDeleted:     func(user *acl.User) { n.killUser(nil, user) },
 		NextSiteVersion: n.standby.Recorder.NextVersion,
+		NodeID:          n.identity.NodeID, Addrs: n.joiner.NodeAddrs, Logins: n.componentUsers, IsPeer: n.isPeer,
+		LocksOut: func(change func(*acl.Users) error) error { return n.locksOut(false, change) },
 		SiteChanged: func() {
 			n.refreshFlags()
 			n.clients.refuseBlockedWriters()

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"path/filepath"
@@ -88,6 +89,22 @@ func (s *Settings[C]) noteOrigins(said *allSources) {
 			o.Source = FromRewrite
 		}
 		s.origins.lines[originKey{d.Name, v.monitor}] = o
+	}
+}
+
+// FileOf names the place where an operator changes a directive. replaced is true if `holdfast serve` would overwrite
+// what CONFIG REWRITE saves for it.
+func (s *Settings[C]) FileOf(name string) (file string, replaced bool) {
+	d := Lookup(s.part, name)
+	switch o, _ := s.origins.of(d, ""); {
+	case o.Source == FromFlag || o.Source == fromEnvironment:
+		return "the " + string(o.Source), s.origins.generated
+	case !s.origins.generated:
+		return cmp.Or(s.File(), "the configuration"), false
+	case o.Source != FromFile && s.now.Load().text(d) != d.DefaultText():
+		return "what CONFIG REWRITE has saved (repeat it to update that)", false
+	default:
+		return "holdfast.toml", o.Source == FromFile
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"holdfast/backend/acl/userconf"
 	"holdfast/backend/client"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -62,6 +63,9 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 	reportSpace(&snap.Conditions, lc.s.settings.Config().Dir)
 	if warning, _ := lc.s.settings.Config().Comments(); warning != "" {
 		snap.Conditions.Noticef(protocol.KindPasswordComment, "%s", warning)
+	}
+	if replaced, ok := lc.s.replaced.Load().(userconf.Replaced); ok {
+		snap.Conditions = append(snap.Conditions, replaced.Notices(lc.s.users, lc.s.settings.Config().Passwords)...)
 	}
 	lc.s.tls.inventory.List().Report(snap.Conditions.Noticef)
 	if t := &lc.s.settings.Config().TLS; t.GroupCA != "" && t.GroupOptional {

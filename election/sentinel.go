@@ -40,6 +40,7 @@ type Sentinel struct {
 	cfg      *conf.SentinelConfig                // configuration at startup
 	settings *conf.Settings[conf.SentinelConfig] // current configuration, including runtime changes
 	users    *acl.Users
+	replaced atomic.Value // see api.Options.Replaced
 	file     *localconf.File
 	log      *slog.Logger
 	network  consensus.Network       // raft without sockets, for tests
@@ -155,7 +156,7 @@ func (s *Sentinel) start() error {
 func (s *Sentinel) listen() (*api.Server, error) {
 	return api.Listen(api.Options{
 		ID: s.id, RunID: s.runID, Started: s.started, Stopped: s.stopped, Log: s.log,
-		Settings: s.settings, File: s.file, TLS: s.tls.inward, GroupTLS: s.tls.group.LinksAndJoins(), CA: s.tls.group.CA, Users: s.users, Discovery: s.discovery,
+		Settings: s.settings, File: s.file, TLS: s.tls.inward, GroupTLS: s.tls.group.LinksAndJoins(), CA: s.tls.group.CA, Users: s.users, Replaced: &s.replaced, Discovery: s.discovery,
 		Machine: s.machine, Events: s.events, Scripts: s.scripts, History: s.history,
 	})
 }

@@ -13,3 +13,6 @@ const CapLogin = "login"
 // LoginArgs returns the request by which a proxy logs in, without a password, as the user that a client's
 // certificate names. The node must support CapLogin.
 func LoginArgs(user string) []string { return []string{"HOLDFAST", "LOGIN", user} }
+
+// UserPrefix and the name of a user stand for that user in HOLDFAST CONFIG and HOLDFAST CONFIG RESET.
+const UserPrefix = "user:"

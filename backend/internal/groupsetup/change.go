@@ -32,6 +32,12 @@ const (
 	SavedConfig Kind = "saved-config" // CONFIG REWRITE
 )
 
+// Kinds of change that carry a listing.Listing as their Text. Nodes of 0.3.0 skip them.
+const (
+	Listed   Kind = "listed"   // the users in the files of the node whose ID is the Name
+	Exported Kind = "exported" // the users in the files of all nodes, for a standby
+)
+
 // Key names a user or a setting.
 type Key struct {
 	Kind Kind
@@ -41,11 +47,15 @@ type Key struct {
 // Change is one replicated change to the scripts, users or settings.
 type Change struct {
 	Key
-	Text string
+	Text   string
+	Origin Origin // of a User; nodes of 0.3.0 skip it
 }
 
 // AppendTo appends the change to b, as an array in RESP.
 func (c Change) AppendTo(b []byte) []byte {
+	if c.Origin != FromUnknown {
+		return resp.AppendCommand(b, string(c.Kind), c.Name, c.Text, string(c.Origin))
+	}
 	return resp.AppendCommand(b, string(c.Kind), c.Name, c.Text)
 }
 
@@ -64,8 +74,11 @@ func parseChanges(b []byte) (all []Change, err error) {
 		if err != nil || size == 0 || len(words) < 3 {
 			return nil, fmt.Errorf("cannot parse a replicated change of scripts, users or settings: its last %d bytes are damaged", len(b)) // omit the bytes, which may contain secrets
 		}
-		all = append(all, Change{Key{Kind(words[0]), string(words[1])}, string(words[2])})
-		b = b[size:]
+		c := Change{Key: Key{Kind(words[0]), string(words[1])}, Text: string(words[2])}
+		if len(words) > 3 {
+			c.Origin = Origin(words[3])
+		}
+		all, b = append(all, c), b[size:]
 	}
 	return all, nil
 }
@@ -74,37 +87,21 @@ func parseChanges(b []byte) (all []Change, err error) {
 type valueTable map[Key]*value
 
 type value struct {
-	text string // the replicated value, which all nodes of the group use
-	own  string // the node's local value, restored if the group's value is removed
-	void bool   // marked for removal by valueTable.Void; valueTable.Put clears the mark
+	text   string // the replicated value, which all nodes of the group use
+	origin Origin
+	void   bool // marked for removal by valueTable.Void; valueTable.Put clears the mark
 }
 
-// Put records the replicated value of a user or setting, and reports whether it changed. The argument
-// "own" is the node's local value, which is saved so that it can be restored later. When c deletes a
-// user that has no local definition, Put removes the map entry. Otherwise applications that create a
-// user for every task would grow the map without limit.
-func (s valueTable) Put(c Change, own string) (changed bool) {
-	v := s[c.Key]
-	if v == nil {
-		v = &value{own: own}
-		changed = own != "" || c.Kind != User
-	}
-	changed = changed || v.text != c.Text
-	v.text, v.void = c.Text, false
-	if s[c.Key] = v; c.Kind == User && v.text == "" && v.own == "" {
+// Put records the replicated value of a user or setting, and reports whether it changed. A deleted user that no file
+// defines leaves no entry. Otherwise applications that create a user for every task would grow the map without limit.
+func (s valueTable) Put(c Change) (changed bool) {
+	old := s[c.Key]
+	if c.Origin == forgotten {
 		delete(s, c.Key)
+		return old != nil
 	}
-	return changed
-}
-
-// SetOwn updates the node's local value of user or setting k, after it has changed in the node's
-// files. It returns false if k has no replicated value.
-func (s valueTable) SetOwn(k Key, own string) bool {
-	v := s[k]
-	if v != nil {
-		v.own = own
-	}
-	return v != nil
+	s[c.Key] = &value{text: c.Text, origin: c.Origin}
+	return old == nil || old.text != c.Text || old.origin != c.Origin
 }
 
 // Void marks all replicated users and settings for removal. Put clears an entry's mark, and Voided
@@ -115,16 +112,15 @@ func (s valueTable) Void() {
 	}
 }
 
-// Voided removes the replicated users and settings that Void has marked. For each, it returns the
-// value from the node's own configuration, for the caller to restore.
-func (s valueTable) Voided() (own []Change) {
+// Voided removes and returns the users and settings that Void has marked.
+func (s valueTable) Voided() (keys []Key) {
 	for c := range s.All() {
-		if v := s[c.Key]; v.void {
-			own = append(own, Change{c.Key, v.own})
+		if s[c.Key].void {
+			keys = append(keys, c.Key)
 			delete(s, c.Key)
 		}
 	}
-	return own
+	return keys
 }
 
 // All returns the values in the order of their keys.
@@ -134,7 +130,7 @@ func (s valueTable) All() iter.Seq[Change] {
 	})
 	return func(yield func(Change) bool) {
 		for _, k := range keys {
-			if !yield(Change{k, s[k].text}) {
+			if !yield(Change{k, s[k].text, s[k].origin}) {
 				return
 			}
 		}

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-func setting(name, text string) Change { return Change{Key{Setting, name}, text} }
+func setting(name, text string) Change { return Change{Key: Key{Setting, name}, Text: text} }
 
 // Released nodes read and write this form: its bytes must not change.
 func TestChangesTravel(t *testing.T) {
 	all := []Change{
-		{Key: Key{Kind: Whole}}, {Key{Kind: Loaded}, "return 1\r\n--"}, {Key{Kind: Evaluated}, "return 2"}, {Key: Key{Kind: Flush}},
-		setting("maxmemory", "100"), {Key{User, "alice"}, "on ~*"}, {Key{User, "bob"}, ""},
+		{Key: Key{Kind: Whole}}, {Key: Key{Kind: Loaded}, Text: "return 1\r\n--"}, {Key: Key{Kind: Evaluated}, Text: "return 2"}, {Key: Key{Kind: Flush}},
+		setting("maxmemory", "100"), {Key{User, "alice"}, "on ~*", FromCommand}, {Key{User, "bob"}, "", FromUnknown},
 	}
 	var b []byte
 	for _, c := range all {
@@ -32,46 +32,28 @@ func TestChangesTravel(t *testing.T) {
 	}
 }
 
-// What the group gives up, the node has again as it was before the group's first value.
-func TestOwnValuesComeBack(t *testing.T) {
+// Users that come and go leave nothing behind, and a whole setup drops what it does not repeat.
+func TestValueTable(t *testing.T) {
 	s := valueTable{}
+	user := func(name, rules string, from Origin) Change { return Change{Key{User, name}, rules, from} }
 	for _, step := range []struct {
 		c       Change
-		own     string
 		changed bool
 	}{
-		{setting("a", "1"), "own", true}, {setting("a", "2"), "1", true}, {setting("a", "2"), "2", false}, {setting("b", "3"), "", true},
+		{setting("a", "1"), true}, {setting("a", "2"), true}, {setting("a", "2"), false}, {setting("b", ""), true},
+		{user("temporary", "on", FromUnknown), true}, {user("temporary", "on", FromCommand), true}, {user("temporary", "", forgotten), true},
+		{user("nobody", "", forgotten), false}, {user("filed", "", FromCommand), true},
 	} {
-		if got := s.Put(step.c, step.own); got != step.changed {
+		if got := s.Put(step.c); got != step.changed {
 			t.Errorf("%v: changed %v", step.c, got)
 		}
 	}
 	s.Void()
-	s.Put(setting("b", "3"), "3")
-	if got := fmt.Sprint(s.Voided()); got != "[{{setting a} own}]" {
+	s.Put(setting("b", ""))
+	if got := fmt.Sprint(s.Voided()); got != "[{setting a} {user filed}]" {
 		t.Errorf("given up: %s", got)
 	}
-	if got := slices.Collect(s.All()); !slices.Equal(got, []Change{setting("b", "3")}) {
-		t.Errorf("left: %v", got)
-	}
-}
-
-// Users that come and go leave nothing behind. One that the node's file has stays deleted.
-func TestDeletedUsersAreForgotten(t *testing.T) {
-	s := valueTable{}
-	user := func(name, rules string) Change { return Change{Key{User, name}, rules} }
-	for _, step := range []struct {
-		c       Change
-		own     string
-		changed bool
-	}{
-		{user("temporary", "on"), "", true}, {user("temporary", ""), "on", true}, {user("nobody", ""), "", false}, {user("filed", ""), "on", true},
-	} {
-		if got := s.Put(step.c, step.own); got != step.changed {
-			t.Errorf("%v: changed %v", step.c, got)
-		}
-	}
-	if got := slices.Collect(s.All()); !slices.Equal(got, []Change{user("filed", "")}) {
+	if got := slices.Collect(s.All()); !slices.Equal(got, []Change{setting("b", "")}) {
 		t.Errorf("left: %v", got)
 	}
 }

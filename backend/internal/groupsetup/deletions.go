@@ -31,7 +31,7 @@ type deletion struct {
 
 func (d deletion) change() Change {
 	name := deletionPrefix + strconv.FormatUint(d.serial%keptDeletions, 10)
-	return Change{Key{Setting, name}, strconv.FormatUint(d.serial, 10) + " " + d.user}
+	return Change{Key: Key{Setting, name}, Text: strconv.FormatUint(d.serial, 10) + " " + d.user}
 }
 
 // deletionIn returns the deletion that c carries, if any.

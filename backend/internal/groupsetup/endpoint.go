@@ -33,7 +33,7 @@ func (g *Setup) SetEndpointSettings(pairs []conf.Pair) bool {
 	var changes []Change
 	for name, text := range settings {
 		c := Change{Key: Key{Kind: Setting, Name: endpointPrefix + name}, Text: text}
-		if g.values.Put(c, "") {
+		if g.values.Put(c) {
 			changes = append(changes, c)
 		}
 	}

@@ -1,50 +1,121 @@
 package groupsetup
 
 import (
+	"cmp"
+	"context"
+	"maps"
 	"slices"
-	"strings"
-	"sync/atomic"
+	"time"
 
 	"holdfast/backend/acl"
-	"holdfast/conf"
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/groupsetup/listing"
+	"holdfast/backend/internal/repl"
 )
 
-// fileUsers holds the users as the node's files defined them when it last read or wrote those.
+// These listings belong to no node. They count only for users that no node's file has.
+const (
+	ofComponents = "components" // the last rules of the files' users that components have logged in with
+	ofSource     = "source"     // the users in the files of a standby's source
+)
+
+// fileUsers holds the users that the files of the group's nodes define.
 type fileUsers struct {
-	users    *acl.Users // derived from cfg and text
-	cfg      *conf.NodeConfig
-	text     string
-	warnings atomic.Value // of []string
+	own    listing.Listing            // this node's; it replaces the stored one, which may be outdated
+	id     string                     // this node's ID when merged was computed
+	stored map[string]listing.Listing // the replicated listings, by node ID; none while the group never had a user
+	merged listing.Users              // what follows from own and stored
+	report repl.Report                // own, for the master
 }
 
-// CheckUsers looks for users of the node's files that the group overrides (rule 3), and logs a new finding.
-func (g *Setup) CheckUsers() {
-	f := &g.files
-	if cfg, text := g.Config(), g.Users.FileText(); cfg != f.cfg || text != f.text {
-		source := UsersIn(cfg)
-		source.RequirePass = ""            // it is reported as a setting
-		f.users, _ = source.AsLoaded(text) // the node has loaded the same text
-		f.cfg, f.text = cfg, text
-	}
-	var names, warnings []string
-	for _, u := range f.users.All() {
-		v := g.values[Key{User, u.Name()}]
-		if v != nil && v.text != u.Rules() && u.Line() != acl.NewUsers().Default().Line() {
-			names = append(names, u.Name())
+// nodes returns the listings of the nodes, this one's first.
+func (f *fileUsers) nodes() listing.Files {
+	all := listing.Files{f.own}
+	all[0].Addr = cmp.Or(f.own.Addr, f.stored[f.id].Addr)
+	for _, id := range slices.Sorted(maps.Keys(f.stored)) {
+		if id != f.id && id != ofComponents && id != ofSource {
+			all = append(all, f.stored[id])
 		}
 	}
-	if names != nil {
-		warnings = []string{"user " + strings.Join(names[:min(10, len(names))], ", ") + " in the file is overridden by an ACL command or a master's reload: " +
-			"correct the file, or run ACL SETUSER NAME reset RULES at the endpoint, or ACL LOAD with an aclfile"}
-		if !slices.Equal(warnings, g.UserWarnings()) {
-			g.Log.Warn(warnings[0])
-		}
-	}
-	f.warnings.Store(warnings)
+	return all
 }
 
-// UserWarnings returns what CheckUsers last found. It does not need the engine lock.
-func (g *Setup) UserWarnings() []string {
-	warnings, _ := g.files.warnings.Load().([]string)
-	return warnings
+func (f *fileUsers) store(c Change) {
+	if f.stored[c.Name] = listing.Parse(c.Text); c.Text == "" {
+		delete(f.stored, c.Name)
+	}
+}
+
+// changes returns all listings for the replicas.
+func (f *fileUsers) changes() (all []Change) {
+	for _, id := range slices.Sorted(maps.Keys(f.stored)) {
+		all = append(all, Change{Key: Key{Listed, id}, Text: f.stored[id].Encode()})
+	}
+	if all == nil {
+		return nil
+	}
+	return append(all, f.export())
+}
+
+// export returns the users for a standby, which has its own default user and its own components.
+func (f *fileUsers) export() Change {
+	users := f.nodes().Merge()
+	maps.DeleteFunc(users, func(name, _ string) bool { return name == acl.DefaultName || f.stored[ofComponents].Has(name) })
+	return Change{Key: Key{Kind: Exported}, Text: listing.Listing{Users: users}.Encode()}
+}
+
+// mergeFiles applies a change of the listings to the users.
+func (g *Setup) mergeFiles() {
+	f, before := &g.files, g.files.merged
+	f.id, f.merged = g.NodeID(), listing.Users{}
+	for _, users := range []listing.Users{f.stored[ofSource].Users, f.stored[ofComponents].Users, f.nodes().Merge()} {
+		maps.Copy(f.merged, users)
+	}
+	for _, users := range []listing.Users{before, f.merged} {
+		for name := range users {
+			if before[name] != f.merged[name] {
+				g.settleUser(name)
+			}
+		}
+	}
+	g.notices.outdated = true
+}
+
+// setOwnUsers records what the node's files define after it has read or saved them.
+func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
+	file, _ := g.Settings.FileOf("user")
+	g.files.own = listing.Listing{Addr: g.files.own.Addr, File: cmp.Or(g.Config().ACLFile, file), Saved: saved, Users: users}
+	g.files.report.Set(g.files.own.Encode())
+	g.mergeFiles()
+}
+
+// Report implements repl.Files.
+func (g *Setup) Report() *repl.Report { return &g.files.report }
+
+// Connected implements repl.Files. A master of 0.3.0 updates no listings, so they would keep removed users alive.
+// Connected acquires the engine lock.
+func (g *Setup) Connected(m repl.Master) {
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	if g.saves.current = m.SavesFrom; !m.KnowsFiles() {
+		clear(g.files.stored)
+		g.mergeFiles()
+	}
+}
+
+// AwaitListing waits briefly until the master has replicated this node's listing, so that a reload is in force at the
+// endpoint when it returns. It acquires the engine lock.
+func (g *Setup) AwaitListing() {
+	ctx, cancel := context.WithTimeout(g.Tasks.Context(), time.Second)
+	defer cancel()
+	g.Mu.Lock()
+	g.setOwnUsers(g.files.own.Users, g.files.own.Saved) // only now do the settings know which file has the lines
+	g.Mu.Unlock()
+	for done := false; !done && engine.Sleep(ctx, 5*time.Millisecond) == nil; {
+		g.Mu.Lock()
+		f := &g.files
+		done = !g.Role.Managed || maps.Equal(f.stored[f.id].Users, f.own.Users) || len(f.stored) == 0 && f.own.Empty()
+		g.CheckUsers()
+		g.PublishAndUnlock()
+	}
 }

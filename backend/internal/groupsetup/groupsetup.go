@@ -2,8 +2,9 @@
 // of the cached scripts, the ACL users, and the settings that conf.Directive marks as group-wide.
 // Clients must see the same setup after a failover. The rules:
 //
-//  1. A change that a client makes on the group's master applies to the whole group. A node's
-//     configuration file, and changes made on a replica, are local to that node.
+//  1. A change that a client makes on the group's master applies to the whole group. The settings in a
+//     node's files, and changes made on a replica, are local to that node. The users in the files of all nodes
+//     count at every node (fileusers.go).
 //  2. A change travels in the replication stream, in order with the data. As for a write, the reply
 //     waits until enough replicas have acknowledged the change.
 //  3. Group values override local ones. On a replica, a later local change overrides the group's value
@@ -19,12 +20,13 @@
 package groupsetup
 
 import (
-	"maps"
+	"math"
 	"slices"
 	"strconv"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/groupsetup/listing"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/protocol"
@@ -44,6 +46,12 @@ type Deps struct {
 	MasterTime  func() int64        // returns the master's time in Unix milliseconds
 
 	NextSiteVersion func() uint64
+
+	NodeID   func() string
+	Addrs    func() (own string, all []string)         // returns the addresses of the group's nodes, or nothing while they are unknown
+	Logins   func() []string                           // returns the users that components log in with
+	LocksOut func(change func(*acl.Users) error) error // returns an error if a change would lock out a component
+	IsPeer   func(repl.ReplicaInfo) bool               // reports whether a replica's files may define users for the group
 }
 
 // Setup is this node's copy of the group's setup: the scripts, ACL users and settings that all nodes
@@ -53,7 +61,7 @@ type Setup struct {
 
 	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
 	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
-	files  fileUsers  // the users of the node's own files
+	files  fileUsers  // the users in the nodes' files
 	pause  groupPause // the group's CLIENT PAUSE
 	whole  bool       // the node has all shared scripts, users and settings as of its replication offset
 	due    bool       // the master must resend all shared scripts, users and settings, because a replica may lack some
@@ -61,11 +69,20 @@ type Setup struct {
 
 	ownScripts bool // a client has given this node a script while it was no master, so the others may lack it
 
-	deletions deletions
+	localUsers map[string]bool // the users that a command has changed while this node was no master
+	deletions  deletions
+	notices    userNotices
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
-func New(deps Deps) *Setup { return &Setup{Deps: deps, values: make(valueTable)} }
+// The users must be those of the node's files.
+func New(deps Deps) *Setup {
+	g := &Setup{Deps: deps, values: make(valueTable), localUsers: map[string]bool{}}
+	g.files.stored, g.files.merged = map[string]listing.Listing{}, listing.Of(deps.Users)
+	g.saves.current = math.MaxInt64
+	g.setOwnUsers(g.files.merged, false)
+	return g
+}
 
 // LastOffset returns the replication offset just after the last change to the shared scripts, users or
 // settings.
@@ -98,53 +115,27 @@ func (g *Setup) currentText(k Key) string {
 	return ""
 }
 
-// Before holds the values of users and settings before a change, for ShareChanges.
-type Before map[Key]string
-
-// BeforeUsers captures the current rules of the named users.
-func (g *Setup) BeforeUsers(names ...string) Before {
-	before := make(Before)
-	for _, name := range names {
-		k := Key{Kind: User, Name: name}
-		before[k] = g.currentText(k)
-	}
-	return before
-}
-
-// BeforeSettings returns the current values of the group-wide settings that are about to be changed,
-// so that ShareChanges can later see what changed. A change of requirepass is replicated as the
-// default user's password hash.
-func (g *Setup) BeforeSettings(changes []conf.Pair, from conf.Source) Before {
-	before := make(Before)
-	for _, p := range changes {
-		d := conf.Lookup(conf.Node, p.Name)
-		switch {
+// ShareSettings replicates those changes of a successful CONFIG SET that concern the group. A change of requirepass
+// is replicated as the default user's password hash.
+func (g *Setup) ShareSettings(pairs []conf.Pair) {
+	var changes []Change
+	for _, p := range pairs {
+		switch d := conf.Lookup(conf.Node, p.Name); {
 		case d == nil:
 		case d.Name == "requirepass":
-			maps.Copy(before, g.BeforeUsers(acl.DefaultName))
-		case d.OfGroup && from == conf.FromCommand:
-			k := Key{Kind: Setting, Name: d.Name}
-			before[k] = g.currentText(k)
-		}
-	}
-	return before
-}
-
-// ShareChanges replicates a client's changes to users and settings. Its argument names them and holds
-// their previous values. It does nothing unless the node is a group's master.
-func (g *Setup) ShareChanges(before Before) {
-	if !g.Leads() {
-		return
-	}
-	var changes []Change
-	for k, own := range before {
-		if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c, own) {
-			changes = append(changes, c)
-			if c.Kind == User && c.Text == "" && own != "" {
-				changes = append(changes, g.deletions.next(c.Name))
+			g.ShareUsers(acl.DefaultName)
+			g.NoteRules(acl.DefaultName, "resetpass")
+		case d.OfGroup && g.Leads():
+			k := Key{Setting, d.Name}
+			if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c) {
+				changes = append(changes, c)
 			}
 		}
 	}
+	g.announceAny(changes)
+}
+
+func (g *Setup) announceAny(changes []Change) {
 	if len(changes) > 0 {
 		g.Announce(changes...)
 	}
@@ -219,7 +210,7 @@ func (g *Setup) EncodeAll() string {
 	if g.pause.Until != 0 {
 		all = append(all, g.pauseChange())
 	}
-	return g.encode(slices.Concat(all, g.siteChanges(), g.shareableSaves()))
+	return g.encode(slices.Concat(all, g.files.changes(), g.siteChanges(), g.shareableSaves()))
 }
 
 // ForSnapshot serializes the shared scripts, users and settings for a snapshot's header. It returns ""
@@ -252,7 +243,9 @@ func (g *Setup) ReplicaState() repl.Setup {
 // becomes authoritative, and overrides the local changes made while the node was a replica.
 func (g *Setup) Lead() {
 	for c := range g.values.All() {
-		g.put(c)
+		if g.put(c); c.Kind == User {
+			g.settleUser(c.Name)
+		}
 	}
 	g.due = g.due || g.ownScripts || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
 	g.whole, g.ownScripts = true, false
@@ -270,6 +263,8 @@ func (g *Setup) Adopt(content string) {
 func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
+	clear(g.files.stored)
+	g.mergeFiles()
 	g.restoreLocal(false)
 	g.whole, g.last, g.deletions.kept = false, 0, nil
 	g.forgetSite()
@@ -281,7 +276,7 @@ func (g *Setup) Forget() {
 func (g *Setup) restoreLocal(dropped bool) {
 	for _, own := range g.values.Voided() {
 		if own.Kind == User {
-			g.put(own)
+			g.settleUser(own.Name)
 		} else if err := g.Settings.Reset([]string{own.Name}, dropped, g.Settings.Put); err != nil {
 			g.Log.Warn("Cannot return to the configured value", "setting", own.Name, "error", err)
 		}
@@ -304,6 +299,9 @@ func (g *Setup) apply(content []byte) {
 		if c.Key == siteKey && group != g.Role.NewestID() { // the original of a clone still counts its versions under that ID
 			g.Site.Version = 0
 		}
+	}
+	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Kind == Listed }) {
+		g.mergeFiles()
 	}
 	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Key == siteKey }) {
 		g.restoreLocal(true)
@@ -338,7 +336,10 @@ func (g *Setup) applyChange(c Change) {
 		g.applyPause("")
 		g.forgetSite()
 		g.values.Void()
+		clear(g.files.stored)
 		g.Scripts.Forget()
+	case Listed:
+		g.files.store(c)
 	case Flush:
 		g.Scripts.Forget()
 	case Loaded, Evaluated:
@@ -347,13 +348,16 @@ func (g *Setup) applyChange(c Change) {
 			g.Log.Warn("Cannot load a script replicated from the master: " + fail)
 		}
 		g.ownScripts = own
-	case Setting, User:
-		own := g.currentText(c.Key)
+	case Setting:
 		g.put(c)
-		g.values.Put(c, own)
-		if c.Kind == Setting {
-			g.Settings.NoteCommand(conf.Pair{Name: c.Name})
+		g.values.Put(c)
+		g.Settings.NoteCommand(conf.Pair{Name: c.Name})
+	case User:
+		if c.Text == "" && c.Origin == FromUnknown && !g.files.own.Has(c.Name) { // 0.3.0 leaves tombstones to each node
+			c.Origin = forgotten
 		}
+		g.values.Put(c)
+		g.settleUser(c.Name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/groupsetup/listing"
 	"holdfast/backend/internal/member"
 	"holdfast/conf"
 )
@@ -20,13 +21,14 @@ import (
 //     shared users and settings, so a node that was down, or joins later, gets them too.
 //  2. A node executes each save once, and records that in dir/saves. Otherwise every restart would replay
 //     the save over what an operator has edited since.
-//  3. The saved users replace the node's own. Otherwise a deleted user would survive at a node that missed
-//     the deletion.
+//  3. A node executes only saves that are current when it connects to the master. If the master's file has been
+//     edited since, the save would bring back what the operator has deleted.
 //  4. A node that cannot write a file continues to replicate, and refuses to load an outdated ACL file.
 //  5. The master replicates no saves while any replica runs a release that does not support them
 //     (protocol.CapSaves).
 type groupSaves struct {
 	last      []Change // the master's most recent ACL SAVE (or ACL LOAD) and CONFIG REWRITE; at most one entry for each of the two
+	current   int64    // the lowest serial number of an ACL SAVE that this replica may execute
 	withheld  bool     // an ACL SAVE or CONFIG REWRITE was not replicated because a replica does not support that, so it must be sent later
 	unwritten *Change  // users that the master saved but this node could not write to its ACL file; otherwise nil
 }
@@ -39,12 +41,10 @@ func (g *Setup) ShareSave(kind Kind, text string) {
 	if !g.Leads() {
 		return
 	}
+	defer g.ReviewFiles()
 	serial := max(time.Now().UnixMilli(), g.saves.lastSerial(kind)+1, g.executedSaves().Serials[string(kind)]+1)
 	c := Change{Key: Key{Kind: kind, Name: strconv.FormatInt(serial, 10)}, Text: text}
 	g.saves.remember(c)
-	if kind == SavedUsers || g.Config().ACLFile == "" {
-		g.markUsersSaved()
-	}
 	g.recordSave(c)
 	if len(g.shareableSaves()) > 0 {
 		g.Announce(c)
@@ -80,12 +80,12 @@ func (g *Setup) applySaves(record []Change) {
 			continue
 		}
 		g.saves.remember(c)
-		if serialOf(c) <= g.executedSaves().Serials[string(c.Kind)] {
+		if c.Kind == SavedUsers && serialOf(c) < g.saves.current || serialOf(c) <= g.executedSaves().Serials[string(c.Kind)] {
 			continue
 		}
 		var err error
 		if c.Kind == SavedUsers {
-			err = g.applySavedUsers(c, record)
+			err = g.applySavedUsers(c)
 		} else {
 			err = g.rewriteGroupSettings()
 		}
@@ -97,9 +97,9 @@ func (g *Setup) applySaves(record []Change) {
 	}
 }
 
-// applySavedUsers replaces the local users with those that the master saved, in memory and in the ACL file.
+// applySavedUsers writes the users that the master saved to the ACL file.
 // It does nothing without an ACL file.
-func (g *Setup) applySavedUsers(c Change, record []Change) error {
+func (g *Setup) applySavedUsers(c Change) error {
 	if g.Config().ACLFile == "" {
 		return nil
 	}
@@ -107,7 +107,6 @@ func (g *Setup) applySavedUsers(c Change, record []Change) error {
 	if err != nil {
 		return err
 	}
-	g.replaceOwnUsers(saved, record)
 	if err = g.writeUsers(saved); err != nil {
 		g.saves.unwritten = &c
 	} else {
@@ -176,44 +175,41 @@ func (g *Setup) writeUsers(saved *acl.Users) error {
 		inFile = saved
 	}
 	g.Users.SetFileText(inFile.FileText())
+	g.setOwnUsers(listing.Of(saved), true)
 	return nil
 }
 
-// replaceOwnUsers replaces the node's locally defined ACL users with the users from the master's ACL
-// SAVE or ACL LOAD. Changes that the master made after that command still take precedence. The slice
-// "record" holds the changes that were replicated together with the saved users. It is needed to find
-// users that were deleted since, because the node does not remember the deletion of a user that it
-// never had.
-func (g *Setup) replaceOwnUsers(saved *acl.Users, record []Change) {
-	for _, user := range slices.Concat(g.Users.All(), saved.All()) {
-		own := Change{Key: Key{Kind: User, Name: user.Name()}}
-		if u := saved.Find(own.Name); u != nil {
-			own.Text = u.Rules()
-		}
-		switch deletion := (Change{Key: own.Key}); {
-		case g.values.SetOwn(own.Key, own.Text):
-		case slices.Contains(record, deletion):
-			g.values.Put(deletion, own.Text)
-		default:
-			g.put(own)
-		}
-	}
-	for c := range g.values.All() {
-		if c.Kind == User && saved.Find(c.Name) == nil {
-			g.values.SetOwn(c.Key, "")
-		}
-	}
+// Saved is called after ACL SAVE has written the node's file.
+func (g *Setup) Saved() {
+	g.setOwnUsers(listing.Of(g.Users), true)
+	g.ShareSave(SavedUsers, g.Users.File())
 }
 
-// markUsersSaved records that the ACL users shared by the group are now also in this node's own files.
-// If one of them is deleted later, the deletion must be remembered, or a restart would restore the
-// user from the file.
-func (g *Setup) markUsersSaved() {
-	for c := range g.values.All() {
-		if c.Kind == User {
-			g.values.SetOwn(c.Key, c.Text)
+// SavesFrom returns the lowest serial number of an ACL SAVE that a replica may execute (rule 3). It is never 0.
+func (g *Setup) SavesFrom() int64 {
+	for _, c := range g.saves.last {
+		if c.Kind == SavedUsers && c.Text == g.files.own.Users.File() {
+			return serialOf(c)
 		}
 	}
+	return g.saves.lastSerial(SavedUsers) + 1
+}
+
+// Rewrite puts the users into the settings, and calls write to save those in the configuration file. The argument
+// next is the configuration that a restart would load.
+func (g *Setup) Rewrite(next *conf.NodeConfig, write func() error) error {
+	if _, replaced := g.Settings.FileOf("user"); replaced || next.ACLFile != "" {
+		return write()
+	}
+	users := g.usersToRewrite()
+	err := userconf.Keep(g.Settings, usersOf(users), next, UsersIn)
+	if err == nil {
+		err = write()
+	}
+	if err == nil {
+		g.setOwnUsers(users, true)
+	}
+	return err
 }
 
 // rewriteGroupSettings performs CONFIG REWRITE, but only for the settings and users that the group has
@@ -236,11 +232,9 @@ func (g *Setup) rewriteGroupSettings() error {
 	if err != nil || !hasUsers || g.Config().ACLFile != "" {
 		return err
 	}
-	if err := userconf.Keep(g.Settings, g.Users, next, UsersIn); err != nil {
-		return err
-	}
-	g.markUsersSaved()
-	return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
+	return g.Rewrite(next, func() error {
+		return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
+	})
 }
 
 func (g *groupSaves) remember(c Change) {

@@ -44,7 +44,7 @@ func (g *Setup) SetStandbyNeeds(offset uint64) {
 }
 
 func (g *Setup) neededChange() Change {
-	return Change{neededKey, strconv.FormatUint(g.StandbyNeeds, 10)}
+	return Change{Key: neededKey, Text: strconv.FormatUint(g.StandbyNeeds, 10)}
 }
 
 func (g *Setup) addToUnit(c Change) {
@@ -71,12 +71,12 @@ func ParseSite(r protocol.SiteRecord) (s protocol.Site) {
 
 func (g *Setup) siteChange() Change {
 	text, _ := json.Marshal(g.Site)
-	return Change{siteKey, string(text)}
+	return Change{Key: siteKey, Text: string(text)}
 }
 
 func (g *Setup) followedChange() Change {
 	p := g.Followed
-	return Change{followedKey, fmt.Sprintf("%s:%d:%d:%d:%d", p.ID, p.Offset, p.DB, p.Epoch, max(g.FollowedAt.Unix(), 0))}
+	return Change{Key: followedKey, Text: fmt.Sprintf("%s:%d:%d:%d:%d", p.ID, p.Offset, p.DB, p.Epoch, max(g.FollowedAt.Unix(), 0))}
 }
 
 // parseFollowed reads what followedChange has written. No source continues from the result of any other text.

@@ -1,40 +1,61 @@
 package groupsetup
 
-import "holdfast/backend/acl"
+import (
+	"holdfast/backend/internal/groupsetup/listing"
+)
 
 // Import makes the scripts and users among the changes of a standby's source this group's own, so that clients can
-// continue here after a promotion. It leaves out a change of a user for which locksOut returns an error. The node
+// continue here after a promotion. It leaves out a change of a user that would lock out a component. The node
 // must be the group's master.
-func (g *Setup) Import(changes []Change, locksOut func(change func(*acl.Users) error) error) {
-	users := make(map[string]string)
+func (g *Setup) Import(changes []Change) {
+	users, whole := make(map[string]string), false
+	var deleted []string
 	for _, c := range changes {
-		switch d, deleted := deletionIn(c); {
+		switch d, isDeletion := deletionIn(c); {
+		case c.Kind == Whole:
+			whole = true
 		case c.Kind == User:
 			users[c.Name] = c.Text
-		case deleted: // in a snapshot, this is the only trace of a deleted user
-			if _, named := users[d.user]; !named {
-				users[d.user] = ""
-			}
+		case isDeletion:
+			deleted = append(deleted, d.user)
+		case c.Kind == Exported:
+			g.importFiles(c.Text)
 		case c.Kind == Loaded, c.Kind == Evaluated, c.Kind == Flush:
 			g.applyChange(c)
 			g.Announce(c)
 		}
 	}
-	for name, rules := range users {
-		err := locksOut(func(next *acl.Users) (err error) {
-			if rules == "" {
-				next.Delete(name)
-			} else {
-				_, err = next.Set(name, RuleWords(rules))
-			}
-			return err
-		})
-		if err != nil {
-			g.Log.Warn("Not applying the source's change of a user", "user", name, "error", err)
-			continue
+	inFiles := g.files.stored[ofSource]
+	for _, name := range deleted { // in a snapshot, this is the only trace of a deleted user
+		if _, named := users[name]; !named && g.userValue(name) != nil && !inFiles.Has(name) {
+			users[name] = ""
 		}
-		before := g.BeforeUsers(name)
-		g.put(Change{Key{User, name}, rules})
-		g.ShareChanges(before)
 	}
+	for name, rules := range users {
+		if err := g.LocksOut(replacing(name, rules)); err != nil {
+			g.Log.Warn("Not applying the source's change of a user", "user", name, "error", err)
+		} else if v := g.userValue(name); v == nil || v.text != rules {
+			g.announceAny(g.setUser(name, rules, FromSource))
+		}
+	}
+	if !whole {
+		return
+	}
+	for name := range inFiles.Users { // the source has dropped its value, and its files count again
+		if _, named := users[name]; !named && g.userValue(name) != nil && g.userValue(name).origin == FromSource {
+			_ = g.ResetUser(name) // after a refusal, the notices name the user
+		}
+	}
+}
+
+// importFiles stores the users of the source's files.
+func (g *Setup) importFiles(text string) {
+	before := g.files.stored[ofSource]
+	if before.Encode() == text {
+		return
+	}
+	c := Change{Key: Key{Listed, ofSource}, Text: text}
+	g.files.store(c)
+	g.mergeFiles()
+	g.Announce(append(g.noteUnlisted(map[string]listing.Listing{ofSource: before}), c)...)
 }

@@ -49,7 +49,7 @@ func (s *Summary) add(c Change) error {
 		}
 	case Setting, User:
 		if !slices.Contains([]Key{pauseKey, siteKey, followedKey, neededKey}, c.Key) {
-			s.values[c.Key] = &value{text: c.Text} // a deleted user stays, because a node's own files may define it
+			s.values.Put(c)
 		}
 	}
 	return nil

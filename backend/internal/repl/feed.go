@@ -46,8 +46,9 @@ type feed struct {
 	receiver string      // the replica's name in a cutoff; "" if no cutoff applies to it
 	streams  atomic.Bool // the resync is over, so every further write checks the cutoff
 
-	reading     lastReport  // when the replica last said that a slow read delays it
-	allowsLease atomic.Bool // by its latest REPLCONF LEASE
+	reading     lastReport   // when the replica last said that a slow read delays it
+	allowsLease atomic.Bool  // by its latest REPLCONF LEASE
+	files       atomic.Value // the text of its latest REPLCONF FILES
 
 	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
 
@@ -88,7 +89,9 @@ func (f *feed) info(end uint64) ReplicaInfo {
 	if !f.holder.Counts() {
 		incarnation = ""
 	}
+	files, _ := f.files.Load().(string)
 	return ReplicaInfo{
+		NodeID: f.hello.NodeID, Files: files, KnowsFiles: f.hello.KnownLevel >= protocol.Release040Level,
 		IP: ip, Port: port, State: *f.state.Load(), Offset: f.holder.Acked(),
 		Lag: time.Since(time.Unix(0, f.heard.Load())), Reading: f.reading.age() < readingFor,
 		Native: f.hello.Native, RunID: f.hello.RunID, Incarnation: incarnation,
@@ -259,7 +262,7 @@ func (f *feed) write(p []byte) error {
 	return err
 }
 
-// handle executes one request from the replica. Only REPLCONF ACK, READS, READING and LEASE have an effect;
+// handle executes one request from the replica. Only REPLCONF ACK, READS, READING, LEASE and FILES have an effect;
 // other REPLCONF requests are ignored. Any other command closes the connection, because its sender is
 // an ordinary client that would mistake the replication stream for replies.
 func (f *feed) handle(args [][]byte) error {
@@ -283,6 +286,10 @@ func (f *feed) handle(args [][]byte) error {
 		return nil
 	case len(args) == 3 && is(args[1], "lease"):
 		f.allowsLease.Store(is(args[2], "yes"))
+		return nil
+	case len(args) == 3 && is(args[1], "files") && f.member && f.m.cfg.Reported != nil:
+		f.files.Store(string(args[2]))
+		f.m.cfg.Reported()
 		return nil
 	case len(args) < 3, !is(args[1], "ack"):
 		return nil

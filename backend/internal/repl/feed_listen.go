@@ -139,7 +139,7 @@ func (l *listener) parse() error {
 		rest = rest[n:]
 	}
 	if l.buf = l.buf[:copy(l.buf, rest)]; len(l.buf) == cap(l.buf) {
-		if len(l.buf) > resp.MaxInline {
+		if len(l.buf) > resp.MaxInline && (!l.feed.member || len(l.buf) > maxReport+resp.MaxInline) {
 			return errors.New("the replica sent an oversized request on its replication connection")
 		}
 		l.buf = slices.Grow(l.buf, len(l.buf))

@@ -57,6 +57,8 @@ type FeedsConfig struct {
 	Reads func(words [][]byte)
 	// Resumed is called when a replica begins a partial resync. It may be nil, and must not block.
 	Resumed func()
+	// Reported is called when ReplicaInfo.Files has changed. It may be nil, and must not block.
+	Reported func()
 	// CutoffFile stores the cutoff. It may be nil if ReviewCutoff is never called.
 	CutoffFile CutoffFile
 	Dir        string       // directory for the temporary files of full resyncs; "" means os.TempDir
@@ -88,6 +90,10 @@ type ReplicaInfo struct {
 	Client      any    // the opaque value that the node stored in Hello.Client
 	Behind      uint64 // bytes of the stream not yet sent to the replica
 	End         func() // disconnects the replica
+
+	NodeID     string
+	KnowsFiles bool   // its release sends a Report
+	Files      string // its latest Report, if any
 }
 
 // Addr returns the replica's address as host:port.

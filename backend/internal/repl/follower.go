@@ -29,6 +29,8 @@ type Master struct {
 	// nil if it sent none.
 	History *History
 	Lineage string // of the master's data (protocol.DataSet); "" if it does not report one
+	// SavesFrom is the lowest serial number of an ACL SAVE that is still current. It is 0 for a master of 0.3.0.
+	SavesFrom int64
 
 	KnowsProgress bool   // the master supports progress reports and group membership checks (protocol.CapProgress)
 	KnowsMachines bool   // the master takes REPLCONF READING (protocol.CapMachines)
@@ -125,6 +127,7 @@ type LinkConfig struct {
 	// shares. It is called on each connection attempt. It is nil if the replica does not support their
 	// replication.
 	Setup func() Setup
+	Files Files // nil outside a group
 
 	// Reads returns the next REPLCONF READS, which tells a Holdfast master which keys were
 	// read on this replica, or nil if there is nothing to report. Once a second it is called

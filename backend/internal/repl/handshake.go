@@ -67,6 +67,9 @@ func (u *upstream) handshake() error {
 	if err := u.adoptClock(asked); err != nil {
 		return err
 	}
+	if c.Files != nil {
+		c.Files.Connected(u.master)
+	}
 	if !u.master.Native {
 		return u.exchange([]step{{"REPLCONF version", ignore, []string{"REPLCONF", "version", valkeyVersion}}})
 	}
@@ -212,6 +215,8 @@ func (u *upstream) introduced(reply string) error {
 			u.clock = dataclock.Parse(words[i+1])
 		case "group":
 			u.master.Group = words[i+1]
+		case "saves-from":
+			u.master.SavesFrom, _ = strconv.ParseInt(words[i+1], 10, 64)
 		case "lineage":
 			u.master.Lineage = words[i+1]
 		case "history":

@@ -35,6 +35,7 @@ type Hello struct {
 	Client       any               // opaque value set by the caller and returned in ReplicaInfo.Client
 	Loop         EventLoop         // the loop that accepted the connection; may be nil
 
+	MastersSaves   int64  // see Master.SavesFrom; set by the caller
 	MastersLineage string // of this node's data (protocol.DataSet); set by the caller
 
 	Native bool
@@ -187,6 +188,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	}
 	if h.KnowsMachines && h.MastersLineage != "" {
 		reply += " lineage " + h.MastersLineage
+	}
+	if h.KnownLevel >= protocol.Release040Level && h.MastersSaves > 0 {
+		reply += " saves-from " + strconv.FormatInt(h.MastersSaves, 10)
 	}
 	return resp.AppendSimple(out, reply)
 }

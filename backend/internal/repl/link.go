@@ -229,6 +229,9 @@ func (l *Link) attempt() error {
 	acks.Go(func() { l.acknowledge(ctx, u) })
 	acks.Go(func() { l.reportReading(ctx, u) })
 	acks.Go(func() { l.consent.report(ctx, u) })
+	if l.cfg.Files != nil && u.master.KnowsFiles() {
+		acks.Go(func() { l.cfg.Files.Report().send(ctx, u) })
+	}
 	err = u.follow()
 	cancel()
 	conn.Close() // ends the write of an acknowledgement that is in progress

@@ -17,7 +17,6 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/backend/acl"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/groupsetup"
@@ -40,10 +39,9 @@ type Deps struct {
 	Keep      func(context.Context) error // saves what a copy is about to replace
 
 	// These functions need the engine lock.
-	InUnit   func(func())              // makes one unit of the function's changes; nothing expires meanwhile
-	Check    func(*repl.Command) error // refuses an unknown command or database
-	Execute  func(*repl.Command) error // the arguments must not change until the unit ends
-	LocksOut func(change func(*acl.Users) error) error
+	InUnit  func(func())              // makes one unit of the function's changes; nothing expires meanwhile
+	Check   func(*repl.Command) error // refuses an unknown command or database
+	Execute func(*repl.Command) error // the arguments must not change until the unit ends
 }
 
 // Dialer connects to the source's current master, and logs in.

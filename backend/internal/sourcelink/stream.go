@@ -159,6 +159,6 @@ func (f follower) importSetup(content []byte) ([]groupsetup.Change, error) {
 		return nil, nil
 	}
 	_, changes, err := groupsetup.Parse(content)
-	f.Setup.Import(changes, f.LocksOut)
+	f.Setup.Import(changes)
 	return changes, err
 }

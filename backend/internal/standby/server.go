@@ -102,9 +102,8 @@ func isWayBack(u *acl.User) bool { return strings.HasPrefix(u.Name()+":", protoc
 func (c *Coordinator) lockOutWayBack() {
 	for _, u := range c.Setup.Users.All() {
 		if isWayBack(u) {
-			before := c.Setup.BeforeUsers(u.Name())
 			c.Setup.UserDeleted(c.Setup.Users.Delete(u.Name()))
-			c.Setup.ShareChanges(before)
+			c.Setup.ShareUsers(u.Name())
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -112,9 +113,18 @@ func (c Component) value(name string) conf.Value {
 	if i := slices.IndexFunc(c.Settings, func(v conf.Value) bool { return v.Name == name }); i >= 0 {
 		return c.Settings[i]
 	}
+	if isUser(name) {
+		return conf.Value{Name: name, Source: "-", Value: notListed}
+	}
 	v := conf.Value{Name: name, Source: conf.FromDefault}
 	if d := cmp.Or(conf.Lookup(parts[c.Kind], name), conf.Lookup(parts[c.Kind], "monitor."+name)); d != nil {
 		v.Value = d.DefaultText()
 	}
 	return v
 }
+
+// notListed is the value of a user that a node lacks. A node of 0.3.0 lists none.
+const notListed = "not listed"
+
+// isUser reports whether the name of a setting stands for a user of the nodes.
+func isUser(name string) bool { return strings.HasPrefix(name, protocol.UserPrefix) }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -20,10 +21,13 @@ func (r Report) Print(w io.Writer) {
 	var notes []string
 	for _, kind := range slices.Sorted(maps.Keys(parts)) {
 		all := slices.DeleteFunc(slices.Clone(r.Components), func(c Component) bool { return c.Kind != kind })
+		users := map[string]bool{}
 		rank := map[string]int{} // the operator's settings come before those that only Holdfast has set
 		for _, c := range all {
 			for _, v := range c.Settings {
-				if _, known := rank[v.Name]; v.Source != conf.FromServe && v.Source != conf.FromComponent {
+				if _, known := rank[v.Name]; isUser(v.Name) {
+					users[v.Name] = true
+				} else if v.Source != conf.FromServe && v.Source != conf.FromComponent {
 					rank[v.Name] = 0
 				} else if !known {
 					rank[v.Name] = 1
@@ -36,6 +40,13 @@ func (r Report) Print(w io.Writer) {
 		if len(rank) > 0 {
 			fmt.Fprintf(table, "%s SETTING\tAT\tFROM\tVALUE\n", strings.ToUpper(kind))
 			for _, name := range slices.SortedFunc(maps.Keys(rank), func(a, b string) int { return cmp.Or(rank[a]-rank[b], cmp.Compare(a, b)) }) {
+				printSetting(table, name, all)
+			}
+			fmt.Fprintln(table)
+		}
+		if len(users) > 0 {
+			fmt.Fprintln(table, "USER\tAT\tFROM\tSTATE")
+			for _, name := range slices.Sorted(maps.Keys(users)) {
 				printSetting(table, name, all)
 			}
 			fmt.Fprintln(table)
@@ -54,7 +65,7 @@ func printSetting(table io.Writer, name string, all []Component) {
 	}
 	for _, c := range all {
 		if v := c.value(name); c.Error == "" {
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", Printable(name), Printable(c.Addr), Printable(string(v.Source)), Printable(v.Value))
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", Printable(strings.TrimPrefix(name, protocol.UserPrefix)), Printable(c.Addr), Printable(string(v.Source)), Printable(v.Value))
 		}
 	}
 }

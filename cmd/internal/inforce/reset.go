@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/poll"
@@ -36,11 +37,14 @@ func Reset(ctx context.Context, g *view.Group, names []string, w io.Writer) erro
 			r.Components[i].Settings = nil
 			for _, name := range names {
 				v := c.value(name)
-				if conf.Lookup(parts[c.Kind], name) != nil {
+				if conf.Lookup(parts[c.Kind], name) != nil || isUser(name) && parts[c.Kind] == conf.Node {
 					r.Components[i].Settings = append(r.Components[i].Settings, v)
 				}
-				if v.Source == conf.FromCommand || v.Source == conf.FromRewrite {
-					left = errors.Join(left, fmt.Errorf("%s %s still has %s from CONFIG SET", c.Kind, c.Addr, name), resetLocal(ctx, c, request))
+				if c.Addr == g.Topology.Master.Addr && c.Error == "" && v.Value == notListed {
+					return fmt.Errorf("the master has no %s, or does not run Holdfast 0.4.0 or later: holdfast config lists the users", name)
+				}
+				if v.Source == conf.FromCommand || v.Source == conf.FromRewrite || isUser(name) && strings.HasPrefix(string(v.Source), "command") {
+					left = errors.Join(left, fmt.Errorf("%s %s still has %s from a command", c.Kind, c.Addr, name), resetLocal(ctx, c, request))
 				}
 			}
 		}
@@ -63,12 +67,13 @@ func resetLocal(ctx context.Context, c Component, request []string) (err error) 
 func canonicalize(names []string) error {
 	for i, name := range names {
 		switch d := cmp.Or(conf.Lookup(conf.Node, name), conf.Lookup(conf.Sentinel, name), conf.Lookup(conf.Proxy, name)); {
+		case isUser(name):
 		case conf.Lookup(conf.Sentinel, "monitor."+name) != nil:
 			return fmt.Errorf("%s is a setting of the group: change it with SENTINEL SET", name)
 		case d == nil:
 			return fmt.Errorf("no component has a setting %q: holdfast config lists those that are set", name)
 		case d.Name == "requirepass" || d.Name == "user":
-			return fmt.Errorf("%s defines users: change them with CONFIG SET or ACL SETUSER", name)
+			return fmt.Errorf("%s defines users: name one as user:NAME, such as user:default", name)
 		default:
 			names[i] = d.Name
 		}

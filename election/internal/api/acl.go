@@ -142,6 +142,13 @@ func aclSetUser(c *conn, request [][]byte) {
 		c.fail("ERR " + err.Error())
 		return
 	}
+	passwords := c.server.Settings.Config().Passwords
+	if replaced := userconf.ReplacedBy(string(request[2]), stringsOf(request[3:]), passwords); replaced != "" {
+		c.server.Replaced.Store(replaced)
+		for _, notice := range replaced.Notices(c.server.Users, passwords) {
+			c.server.Log.Warn(notice.Text)
+		}
+	}
 	c.server.rulesChanged(c)
 	c.ok()
 }

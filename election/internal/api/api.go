@@ -13,6 +13,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"holdfast/backend/acl"
@@ -47,6 +48,7 @@ type Options struct {
 	GroupTLS *tls.Config        // for port; nil without tls-group-ca
 	CA       func() *groupca.CA // the CA in use, if there is GroupTLS
 	Users    *acl.Users
+	Replaced *atomic.Value // of userconf.Replaced: the group's passwords that ACL SETUSER has tried to end
 
 	Machine *fsm.Machine
 	Events  *events.Bus
