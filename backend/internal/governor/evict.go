@@ -134,14 +134,19 @@ func (g *Governor) evictionPaused() bool {
 	return g.Role.Draining || g.PausedUntil != 0 || !g.IsPrimary()
 }
 
-// evictSome frees part of the lazily deleted values, or evicts a few keys if there are no such values.
+// evictSome frees part of the lazily deleted values, or else continues a rehash, or else evicts a few keys.
 // The first result is false when nothing is left to free.
 func (g *Governor) evictSome() (more, freed bool) {
 	if g.Store.Reclaim(TidySlice) {
 		return true, true
 	}
-	if !g.evicts {
+	if !g.evicts || !g.Store.Evictable() {
 		return false, false
+	}
+	// Mass eviction shrinks the table of keys, and the old table counts as used until its last bucket has moved.
+	// It can be larger than all the keys that should remain.
+	if g.Store.Rehash(TidySlice) {
+		return true, true
 	}
 	for range evictionSlice {
 		if g.excess() <= 0 || !g.Store.Evict() {

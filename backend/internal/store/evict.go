@@ -53,6 +53,7 @@ func (s *Store) Evict() (ok bool) {
 		f(db.index, db.ks.dict.Key(e))
 	}
 	db.remove(e)
+	db.ks.dict.ShrinkBelow(3) // sooner than usual, because empty buckets take the place of keys
 	return true
 }
 

@@ -61,13 +61,16 @@ func (d *Dict) mayGrow(buckets int) bool {
 }
 
 // shrink starts to make the table smaller when less than an eighth is used.
-func (d *Dict) shrink() {
+func (d *Dict) shrink() { d.ShrinkBelow(8) }
+
+// ShrinkBelow starts to make the table smaller if it has more than n buckets for each entry.
+func (d *Dict) ShrinkBelow(n int) {
 	t := &d.tables[0]
 	switch {
 	case d.moved >= 0 || d.paused > 0:
 	case t.used == 0:
 		d.freeTable(t)
-	case len(t.buckets) > minBuckets && t.used*8 < len(t.buckets):
+	case len(t.buckets) > minBuckets && t.used*n < len(t.buckets):
 		d.startRehash(bucketsFor(t.used))
 	}
 }
