@@ -18,6 +18,7 @@ type claiming struct {
 	retry  int64 // delivery count to set; -1: increment it
 	justID bool
 	force  bool // FORCE: also claim entries that are not pending
+	loads  bool // the command comes from a rewrite, so the ID becomes pending even if its entry is gone
 }
 
 // claimable checks that the stream and the group in argument 2 exist, and replies with an error if not.
@@ -50,7 +51,7 @@ func (c *Ctx) claim(cl *claiming, id types.StreamID, text []byte) claimed {
 	p, pending := cl.g.FindPending(id)
 	e := cl.s.Entries(id, id, false)
 	switch {
-	case !e.Next():
+	case !e.Next() && (pending || !cl.loads):
 		if !pending {
 			return notClaimed
 		}
@@ -110,6 +111,7 @@ func xclaim(c *Ctx) {
 	if !ok {
 		return
 	}
+	cl.loads = c.Replaying && cl.justID && is(c.Args[len(c.Args)-1], "force") // a replicated XCLAIM ends with LASTID
 	c.PropagateNothing()
 	s, _, _ := c.DB.EditStream(cl.key)
 	defer s.Done(false)
