@@ -128,6 +128,9 @@ func nextCursor(cursor uint64, buckets int) uint64 {
 func (d *Dict) Each(visit func(e Ref) bool) {
 	for t := range d.tables {
 		buckets := d.tables[t].buckets
+		if t == 0 && d.moved > 0 {
+			buckets = buckets[d.moved:] // a rehash has emptied the others
+		}
 		for i, e := range buckets {
 			if i%warmBuckets == 0 && len(buckets) > cachedBuckets {
 				d.warmFirst(buckets[i:])

@@ -15,7 +15,8 @@ import "unsafe"
 type idTree struct {
 	root   Ref
 	height uint32 // number of levels of inner nodes above the leaves
-	n      uint64 // number of items in the tree
+	n      uint32 // number of items in the tree; an arena has no room for more
+	nodes  uint32 // number of leaves and inner nodes
 }
 
 // A tree node takes at most idNodeSize bytes. A leaf starts smaller and grows as needed, so that a
@@ -77,7 +78,13 @@ func (t ids) newNode(room, item int) Ref {
 		panic(ErrNoSpace)
 	}
 	*t.node(r) = idNode{room: uint32(t.roomOf(r, item))}
+	t.nodes++
 	return r
+}
+
+func (t ids) freeNode(r Ref) {
+	t.a.Free(r)
+	t.nodes--
 }
 
 func (t ids) roomOf(r Ref, item int) int {
@@ -203,22 +210,10 @@ func (t ids) find(id StreamID) unsafe.Pointer {
 	return c.value()
 }
 
-// memory returns the number of nodes and the bytes they occupy.
-func (t ids) memory() (nodes, bytes int) {
+// memory returns the size of the tree in bytes. Only the last leaf can be smaller than idNodeSize.
+func (t ids) memory() int {
 	if t.root == 0 {
-		return 0, 0
+		return 0
 	}
-	return t.memoryBelow(t.root, int(t.height))
-}
-
-func (t ids) memoryBelow(r Ref, level int) (nodes, bytes int) {
-	nodes, bytes = 1, t.a.Cap(r)
-	if level > 0 {
-		n := t.node(r)
-		for i := range int(n.n) {
-			below, size := t.memoryBelow(*n.child(i), level-1)
-			nodes, bytes = nodes+below, bytes+size
-		}
-	}
-	return nodes, bytes
+	return int(t.nodes-1)*idNodeSize + BlockSize(idNodeHeader+int(t.last().leaf.room)*t.item)
 }

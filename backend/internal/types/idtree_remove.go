@@ -22,12 +22,12 @@ func (t ids) lower(left int) {
 	for left == 1 && t.height > 0 {
 		r := t.root
 		t.root = *t.node(r).child(0)
-		t.a.Free(r)
+		t.freeNode(r)
 		t.height--
 		left = int(t.node(t.root).n)
 	}
 	if left == 0 {
-		t.a.Free(t.root)
+		t.freeNode(t.root)
 		t.root, t.height = 0, 0
 	}
 }
@@ -101,7 +101,7 @@ func (t ids) unlink(r Ref, level int) {
 			t.node(n.next).prev = n.prev
 		}
 	}
-	t.a.Free(r)
+	t.freeNode(r)
 }
 
 // dropLast calls free for each value in the last leaf and then frees the leaf. It returns the number of
@@ -116,7 +116,7 @@ func (t ids) dropLast(free func(value unsafe.Pointer)) int {
 		free(unsafe.Add(c.leaf.at(i, t.item), StreamIDSize))
 	}
 	t.lower(t.dropBelow(t.root, int(t.height)))
-	t.n -= uint64(count)
+	t.n -= uint32(count)
 	return count
 }
 

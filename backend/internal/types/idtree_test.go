@@ -43,6 +43,9 @@ func TestIDTreeAgainstMap(t *testing.T) {
 					*(*uint64)(place) = model[id]
 				}
 			}
+			if want := int(sp.Arena.Allocated() - before); v.memory() != want {
+				t.Fatalf("memory() = %d, want %d", v.memory(), want)
+			}
 			if step%997 == 0 {
 				checkIDTree(t, v, model)
 			}
@@ -119,14 +122,14 @@ func TestIDTreeIsCompact(t *testing.T) {
 	for i := range uint64(n) {
 		v.put(StreamID{i, 0})
 	}
-	if _, bytes := v.memory(); bytes > n*(StreamIDSize+24)*11/10 {
+	if bytes := v.memory(); bytes > n*(StreamIDSize+24)*11/10 {
 		t.Errorf("%d items in order take %d bytes", n, bytes)
 	}
 	for i := range uint64(n) {
 		v.remove(StreamID{i, 0})
 		v.put(StreamID{n + i, 0})
 	}
-	if _, bytes := v.memory(); bytes > n*(StreamIDSize+24)*11/10 {
+	if bytes := v.memory(); bytes > n*(StreamIDSize+24)*11/10 {
 		t.Errorf("a queue of %d items takes %d bytes", n, bytes)
 	}
 	for i := range uint64(n) { // every twentieth stays
@@ -134,7 +137,7 @@ func TestIDTreeIsCompact(t *testing.T) {
 			v.remove(StreamID{n + i, 0})
 		}
 	}
-	if _, bytes := v.memory(); bytes > n/20*(StreamIDSize+24)*3 {
+	if bytes := v.memory(); bytes > n/20*(StreamIDSize+24)*3 {
 		t.Errorf("%d items left take %d bytes", n/20, bytes)
 	}
 }

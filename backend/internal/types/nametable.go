@@ -72,14 +72,20 @@ func (t names) remove(i int) {
 	}
 }
 
-// memory returns the size in bytes of the table and of the objects in it.
-func (t names) memory() int {
+// sum adds up size for all objects. It extrapolates from the given number of evenly spaced ones.
+func (t names) sum(samples int, size func(r Ref) int) (total int) {
+	n := int(t.n)
+	samples = min(samples, n)
+	for i := range samples {
+		total += size(t.refs()[i*n/samples])
+	}
+	return int(float64(n) / float64(max(samples, 1)) * float64(total))
+}
+
+// memory returns the size in bytes of the table and of the objects in it, which it samples as sum does.
+func (t names) memory(samples int) int {
 	if t.n == 0 {
 		return 0
 	}
-	bytes := t.a.Cap(t.list)
-	for _, r := range t.refs() {
-		bytes += t.a.Cap(r)
-	}
-	return bytes
+	return t.a.Cap(t.list) + t.sum(samples, t.a.Cap)
 }

@@ -1,6 +1,9 @@
 package types
 
-import "unsafe"
+import (
+	"math"
+	"unsafe"
+)
 
 // Stream is a handle for reading and changing a Redis stream. The entries are stored in nodes, which
 // are listpacks in Redis's format (see stream_node.go). The stream's header holds the consumer groups
@@ -68,8 +71,7 @@ func (s *Stream) SetInfo(info StreamInfo) {
 // Nodes returns the number of listpacks in the stream, and the number of B+ tree nodes that index
 // them.
 func (s *Stream) Nodes() (nodes, index int) {
-	index, _ = s.nodes().memory()
-	return int(s.head().nodes.n), index
+	return int(s.nodes().n), int(s.nodes().nodes)
 }
 
 // EachNode calls visit with the ID at which each node begins, and its listpack, until
@@ -98,25 +100,22 @@ func (s *Stream) Clone() Stream {
 	return to
 }
 
+// groupSamples is the least number of groups from which an estimate extrapolates, because their sizes differ widely.
+const groupSamples = 32
+
 // MemoryUsage returns the size of the stream in bytes. It extrapolates from the given number of
-// sampled listpacks; 0 measures all of them.
+// listpacks, groups, and consumers of each group; 0 measures all of them.
 func (s *Stream) MemoryUsage(samples int) int {
-	n := int(s.head().nodes.n)
-	if samples <= 0 || samples > n {
-		samples = n
+	if samples <= 0 {
+		samples = math.MaxInt
 	}
 	bytes, seen := 0, 0
 	for c := s.nodes().seek(StreamID{}); c.ok() && seen < samples; c.next() {
 		bytes += s.sp.Arena.Cap(*nodeRef(c.value()))
 		seen++
 	}
-	_, index := s.nodes().memory()
-	bytes = bytes/max(seen, 1)*n + index + s.sp.Arena.Cap(s.ref) + s.groups().memory()
-	s.EachGroup(func(g Group) bool {
-		bytes += g.memory()
-		return true
-	})
-	return bytes
+	bytes = bytes/max(seen, 1)*int(s.nodes().n) + s.nodes().memory() + s.sp.Arena.Cap(s.ref) + s.groups().memory(samples)
+	return bytes + s.groups().sum(max(samples, groupSamples), func(r Ref) int { return Group{s.sp, r}.memory(samples) })
 }
 
 // streamRemains frees a stream incrementally.
@@ -124,12 +123,11 @@ type streamRemains struct{ Stream }
 
 // Len returns the approximate number of items left to free.
 func (s streamRemains) Len() int {
-	n := int(s.head().nodes.n)
-	s.EachGroup(func(g Group) bool {
-		n += g.Pending() + g.Consumers() + 1
-		return true
+	const samples = 64 // with more groups, a stream is freed in steps whatever they hold
+	return int(s.nodes().n) + s.groups().sum(samples, func(r Ref) int {
+		g := Group{s.sp, r}
+		return g.Pending() + g.Consumers() + 1
 	})
-	return n
 }
 
 // ClearStep frees about n nodes and pending entries and reports whether it has finished.

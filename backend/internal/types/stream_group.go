@@ -196,13 +196,12 @@ func (c Consumer) Active() int64 { return c.head().active }
 // SetActive sets when the consumer last read or claimed something.
 func (c Consumer) SetActive(now int64) { c.head().active = now }
 
-func (g Group) memory() int {
-	_, bytes := g.pending().memory()
-	bytes += g.consumers().memory()
-	g.EachConsumer(func(c Consumer) bool {
-		_, size := c.pending().memory()
-		bytes += size
-		return true
-	})
-	return bytes
+func (g Group) memory(samples int) int {
+	pending := g.pending().memory()
+	// The consumers list the same IDs in about half the space. A sample would miss the few that own most of them.
+	owned := pending / 2
+	if samples >= g.Consumers() {
+		owned = g.consumers().sum(samples, func(r Ref) int { return Consumer{g.sp, r}.pending().memory() })
+	}
+	return pending + owned + g.consumers().memory(samples)
 }

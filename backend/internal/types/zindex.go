@@ -85,6 +85,5 @@ func (x *ZIndex) removeSpan(start, end int) {
 
 // memory estimates the size of the index in bytes. samples is the number of members to examine.
 func (x *ZIndex) memory(samples int) int {
-	nodes := x.tree.nodes(x.tree.root, x.tree.height)
-	return dictMemory(&x.dict, samples) + nodes*classSize(classOf(znodeSize))
+	return dictMemory(&x.dict, samples) + x.tree.nodes*classSize(classOf(znodeSize))
 }

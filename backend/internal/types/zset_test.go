@@ -190,8 +190,10 @@ func checkTree(t *testing.T, tr *ztree) {
 		return
 	}
 	var leaves []Ref
+	nodes := 0
 	var walk func(r Ref, level int) int
 	walk = func(r Ref, level int) int {
+		nodes++
 		if level == 0 {
 			l := tr.leaf(r)
 			leaves = append(leaves, r)
@@ -219,6 +221,9 @@ func checkTree(t *testing.T, tr *ztree) {
 	}
 	if n := walk(tr.root, tr.height); n != tr.dict.Len() {
 		t.Fatalf("the tree has %d members of %d", n, tr.dict.Len())
+	}
+	if nodes != tr.nodes {
+		t.Fatalf("the tree has %d nodes, and counts %d", nodes, tr.nodes)
 	}
 	prev := Ref(0)
 	for i, r := range leaves {

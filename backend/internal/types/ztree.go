@@ -21,6 +21,7 @@ type ztree struct {
 	dict   *Dict
 	root   Ref
 	height int // levels of inner nodes
+	nodes  int // number of leaves and inner nodes
 }
 
 // The capacities of leaves (in members) and of inner nodes (in children) are chosen so that either
@@ -58,6 +59,7 @@ func (t *ztree) newNode() Ref {
 	if r == 0 {
 		panic(ErrNoSpace)
 	}
+	t.nodes++
 	*(*[4]uint32)(t.a.ptr(r)) = [4]uint32{}
 	return r
 }
@@ -209,22 +211,11 @@ func (t *ztree) freeNode(r Ref, level int, n *int) (done bool) {
 		return false
 	}
 	*n--
-	t.a.Free(r)
+	t.dropNode(r)
 	return true
 }
 
-// nodes returns the number of nodes in the subtree rooted at r. level is the height of r above the
-// leaves.
-func (t *ztree) nodes(r Ref, level int) int {
-	switch {
-	case r == 0:
-		return 0
-	case level == 0:
-		return 1
-	}
-	in, n := t.inner(r), 1
-	for _, c := range in.child[:in.n] {
-		n += t.nodes(c, level-1)
-	}
-	return n
+func (t *ztree) dropNode(r Ref) {
+	t.a.Free(r)
+	t.nodes--
 }

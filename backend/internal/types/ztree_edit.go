@@ -84,14 +84,14 @@ func (t *ztree) remove(member []byte, score float64) {
 	for left == 1 && t.height > 0 {
 		r := t.root
 		t.root = t.inner(r).child[0]
-		t.a.Free(r)
+		t.dropNode(r)
 		t.height--
 		if t.height > 0 {
 			left = int(t.inner(t.root).n)
 		}
 	}
 	if left == 0 {
-		t.a.Free(t.root)
+		t.dropNode(t.root)
 		t.root, t.height = 0, 0
 	}
 }
@@ -167,7 +167,7 @@ func (t *ztree) unlink(r Ref, level int) {
 			t.leaf(l.next).prev = l.prev
 		}
 	}
-	t.a.Free(r)
+	t.dropNode(r)
 }
 
 // least returns the score and the entry of the smallest member in the subtree rooted at r.
