@@ -137,6 +137,7 @@ func (n *Node) everySecond() {
 	n.aof.RewriteIfDue()
 	n.recentReads.Sample(n.commands.reads(), time.Now())
 	n.rates.take(n.generalStats())
+	n.refusals.sample(n)
 	n.collectStats()
 }
 

@@ -28,6 +28,7 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
+	journal     string
 	site        info.Site
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
 	times       map[string]latency.Histogram
@@ -55,7 +56,7 @@ func (n *Node) collectStatsFor(sections [][]byte) {
 func (n *Node) collectStats() {
 	stats := n.generalStats()
 	f := &infoStats{
-		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats,
+		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats, journal: n.journal.Text(),
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
 	}
@@ -166,7 +167,7 @@ func (s infoSource) cfg() *conf.NodeConfig { return s.n.Config() }
 
 func (s infoSource) Server() info.Server {
 	n, certs := s.n, s.n.ports.certificates().List()
-	return info.Server{Outline: n.Settings.Outline(), TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
+	return info.Server{Outline: n.Settings.Outline(), Journal: s.f.journal, TLS: certs.InfoLines(), UsesTLS: len(certs) > 0, Config: s.cfg(), ConfigFile: n.Settings.File(), RunID: n.RunID, Started: n.Started, Hz: n.hz.Load(), RedisVersion: n.features.RedisVersion(),
 		ShutdownAt: n.shutdown.waitsUntil.Load(), ControlPort: n.ports.control.Port(), Admin: n.ports.admin.Addr(), Supervisor: systemd.Supervisor(s.cfg().Supervised)}
 }
 

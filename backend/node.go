@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/join"
+	"holdfast/backend/internal/journal"
 	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/persist"
@@ -122,6 +123,8 @@ type Node struct {
 	saves          persist.Saver
 	aof            persist.AOF
 	setup          *groupsetup.Setup
+	journal        journal.Journal
+	refusals       refusalWatch
 	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
 	replicaReads   replicareads.Sample

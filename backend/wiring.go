@@ -50,6 +50,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.features = features.New(&n.SharedRole, n.Feeds)
 
 	state := &n.State
+	n.journal.State, n.journal.Users, n.users.OnChange = state, n.users, n.journal.UserChanged
 	n.wireClients(state)
 	n.wireScripting(state) // creates the script engine, which the following steps use
 	n.memory.Init(governor.Deps{State: state, Scripts: n.scripts.Engine, EvictReaders: n.clients.evictReaders})

@@ -13,13 +13,16 @@ const (
 	chronicleEvery = 250 * time.Millisecond
 	// proxiesReturn is how long the proxies may need to find a sentinel that has just started.
 	proxiesReturn = 5 * time.Second
+	// outageStep is how often a time without a master is recorded. For a shorter one, the failover's record suffices.
+	outageStep = 3 * time.Second
 )
 
 // chronicle adds to a group's history what this sentinel observes, and no raft entry says. It therefore works
 // without a leader. Only the main loop accesses it.
 type chronicle struct {
-	at   time.Time
-	last map[subject]string // the text of the latest observation
+	at     time.Time
+	last   map[subject]string // the text of the latest observation
+	outage history.Event      // the current time without a master, as last recorded
 }
 
 type subject struct{ kind, addr string }
@@ -62,6 +65,22 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 		judge(subject{"sentinel", p.addr}, p.down, &p.health)
 	}
 	c.updateProxies(l, g, note)
+	master := l.groups[g.Name].nodes[g.Master.Addr]
+	c.updateOutage(h, g.Name, g.Opened.Epoch > 0 && (g.Phase != group.Stable || master == nil || master.down))
+}
+
+// updateOutage records the times in which no master serves, also if no failover ends them.
+func (c *chronicle) updateOutage(h *history.Log, name string, lasts bool) {
+	e := &c.outage
+	if !e.At.IsZero() && (lasts && c.at.Sub(e.Until) >= outageStep || !lasts && e.Until.After(e.At)) {
+		e.Until = c.at
+		h.Add(name, *e)
+	}
+	if !lasts {
+		*e = history.Event{}
+	} else if e.At.IsZero() {
+		*e = history.Event{At: c.at, Until: c.at, Kind: "writes", Text: "refused: no master serves", Seen: true}
+	}
 }
 
 func (c *chronicle) updateProxies(l *loop, g *group.Group, note func(subject, string, time.Time)) {

@@ -74,7 +74,8 @@ func (l *loop) observe(state *group.State) {
 	}
 	for name, g := range state.Groups {
 		for _, w := range l.groups[name].nodes {
-			w.probe.ReadInfoOften(g.Phase != group.Stable || w.down)
+			isNewMaster := w.addr == g.Master.Addr && time.Since(g.Since).Abs() < 3*time.Second // the history needs its users
+			w.probe.ReadInfoOften(g.Phase != group.Stable || w.down || isNewMaster)
 		}
 	}
 }
@@ -296,6 +297,7 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 	case probe.Informed:
 		w.informed(r.Text, r.At)
 		l.s.history.Outlined(m.name, conf.Node, w.addr, w.addr, w.info["holdfast_settings"])
+		l.s.history.Journaled(m.name, protocol.ParseJournal(w.info["holdfast_journal"]), g != nil && g.Master.Addr == w.addr)
 	case probe.Answered:
 		l.answered(m, r)
 	}

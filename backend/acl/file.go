@@ -55,7 +55,7 @@ func (u *Users) declare(name string, words []string) error {
 		user = &User{name: name}
 		u.byName[name] = user
 	}
-	user.now.Store(e.settle())
+	u.assign(user, e.settle())
 	return nil
 }
 
@@ -125,7 +125,7 @@ func (u *Users) load(file, text string, redact bool) (removed []*User, err error
 	for name, user := range u.byName {
 		if user != u.first && read.users[name] == nil {
 			delete(u.byName, name)
-			user.now.Store(gone)
+			u.assign(user, gone)
 			removed = append(removed, user)
 		}
 	}
@@ -136,7 +136,7 @@ func (u *Users) load(file, text string, redact bool) (removed []*User, err error
 		if u.byName[name] == nil {
 			u.byName[name] = &User{name: name}
 		}
-		u.byName[name].now.Store(r.settle())
+		u.assign(u.byName[name], r.settle())
 	}
 	u.fileText = text
 	return removed, nil

@@ -21,6 +21,8 @@ type Users struct {
 	// Warn receives warnings about deprecated and ignored rules. Set it before applying any rule.
 	// It is called with the lock held.
 	Warn func(text string)
+	// OnChange receives each change of a user's rules, which are "" if there is no such user. It is called with the lock held.
+	OnChange func(name, before, after string)
 
 	mu           sync.RWMutex
 	byName       map[string]*User
@@ -121,7 +123,7 @@ func (u *Users) Set(name string, words []string) (*User, error) {
 		user = &User{name: name}
 		u.byName[name] = user
 	}
-	user.now.Store(e.settle())
+	u.assign(user, e.settle())
 	return user, nil
 }
 
@@ -142,7 +144,7 @@ func (u *Users) SetPassword(password string) {
 	if password != "" {
 		r.passwords = []string{hash(password)}
 	}
-	u.first.now.Store(r.settle())
+	u.assign(u.first, r.settle())
 }
 
 // Delete removes a user and returns it; nil when it is not there. The default user
@@ -155,7 +157,7 @@ func (u *Users) Delete(name string) *User {
 		return nil
 	}
 	delete(u.byName, name)
-	user.now.Store(gone)
+	u.assign(user, gone)
 	return user
 }
 

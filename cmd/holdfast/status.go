@@ -38,7 +38,7 @@ sentinels run the same version, and this program is not newer. None of these cha
 exit status.
 
 With --history it lists the group's last events instead, oldest first: failovers, lowered
-write-acks, members and changed settings. That needs only one sentinel to answer.
+write-acks, refused writes, members, changed users and settings. One sentinel must answer.
 
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.

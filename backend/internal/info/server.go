@@ -18,6 +18,7 @@ import (
 type Server struct {
 	TLS          string // the lines of the TLS section
 	Outline      string // see conf.Outline
+	Journal      string // see protocol.Journal
 	UsesTLS      bool
 	Config       *conf.NodeConfig
 	ConfigFile   string // the path given at startup
@@ -73,6 +74,9 @@ func (s *Server) print(b *text) {
 	b.field("holdfast_admin", s.Admin)
 	if s.Outline != "" {
 		b.field("holdfast_settings", s.Outline)
+	}
+	if s.Journal != "" {
+		b.field("holdfast_journal", s.Journal)
 	}
 }
 

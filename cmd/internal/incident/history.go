@@ -20,13 +20,15 @@ type History struct {
 	Missing []string // the sentinels whose events may be missing, and why
 }
 
-// Event is an entry of the history. Package history of the sentinel describes the fields.
+// Event is an entry of the history. protocol.Event describes the fields.
 type Event struct {
 	At      time.Time
 	Kind    string
 	Subject string
 	Text    string
 	Seen    bool
+	Until   time.Time
+	After   time.Time
 	SeenBy  []string // the sentinels that have observed it; empty for a certain fact
 }
 
@@ -45,6 +47,9 @@ func AskHistory(ctx context.Context, g *view.Group) History {
 	for _, n := range g.Nodes { // the sentinels read these only every ten seconds
 		for _, e := range n.Outline().Edits {
 			all = append(all, Event{At: e.At, Kind: "setting", Subject: "node " + n.Addr, Text: e.Text})
+		}
+		for _, e := range n.Journal().Events {
+			all = append(all, Event{At: e.At, Until: e.Until, Kind: e.Kind, Subject: e.Subject, Text: e.Text})
 		}
 	}
 	h.Events = merge(all)
@@ -87,9 +92,12 @@ func merge(all []Event) []Event {
 			merged = append(merged, e)
 		} else {
 			merged[i].SeenBy = append(merged[i].SeenBy, e.SeenBy...)
+			if e.Until.After(merged[i].Until) {
+				merged[i].Until = e.Until
+			}
 		}
 	}
-	return fold(merged)
+	return foldRestarts(fold(merged))
 }
 
 // sameMoment is how far apart sentinels may date one event.
@@ -97,6 +105,16 @@ const sameMoment = 30 * time.Second
 
 // original returns the index of the event that e repeats, or -1.
 func original(merged []Event, e Event) int {
+	if !e.After.IsZero() { // a master may have witnessed what a sentinel has inferred
+		return slices.IndexFunc(merged, func(o Event) bool {
+			return o.Kind == e.Kind && o.Subject == e.Subject && (o.At.After(e.After) || o.At.Equal(e.At))
+		})
+	}
+	if e.Kind == "writes" && e.SeenBy != nil { // a sentinel that was cut off for longer must not prolong what the others saw
+		return slices.IndexFunc(merged, func(o Event) bool {
+			return o.Text == e.Text && e.At.Before(o.Until) && e.At.Sub(o.At) < sameMoment && e.Until.Sub(o.Until).Abs() < sameMoment
+		})
+	}
 	if e.SeenBy == nil { // a sentinel that missed the beginning of a failover words it differently
 		return slices.IndexFunc(merged, func(o Event) bool {
 			return o.At.Equal(e.At) && o.Subject == e.Subject && o.Kind == e.Kind && (o.Text == e.Text || e.Kind == "failover")
@@ -141,7 +159,10 @@ func fold(all []Event) []Event {
 // Print writes a line for each event.
 func (h History) Print(w io.Writer) {
 	for _, e := range h.Events {
-		if e.Text == "down" && len(e.SeenBy) == 1 {
+		if !e.Until.IsZero() {
+			e.Text += fmt.Sprintf(", for %v until %s", max(time.Second, e.Until.Sub(e.At).Round(time.Second)), e.Until.UTC().Format("15:04:05Z"))
+		}
+		if (e.Text == "down" || e.Kind == "writes") && len(e.SeenBy) == 1 {
 			e.Text += " (seen only by " + e.SeenBy[0] + ")"
 		}
 		fmt.Fprintf(w, "%s  %-10s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), e.Kind, strings.TrimPrefix(e.Subject+": "+e.Text, ": "))

@@ -64,3 +64,54 @@ func TestMetricsAreNumbersOrListed(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestRestartOfAMachineIsOneEvent(t *testing.T) {
+	// An event is its second, its kind, its host and its text.
+	for _, c := range []struct{ name, told, want string }{
+		{"quick", "1 sentinel a started,2 node a restarted", "machine restarted"},
+		{"slow", "1 sentinel a down,2 node a down,8 proxy a down,99 sentinel a started,99 node a restarted,99 node a back,99 proxy a back,101 sentinel a back", "machine restarted, away for 1m40s"},
+		{"twice", "1 sentinel a started,1 node a restarted,2 sentinel a started,2 node a restarted", "machine restarted;machine restarted"},
+		{"no majority", "1 sentinel a started,99 sentinel b started,99 node a restarted,99 node b restarted", "machine restarted;machine restarted"},
+		{"unrelated", "1 sentinel a started,2 node b restarted,99 node a restarted", "sentinel started;node restarted;node restarted"},
+		{"first start", "1 sentinel a started,2 node a joined,9 node a restarted", "sentinel started;node joined;node restarted"},
+		{"proxy stays down", "1 proxy a down,5 sentinel a started,5 node a restarted", "proxy down;machine restarted"},
+		{"node failed before", "1 node a down,99 sentinel a started,99 node a back,99 node a restarted", "node down;machine restarted"},
+		{"node fails again", "1 sentinel a started,1 node a restarted,9 node a down,12 node a back", "machine restarted;node down;node back"},
+	} {
+		var all []Event
+		for line := range strings.SplitSeq(c.told, ",") {
+			e, second := Event{}, int64(0)
+			fmt.Sscan(line, &second, &e.Kind, &e.Subject, &e.Text)
+			e.At, e.Subject = time.Unix(second, 0), e.Subject+":"+e.Kind
+			all = append(all, e)
+		}
+		var got []string
+		for _, e := range merge(all) {
+			got = append(got, e.Kind+" "+e.Text)
+		}
+		if strings.Join(got, ";") != c.want {
+			t.Errorf("%s: got %q, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestRefusalsAndUsersAreListedOnce(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	var b strings.Builder
+	History{Events: merge([]Event{
+		{At: at(1), Until: at(3), Kind: "writes", Text: "disk"},
+		{At: at(1), Until: at(9), Kind: "writes", Text: "disk"},
+		{At: at(10), Until: at(20), Kind: "writes", Text: "no master", SeenBy: []string{"a"}},
+		{At: at(11), Until: at(21), Kind: "writes", Text: "no master", SeenBy: []string{"b"}},
+		{At: at(30), Kind: "user", Subject: "u", Text: "changed"},
+		{At: at(35), After: at(25), Kind: "user", Subject: "u", Text: "changed"},
+		{At: at(50), After: at(35), Kind: "user", Subject: "u", Text: "deleted"},
+	})}.Print(&b)
+	if want := `1970-01-01 00:00:01.000Z  writes      disk, for 8s until 00:00:09Z
+1970-01-01 00:00:10.000Z  writes      no master, for 11s until 00:00:21Z
+1970-01-01 00:00:30.000Z  user        u: changed
+1970-01-01 00:00:50.000Z  user        u: deleted
+`; b.String() != want {
+		t.Errorf("got\n%swant\n%s", &b, want)
+	}
+}

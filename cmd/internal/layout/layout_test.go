@@ -74,6 +74,7 @@ var directions = []struct {
 	{"backend/internal/sourcelink", subsystem("backend/acl", "backend/internal/governor", "backend/internal/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/site", "backend/internal/snapshot", "backend/internal/types", "backend/resp")},
 	{"backend/internal/standbyfeed", subsystem("backend/internal/aof", "backend/internal/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/site", "backend/internal/snapshot")},
 	{"backend/internal/alone", subsystem("backend/internal/aof", "backend/internal/member", "backend/internal/persist")},
+	{"backend/internal/journal", subsystem("backend/acl")},
 	{"backend/internal/rolechange", subsystem("backend/internal/identity", "backend/internal/member", "backend/internal/persist")},
 	{"backend/internal/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/watchproof", []string{"backend/resp", "backend/command", "backend/protocol", "backend/internal/repl"}},

@@ -3,23 +3,19 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
 
-// Event is anything but a failover that has happened to a group. `holdfast status` merges those of all sentinels.
-type Event struct {
-	At      time.Time `json:"at"`
-	Kind    string    `json:"kind"`              // node, sentinel, proxy, write-acks, floating-address or setting
-	Subject string    `json:"subject,omitempty"` // an address; for a setting, the component
-	Text    string    `json:"text"`
-	Seen    bool      `json:"seen,omitempty"` // this sentinel's observation; the others have their own, at other times
-}
+// Event is anything but a failover that has happened to a group.
+type Event = protocol.Event
 
 // These limits keep a member that flaps from displacing the events of others.
 const (
@@ -31,16 +27,10 @@ const (
 func (l *Log) Add(name string, e Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.At = e.At.UTC()
-	all := l.content.Events[name]
-	if slices.Contains(all, e) {
-		return
+	if all, changed := e.AddTo(l.content.Events[name], keptOfSubject, keptOfKind); changed {
+		l.content.Events[name] = all
+		l.saveSoon()
 	}
-	all = append(all, e)
-	slices.SortStableFunc(all, func(a, b Event) int { return a.At.Compare(b.At) })
-	all = limit(all, keptOfSubject, func(o Event) bool { return o.Kind == e.Kind && o.Subject == e.Subject })
-	l.content.Events[name] = limit(all, keptOfKind, func(o Event) bool { return o.Kind == e.Kind })
-	l.saveSoon()
 }
 
 func (l *Log) saveSoon() {
@@ -48,18 +38,6 @@ func (l *Log) saveSoon() {
 	case l.minor <- struct{}{}:
 	default:
 	}
-}
-
-// limit keeps only the newest n of the events that match.
-func limit(all []Event, n int, matches func(Event) bool) []Event {
-	for i, e := range slices.Backward(all) {
-		if matches(e) {
-			if n--; n < 0 {
-				all = slices.Delete(all, i, i+1)
-			}
-		}
-	}
-	return all
 }
 
 // Events returns the events of a group, oldest first.
@@ -72,22 +50,48 @@ func (l *Log) Events(name string) []Event {
 // keptOutlines limits the components of a group whose settings are remembered, because proxies come and go.
 const keptOutlines = 256
 
-// Outlined records the changes in the conf.Outline of a component, whose id outlasts its restarts.
-func (l *Log) Outlined(name string, part conf.Part, id, addr, outline string) {
+// swapOutline stores an outline under an id, and returns the previous one.
+func (l *Log) swapOutline(name, id, outline string) (was string, changed bool) {
 	l.mu.Lock()
-	was := l.content.Outlines[name][id]
-	if outline == "" || outline == was {
-		l.mu.Unlock()
-		return
+	defer l.mu.Unlock()
+	if was = l.content.Outlines[name][id]; outline == "" || outline == was {
+		return was, false
 	}
 	if n := len(l.content.Outlines[name]); n == 0 || n > keptOutlines {
 		l.content.Outlines[name] = map[string]string{} // the nodes and this sentinel soon tell theirs again
 	}
 	l.content.Outlines[name][id] = outline
-	l.mu.Unlock()
 	l.saveSoon()
-	for _, e := range conf.ParseOutline(outline).Since(part, conf.ParseOutline(was)) {
-		l.Add(name, Event{At: e.At, Kind: "setting", Subject: part.String() + " " + addr, Text: e.Text})
+	return was, true
+}
+
+// Outlined records the changes in the conf.Outline of a component, whose id outlasts its restarts.
+func (l *Log) Outlined(name string, part conf.Part, id, addr, outline string) {
+	if was, changed := l.swapOutline(name, id, outline); changed {
+		for _, e := range conf.ParseOutline(outline).Since(part, conf.ParseOutline(was)) {
+			l.Add(name, Event{At: e.At, Kind: "setting", Subject: part.String() + " " + addr, Text: e.Text})
+		}
+	}
+}
+
+// Journaled records the events of a node's journal. It also compares the users of a new master with those of the previous
+// one, because no node witnesses what a restart changes.
+func (l *Log) Journaled(name string, j protocol.Journal, isMaster bool) {
+	for _, e := range j.Events {
+		l.Add(name, e)
+	}
+	if j.Events = nil; !isMaster || j.Led.IsZero() {
+		return
+	}
+	text, _ := l.swapOutline(name, "users", j.String())
+	if was := protocol.ParseJournal(text); !was.Led.Equal(j.Led) && was.Users != nil && j.Users != nil {
+		for _, user := range slices.AppendSeq(slices.Sorted(maps.Keys(was.Users)), maps.Keys(j.Users)) {
+			if before, after := was.Users[user], j.Users[user]; before != after {
+				e := protocol.UserEvent(j.UsersAt, user, before, after)
+				e.After = was.UsersAt
+				l.Add(name, e)
+			}
+		}
 	}
 }
 

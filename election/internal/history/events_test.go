@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
@@ -56,5 +57,23 @@ func TestSettingChangedWhileTheSentinelWasDown(t *testing.T) {
 	}
 	if want := []Event{{At: start.AddDate(0, 0, 1).UTC(), Kind: "setting", Subject: "node a", Text: "started with hz set to 2"}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestUsersChangedByARestart(t *testing.T) {
+	dir := t.TempDir()
+	var got []string
+	for i, users := range []map[string]string{{"a": "1", "b": "1", "c": "1"}, {"a": "1", "b": "2", "d": "1"}, nil, {"a": "1"}} {
+		l, at := Open(dir, quiet()), start.AddDate(0, 0, i).UTC()
+		l.Journaled("g", protocol.Journal{Led: start, Users: map[string]string{"stale": "1"}}, false)
+		l.Journaled("g", protocol.Journal{Led: at, UsersAt: at, Users: users}, true)
+		got = nil
+		for _, e := range l.Events("g") {
+			got = append(got, e.Subject+" "+e.Text)
+		}
+		l.Close()
+	}
+	if want := []string{"b changed", "c deleted", "d created"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

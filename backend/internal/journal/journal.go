@@ -1,0 +1,115 @@
+// Package journal records for the group's history when a master has refused writes, and how its users have changed.
+// Only the master records, so a replicated change appears once, and a replayed one never. The journal is in memory;
+// the sentinels read it from INFO, and store it.
+package journal
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/protocol"
+)
+
+const (
+	keptOfSeries, keptOfKind, comparedUsers = 16, 48, 100 // these limit the size of INFO
+
+	sameOutage = 10 * time.Second // refusals of one cause that are closer than this are one event
+)
+
+var (
+	serial   = regexp.MustCompile(`[a-f]*\d.*|[-_:.][^-_:.]*$`) // the end of a name, in which generated names differ
+	password = regexp.MustCompile(`(?s)([<>]|^[#!]).*`)         // a rule that was given in place of a name
+)
+
+// Journal is a node's journal. The engine lock guards it.
+type Journal struct {
+	*engine.State
+	Users *acl.Users
+
+	told    protocol.Journal
+	text    string            // told as JSON; "" if that is outdated
+	batch   time.Time         // identifies the batch of requests that made the pending changes
+	pending map[string]change // by user
+}
+
+type change struct {
+	at            time.Time
+	before, after string
+}
+
+func (j *Journal) leads() bool { return j.Role.Managed && j.Unit.Leads }
+
+func (j *Journal) add(e protocol.Event) {
+	j.told.Events, _ = e.AddTo(j.told.Events, keptOfSeries, keptOfKind)
+	j.text = ""
+}
+
+// Refused records that writes were refused between two times.
+func (j *Journal) Refused(cause string, from, until time.Time) {
+	e := protocol.Event{At: from, Until: until, Kind: "writes", Text: "refused: " + cause, Series: cause}
+	for _, o := range j.told.Events {
+		if o.Text == e.Text && from.Sub(o.Until).Abs() < sameOutage {
+			e.At = o.At
+		}
+	}
+	j.add(e)
+}
+
+// UserChanged is acl.Users.OnChange. Only the net effect of a batch counts, because a reload may undo its own steps.
+func (j *Journal) UserChanged(name, before, after string) {
+	if !j.leads() {
+		j.told.Led, j.told.Users, j.text = time.Time{}, nil, ""
+		return
+	}
+	if j.pending == nil || !j.batch.Equal(j.Began) {
+		j.flush()
+	}
+	if c, ok := j.pending[name]; ok {
+		before = c.before
+	}
+	j.pending[name], j.told.UsersAt = change{time.Now(), before, after}, time.Time{}
+}
+
+func (j *Journal) flush() {
+	for _, name := range slices.Sorted(maps.Keys(j.pending)) {
+		if c := j.pending[name]; c.before != c.after {
+			e := protocol.UserEvent(c.at, shown(name), c.before, c.after)
+			e.Series = serial.ReplaceAllString(e.Subject, "*")
+			j.add(e)
+		}
+	}
+	j.pending, j.batch = map[string]change{}, j.Began
+}
+
+// shown makes a user's name safe for a terminal, and for parsers of INFO that take "=" for structure.
+func shown(name string) string {
+	return strings.ReplaceAll(url.PathEscape(fmt.Sprintf("%.64s", password.ReplaceAllString(name, "..."))), "=", "%3D")
+}
+
+// Text returns the protocol.Journal as JSON, or "" if it is empty.
+func (j *Journal) Text() string {
+	j.flush()
+	t, now := &j.told, time.Now().UTC()
+	if j.leads() == t.Led.IsZero() { // the role has changed
+		if *t, j.text = (protocol.Journal{Events: t.Events}), ""; j.leads() {
+			t.Led = now
+		}
+	}
+	if j.leads() && t.UsersAt.IsZero() {
+		t.Users, t.UsersAt, j.text = map[string]string{}, now, ""
+		for name, sum := range j.Users.Checksums(comparedUsers) {
+			t.Users[shown(name)] = max(t.Users[shown(name)], sum) // two names may be shown alike
+		}
+	}
+	if j.text == "" && (j.leads() || t.Events != nil) {
+		j.text = t.String()
+	}
+	return j.text
+}

@@ -1,0 +1,74 @@
+package incident
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"time"
+)
+
+// startSkew is how far apart the components of a machine may start.
+const startSkew = 3 * time.Second
+
+// foldRestarts replaces the events of each restart of a machine by one.
+func foldRestarts(all []Event) []Event {
+	for i, start := range all {
+		if start.Kind != "sentinel" || start.Text != "started" {
+			continue
+		}
+		if steps := restartAround(all, i); steps != nil {
+			first := slices.Min(steps)
+			e := Event{At: all[first].At, Kind: "machine", Subject: hostOf(start), Text: "restarted"}
+			if all[first].Text == "down" {
+				e.Text += fmt.Sprint(", away for ", all[slices.Max(steps)].At.Sub(e.At).Round(time.Second))
+			}
+			for _, step := range steps {
+				all[step].Kind = ""
+			}
+			all[first] = e
+		}
+	}
+	return slices.DeleteFunc(all, func(e Event) bool { return e.Kind == "" })
+}
+
+// restartAround returns the indexes of the events that belong to a sentinel's start, or nil unless the node of its host
+// has restarted with it. The failure of a component that had failed long before, or has not returned, is not among them.
+func restartAround(all []Event, at int) (steps []int) {
+	start, downs, returned := all[at], map[string][]int{}, map[string]bool{}
+	began, lastStart := start.At, start.At
+	for i, e := range all {
+		if i > at && e.Text == "started" {
+			lastStart = e.At // a node's restart is recorded only once a majority of the sentinels runs
+		}
+		if hostOf(e) != hostOf(start) || e.Kind != "node" && e.Kind != "proxy" && e.Subject != start.Subject {
+			continue
+		}
+		if i > at && (e.Text == "started" || e.Kind == "node" && e.Text == "joined") {
+			break
+		}
+		near := start.At.Sub(e.At) < startSkew && (e.At.Sub(start.At) < sameMoment || e.Text == "restarted" && e.At.Sub(lastStart) < sameMoment)
+		switch down := downs[e.Subject]; {
+		case e.Kind == "":
+		case e.Text == "down" && returned["node restarted"] && e.At.Sub(start.At) > startSkew: // a new failure
+			returned[e.Kind+" back"] = true
+		case e.Text == "down":
+			downs[e.Subject] = append(down, i)
+			continue
+		case i == at && down != nil:
+			began = all[down[0]].At
+			fallthrough
+		case i == at, near && (e.Text == "back" || e.Text == "restarted") && !returned[e.Kind+" "+e.Text]:
+			steps, returned[e.Kind+" "+e.Text] = append(append(steps, down...), i), true
+		}
+		delete(downs, e.Subject)
+	}
+	if !returned["node restarted"] {
+		return nil
+	}
+	return slices.DeleteFunc(steps, func(i int) bool { return began.Sub(all[i].At) > sameMoment })
+}
+
+func hostOf(e Event) string {
+	host, _, _ := net.SplitHostPort(e.Subject)
+	return host
+}
