@@ -224,7 +224,8 @@ func TestSetupOfAnotherGroup(t *testing.T) {
 	}
 }
 
-// ACL LOAD and SIGHUP at the master give the whole group the users of the master's file.
+// ACL LOAD at the master gives the whole group the users of its file. SIGHUP adds them, and removes none that another
+// node has read.
 func TestUsersOfAFileReachTheGroup(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users.acl")
@@ -244,10 +245,12 @@ func TestUsersOfAFileReachTheGroup(t *testing.T) {
 		t.Errorf("the replica has\n%s\nwant\n%s", got, want)
 	}
 	write("user bob on >p +set ~b\nuser dave on >p +get ~d\n")
-	all[0].node.Reread()
-	testkit.Eventually(t, "the replica has the users of the changed file", func() bool {
-		return strings.Join(all[1].must("ACL USERS").Strings(), " ") == "bob dave default"
-	})
+	for i, want := range []string{"bob carol dave default", "bob dave default"} {
+		all[i].node.Reread()
+		testkit.Eventually(t, "the other node has the users "+want, func() bool {
+			return strings.Join(all[1-i].must("ACL USERS").Strings(), " ") == want
+		})
+	}
 }
 
 // A user that ACL LOAD or SIGHUP drops has a new generation at every node when the file brings it back.
@@ -262,7 +265,7 @@ func TestUserDroppedFromAFileCountsAsDeleted(t *testing.T) {
 	const alice, bob = "user alice on >p +@all\n", "user bob on >p +@all\n"
 	write(alice + bob)
 	all := found(t, 2, 1, "--aclfile", file)
-	for i, load := range []func(){func() { all[0].must("ACL LOAD") }, func() { all[0].node.Reread() }} {
+	for i, load := range []func(){func() { all[0].must("ACL LOAD") }, func() { all[0].node.Reread(); all[1].node.Reread() }} {
 		for _, step := range []struct{ file, users string }{{bob, "bob default"}, {alice + bob, "alice bob default"}} {
 			write(step.file)
 			load()

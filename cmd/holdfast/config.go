@@ -15,7 +15,8 @@ func configCommand() *cobra.Command {
 		Use:   "config [ADDR]",
 		Short: "Show the settings that are in force, and where they came from",
 		Long: `Config shows each setting that is not the default, with its value and its source at
-every node, proxy and sentinel, and the lines that are not in force. Secrets are hidden.
+every node, proxy and sentinel, the users with their origins, and the lines that are not
+in force. Secrets are hidden.
 It finds the group as "holdfast status" does, and exits 1 if a component does not answer.`,
 		Args: optionalAddress,
 	}
@@ -45,7 +46,9 @@ func configResetCommand() *cobra.Command {
 		Use:   "reset SETTING…",
 		Short: "Undo CONFIG SET, so that each machine's file counts again",
 		Long: `Reset gives every node, proxy and sentinel the value of its own flags and file again, or
-else the default. A machine that is down drops the group's value when it returns.`,
+else the default. A machine that is down drops the group's value when it returns.
+
+user:NAME undoes the ACL commands for one user, who then has the rules of the files.`,
 		Example: "  holdfast config reset maxmemory maxmemory-policy",
 	}
 	runOnGroup(cmd, false, func(o status.Options, names []string) error {

@@ -89,6 +89,22 @@ func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
 	g.mergeFiles()
 }
 
+// reportRestart tells the history of the changes in this node's files that no master has seen, as after a restart.
+func (g *Setup) reportRestart() {
+	files := g.files.nodes()
+	if files[0] = g.files.stored[g.files.id]; files[0].Users == nil {
+		return
+	}
+	before := files.Merge()
+	for _, users := range []listing.Users{before, g.files.own.Users} {
+		for name := range users {
+			if after := g.files.merged[name]; after != before[name] && g.userValue(name) == nil {
+				g.Users.OnChange(name, before[name], after)
+			}
+		}
+	}
+}
+
 // Report implements repl.Files.
 func (g *Setup) Report() *repl.Report { return &g.files.report }
 

@@ -247,6 +247,7 @@ func (g *Setup) Lead() {
 			g.settleUser(c.Name)
 		}
 	}
+	g.reportRestart()
 	g.due = g.due || g.ownScripts || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
 	g.whole, g.ownScripts = true, false
 }

@@ -75,7 +75,7 @@ func (l *Log) Outlined(name string, part conf.Part, id, addr, outline string) {
 }
 
 // Journaled records the events of a node's journal. It also compares the users of a new master with those of the previous
-// one, because no node witnesses what a restart changes.
+// one, which may have stopped before its last events were read.
 func (l *Log) Journaled(name string, j protocol.Journal, isMaster bool) {
 	for _, e := range j.Events {
 		l.Add(name, e)

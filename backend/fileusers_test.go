@@ -1,0 +1,198 @@
+package backend_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/backend"
+	"holdfast/backend/netio/testkit"
+)
+
+// filedGroup is three nodes whose files define users. The first begins as the master.
+type filedGroup struct {
+	t     *testing.T
+	file  string
+	nodes []*savingNode
+	down  map[*savingNode]bool
+	epoch int
+	lead  *savingNode
+}
+
+func newFiledGroup(t *testing.T, file string) *filedGroup {
+	g := &filedGroup{t: t, file: file, down: map[*savingNode]bool{}}
+	for range 3 {
+		g.add("a:1")
+	}
+	g.promote(g.nodes[0])
+	return g
+}
+
+func (g *filedGroup) add(users ...string) {
+	n := &savingNode{t: g.t, home: g.t.TempDir(), flags: []string{"--managed", "yes", "--appendonly", "yes"}}
+	n.edit("redis.conf", "aclfile users.acl\n")
+	g.write(n, users)
+	g.nodes = append(g.nodes, n)
+	g.start(n)
+}
+
+// write replaces a node's users, each of which is given as name:password.
+func (g *filedGroup) write(n *savingNode, users []string) {
+	var text string
+	for _, u := range users {
+		text += "user " + strings.Replace(u, ":", " on +@all >", 1) + "\n"
+	}
+	n.edit(g.file, text)
+}
+
+func (g *filedGroup) running() []*savingNode {
+	return slices.DeleteFunc(slices.Clone(g.nodes), func(n *savingNode) bool { return g.down[n] })
+}
+
+func (g *filedGroup) start(n *savingNode) {
+	n.start()
+	if delete(g.down, n); g.lead != nil && g.lead != n {
+		n.group("", fmt.Sprintf("FOLLOW g %d 127.0.0.1 %d", g.epoch, g.lead.port))
+		n.awaitCopyOf(g.lead.process)
+		g.announce()
+	}
+}
+
+func (g *filedGroup) promote(n *savingNode) {
+	var others []*process
+	for _, other := range g.running() {
+		if other != n {
+			others = append(others, other.process)
+		}
+	}
+	g.epoch, g.lead = g.epoch+1, n
+	takesOver(g.t, n.process, g.epoch, others...)
+	for _, other := range others {
+		other.awaitCopyOf(n.process)
+	}
+	g.announce()
+}
+
+// announce tells the nodes who the members are, and waits until the master has their listings.
+func (g *filedGroup) announce() {
+	line := "NODES g"
+	for _, n := range g.nodes {
+		line += " " + n.addr()
+	}
+	for _, n := range slices.Backward(g.running()) {
+		n.group("", line)
+	}
+	testkit.Eventually(g.t, "all have reported", func() bool { return !g.lead.node.LacksListings() })
+}
+
+// expect waits until exactly these logins work at every node, and the master has exactly these kinds of notices.
+func (g *filedGroup) expect(want string) {
+	for _, n := range g.running() {
+		var last string
+		testkit.Eventually(g.t, n.addr()+" has "+want, func() bool {
+			var got []string
+			conn := n.dial(n.port)
+			defer conn.Close()
+			for _, login := range []string{"a:1", "a:2", "b:1"} {
+				if _, err := ask(g.t, conn, "AUTH", login[:1], login[2:]); err == nil {
+					got = append(got, login)
+				}
+			}
+			text := strings.Join(append(got, g.lead.node.UserNotices()...), " ")
+			if text != last {
+				g.t.Log(n.addr(), "has", text)
+			}
+			last = text
+			return text == want
+		})
+	}
+}
+
+// do performs a step: "= …" is an expectation, digits select the nodes for an action, and all else is a command.
+func (g *filedGroup) do(step string) {
+	g.t.Log(step)
+	words := strings.Fields(step)
+	switch first := words[0][0]; {
+	case first == '=':
+		g.expect(strings.Join(words[1:], " "))
+	case first == '+':
+		g.add(words[1:]...)
+	case first > '9':
+		g.lead.must(step)
+		for _, n := range g.running() {
+			if n != g.lead {
+				n.awaitCopyOf(g.lead.process)
+			}
+		}
+	default:
+		for _, digit := range words[0] {
+			g.act(g.nodes[digit-'0'], words[1], words[2:])
+		}
+	}
+}
+
+func (g *filedGroup) act(n *savingNode, action string, users []string) {
+	switch action {
+	case "edit":
+		g.write(n, users)
+	case "reload":
+		if g.write(n, users); backend.Reload(n.node) != nil {
+			g.t.Fatal("the reload has failed")
+		}
+	case "lose-file":
+		if os.Remove(filepath.Join(n.home, g.file)) != nil || backend.Reload(n.node) == nil {
+			g.t.Fatal("the reload must fail without the file")
+		}
+	case "stop":
+		n.stop()
+		g.down[n] = true
+	case "start":
+		g.start(n)
+	case "lead":
+		g.promote(n)
+	case "remove":
+		g.nodes = slices.DeleteFunc(g.nodes, func(other *savingNode) bool { return other == n })
+		g.announce()
+	case "log-in": // as a sentinel does
+		conn := n.dial(n.node.ControlPortNumber())
+		doAll(g.t, conn, []string{"AUTH", "a", "1"}, []string{"HOLDFAST", "HELLO", "1"}, strings.Fields("HOLDFAST PROBE g 1 1 1"))
+		n.node.UserNotices()
+		conn.Close()
+	default:
+		g.t.Fatal("unknown action ", action)
+	}
+}
+
+// At first, all files have the user a with the password 1. SAVE stands for ACL SAVE or CONFIG REWRITE.
+func TestUsersFollowTheFiles(t *testing.T) {
+	t.Parallel()
+	for name, story := range map[string]string{
+		"restarts":             "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
+		"a machine is down":    "2 stop; 01 reload a:2; 1 lead; = a:1 a:2 users-differ; 01 reload; = a:1 users-differ; 2 remove; =",
+		"a missing file":       "2 lose-file; 01 reload; = a:1 users-differ; 2 reload; =; 1 reload a:2; = a:2 users-differ",
+		"a command overrides":  "ACL SETUSER a resetpass >2; 012 reload a:1 b:1; = a:2 b:1 not-in-force; HOLDFAST CONFIG RESET user:a; = a:1 b:1",
+		"a deletion lasts":     "2 stop; ACL DELUSER a; 01 reload; 2 start; 2 lead; = not-in-force; 2 reload; =; 012 reload a:2; 0 stop; 0 start; = a:2",
+		"a save keeps origins": "ACL SETUSER b on +@all >1; SAVE; = a:1 b:1; 012 reload; = b:1 user-kept; ACL SETUSER b; = b:1",
+		"a late save":          "2 stop; SAVE; 01 reload; 2 edit; 2 start; =",
+		"a late deletion":      "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
+		"a new machine":        "SAVE; 012 reload; =; + a:1; = not-in-force",
+		"a component's login":  "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
+		"ACL LOAD":             "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 2 start; = a:2; 012 reload; =",
+	} {
+		for file, save := range map[string]string{"users.acl": "ACL SAVE", "redis.conf": "CONFIG REWRITE"} {
+			if name == "ACL LOAD" && file != "users.acl" {
+				continue
+			}
+			t.Run(name+", "+file, func(t *testing.T) {
+				t.Parallel()
+				g := newFiledGroup(t, file)
+				for step := range strings.SplitSeq(strings.ReplaceAll(story, "SAVE", save), ";") {
+					g.do(step)
+				}
+			})
+		}
+	}
+}
