@@ -46,6 +46,19 @@ func (r *retrier) retry(ctx context.Context, wait time.Duration, request func() 
 	return r.repeat(ctx, request, func(err error) time.Duration { return r.limit(err, wait) })
 }
 
+// retryUpload is retry for the requests of an upload. Services and proxies answer a body that was cut or damaged on its
+// way with the status 400 and many different codes, so that status is temporary unless its code has a known remedy.
+func (r *retrier) retryUpload(ctx context.Context, wait time.Duration, request func() error) error {
+	return r.repeat(ctx, request, func(err error) time.Duration {
+		if refusal := minio.ToErrorResponse(err); refusal.StatusCode == 400 && remedies[refusal.Code] == "" {
+			return wait
+		} else if wait == partWait { // a few attempts after any error cost less than the other parts
+			return max(r.limit(err, wait), longestPause)
+		}
+		return r.limit(err, wait)
+	})
+}
+
 // repeat calls request until it succeeds, or has failed for as long as limit allows for its last error.
 func (r *retrier) repeat(ctx context.Context, request func() error, limit func(error) time.Duration) error {
 	err := request()

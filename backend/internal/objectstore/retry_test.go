@@ -290,3 +290,36 @@ func TestAnObjectThatAlwaysFailsIsUnreadable(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedRequestOfAnUploadIsRepeatedAloneAndNotForever(t *testing.T) {
+	for code, status := range map[string]int{
+		"IncompleteBody": 400, "BadDigest": 400, "XAmzContentSHA256Mismatch": 400, "InvalidPart": 400, "": 400, "ExpiredToken": 400,
+		"RequestTimeTooSkewed": 403, "NoSuchUpload": 404, "ConditionalRequestConflict": 409, "Unknown": 530,
+	} {
+		kinds := []string{"partNumber", http.MethodPost}
+		if status == 400 && remedies[code] == "" {
+			kinds = append(kinds, "uploads", http.MethodPut)
+		}
+		for _, kind := range kinds {
+			for _, failures := range []int32{2, 1000} {
+				b := newBucket(map[string]string{})
+				var attempts atomic.Int32
+				simulate(t, "", func(w http.ResponseWriter, r *http.Request) {
+					if kindOf(r) == kind && attempts.Add(1) <= failures {
+						refuse(w, status, code)
+					} else {
+						b.ServeHTTP(w, r)
+					}
+				}, func(t *testing.T, s *s3) {
+					if kind != http.MethodPut {
+						s.partSize = 2
+					}
+					err := s.Put(t.Context(), "a", strings.NewReader("abc"), 3)
+					if stored := err == nil && b.objects["a"] == "abc"; stored != (failures == 2) || attempts.Load() > 15 || b.count("partNumber") > 2 {
+						t.Errorf("%d times %s for %s: %v after %d attempts and %v", failures, code, kind, err, attempts.Load(), b.counts)
+					}
+				})
+			}
+		}
+	}
+}

@@ -75,7 +75,7 @@ func (s *s3) putWhole(ctx context.Context, key string, body *io.SectionReader) e
 
 func (s *s3) putInParts(ctx context.Context, key string, body *io.SectionReader) error {
 	var id string
-	if err := s.retry(ctx, s.wait, func() (err error) {
+	if err := s.retryUpload(ctx, s.wait, func() (err error) {
 		id, err = s.client.NewMultipartUpload(ctx, s.Bucket, key, s.putOptions())
 		return err
 	}); err != nil {
@@ -83,7 +83,7 @@ func (s *s3) putInParts(ctx context.Context, key string, body *io.SectionReader)
 	}
 	parts, err := s.putParts(ctx, key, id, body, body.Size())
 	if err == nil {
-		err = s.retry(ctx, partWait, func() error {
+		err = s.retryUpload(ctx, partWait, func() error {
 			_, err := s.client.CompleteMultipartUpload(ctx, s.Bucket, key, id, parts, minio.PutObjectOptions{})
 			return err
 		})
@@ -117,5 +117,5 @@ func (s *s3) send(ctx context.Context, wait time.Duration, body *io.SectionReade
 	if err := copyBody(ctx, hash, body); err != nil {
 		return err
 	}
-	return s.retry(ctx, wait, func() error { return request(base64.StdEncoding.EncodeToString(hash.Sum(nil))) })
+	return s.retryUpload(ctx, wait, func() error { return request(base64.StdEncoding.EncodeToString(hash.Sum(nil))) })
 }
