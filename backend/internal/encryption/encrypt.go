@@ -33,6 +33,9 @@ type Recipients struct {
 	keys []age.Recipient
 }
 
+// maxRecipients is the number of stanzas that age reads, less one for the Label. age writes any number.
+const maxRecipients = 1023
+
 // ParseRecipients parses backup-recipients. Its errors quote no word, since that may be a private key.
 func ParseRecipients(words []string) (Recipients, error) {
 	r := Recipients{Text: strings.Join(slices.Compact(slices.Sorted(slices.Values(words))), ",")}
@@ -43,7 +46,12 @@ func ParseRecipients(words []string) (Recipients, error) {
 		} else if err != nil {
 			return Recipients{}, fmt.Errorf("backup-recipients: key %d is mistyped, or is not an X25519 public key: give the 62 characters, age1…, that age-keygen prints", i+1)
 		}
-		r.keys = append(r.keys, key)
+		if !slices.Contains(words[:i], word) {
+			r.keys = append(r.keys, key)
+		}
+	}
+	if len(r.keys) > maxRecipients {
+		return Recipients{}, fmt.Errorf("backup-recipients: age cannot decrypt a backup for %d keys: give at most %d", len(r.keys), maxRecipients)
 	}
 	return r, nil
 }

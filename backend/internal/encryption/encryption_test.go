@@ -105,3 +105,19 @@ func TestIdentityFiles(t *testing.T) {
 		t.Errorf("a key in place of a file: %v", err)
 	}
 }
+
+func TestAcceptedRecipientsCanDecrypt(t *testing.T) {
+	key, public := newKey()
+	words := []string{public, public} // a repeated key counts once
+	for len(words) <= maxRecipients {
+		_, other := newKey()
+		words = append(words, other)
+	}
+	if _, _, err := (Identities{public: key}).Decrypt(bytes.NewReader(encrypt(t, words...))); err != nil {
+		t.Error(err)
+	}
+	_, extra := newKey()
+	if _, err := ParseRecipients(append(words, extra)); err == nil || !strings.Contains(err.Error(), "at most 1023") {
+		t.Errorf("one key too many: %v", err)
+	}
+}
