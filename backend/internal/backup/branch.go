@@ -101,15 +101,18 @@ func (w *branchWatch) mayPrune(t *term) bool {
 func explain(b archive.Branch, url string) error {
 	switch b.State {
 	case archive.Contested:
-		clone, condition := b.ID, "a clone"
-		if !b.Copy && len(b.Others) > 0 {
-			clone, condition = b.Others[0], "the real one"
+		own, other := b.ID, "BRANCH, with the other writer's branch from holdfast backup list"
+		if len(b.Others) > 0 {
+			other = b.Others[0]
 		}
-		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s; if it is %s, "+
-			"run: holdfast backup dismiss '%s' %s", b.ID, condition, url, clone)
+		if b.Copy {
+			own += ", which began on copied disks"
+		}
+		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s. If it is a clone, follow holdfast status "+
+			"at the real group; if it is the real one, run: holdfast backup dismiss '%s' %s", own, url, other)
 	case archive.Copied:
-		return fmt.Errorf("this group began on copied disks, so nothing is pruned. If it is a clone, dismiss its branch; if it replaces "+
-			"the original, run: holdfast backup keep '%s' %s", url, b.ID)
+		return fmt.Errorf("this group began on copied disks, so nothing is pruned. If it replaces the original, "+
+			"run: holdfast backup keep '%s' %s (if it is a clone, dismiss that branch instead)", url, b.ID)
 	case archive.Dismissed:
 		return fmt.Errorf("this group's branch was dismissed as a clone's, so nothing is uploaded. Change or remove its backup-url; if it is "+
 			"the real one, find the branch with holdfast backup list, and run: holdfast backup keep '%s' BRANCH", url)

@@ -18,12 +18,13 @@ func (s *Source) Verify(ctx context.Context, w io.Writer, maxAge time.Duration, 
 	for _, t := range s.groups {
 		if t.Branch().State == check.BranchOriginal && s.Branch == "" { // its objects are checked with the copy's
 			faults = append(faults, fmt.Errorf("group %s may have two writers: its copied branch lacks writes of the branch %s. "+
-				"Run holdfast backup dismiss or keep for the copy", t.Group(), t.Branch().ID))
+				"Run holdfast backup keep for the copy if it replaces the original; if it is a clone, dismiss it", t.Group(), t.Branch().ID))
 			continue
 		}
 		faults = append(faults, s.verifyGroup(ctx, w, t), s.checkAge(t, maxAge, now))
 		if b := t.Branch(); b.State == check.BranchContested {
-			faults = append(faults, fmt.Errorf("group %s has two writers. If the branch %s is a clone's, run: holdfast backup dismiss '%s' %[2]s", t.Group(), b.ID, s.Name))
+			faults = append(faults, fmt.Errorf("group %s has two writers, one of them with the branch %s. "+
+				"holdfast status shows which branch a group writes. For the clone's, run: holdfast backup dismiss '%s' BRANCH", t.Group(), b.ID, s.Name))
 		}
 		if err := ctx.Err(); err != nil {
 			return err
