@@ -9,7 +9,7 @@ import (
 func TestBackupFind(t *testing.T) {
 	store := t.TempDir()
 	n := startBackedUpNode(t, store)
-	want := `^Changes of "k", [^\n]*\n`
+	want := `^Changes of "k", [^\n]* as of \d{4}-\S+, \w+s ago[^\n]*\n`
 	for _, step := range [][2]string{ // a command, and its line for the key k
 		{"SET k first", `0  SET "k" "first"`}, {"SET other k"}, {"COPY k copy"}, {"COPY k k DB 1", `0  COPY "k" "k" "DB" "1"`}, {"BITOP NOT not k"},
 		{"MULTI"}, {"DEL other"}, {"APPEND k !", `0  APPEND "k" "!"`}, {"EXEC"},

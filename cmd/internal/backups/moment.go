@@ -64,7 +64,14 @@ func (s *Source) FindKey(ctx context.Context, w io.Writer, key string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Changes of %q, each with the position just before it (restorable times: %s):\n", key, extent(t.Ranges()))
+	ranges, recency := surviving(t.Ranges()), "an unknown time"
+	if n := len(ranges); n > 0 && !ranges[n-1].To.IsZero() {
+		recency = fmt.Sprintf("%s, %v ago", stamp(ranges[n-1].To), max(0, time.Since(ranges[n-1].To)).Truncate(time.Second))
+	}
+	if !s.live {
+		recency += "; later writes may not have been uploaded yet"
+	}
+	fmt.Fprintf(w, "Changes of %q, each with the position just before it (restorable times: %s), as of %s:\n", key, extent(ranges), recency)
 	if err := t.FindKey(ctx, key, w); err != nil {
 		return fmt.Errorf("the list may be incomplete: %w", err)
 	}
