@@ -25,6 +25,8 @@ type (
 	StoredHistory = archive.StoredHistory
 	// Range is a period of a Timeline without a gap.
 	Range = archive.Range
+	// KeyPeriod is a period in which a backup had the same public keys, or none.
+	KeyPeriod = archive.KeyPeriod
 	// Target says which state of a Timeline to restore.
 	Target = archive.Target
 	// Selection limits a Target to the flushes of some keys.

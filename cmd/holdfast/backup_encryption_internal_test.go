@@ -17,6 +17,8 @@ import (
 	"holdfast/backend"
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 	"holdfast/conf"
 )
 
@@ -122,4 +124,63 @@ func TestChangedKeysLeaveEverythingRestorable(t *testing.T) {
 	wantBackup(t, "verify "+store+keyA+keyB, `Valid\.\ndone`)
 	other := startBackedUpNode(t, t.TempDir())
 	wantBackup(t, "restore "+store+keyA+keyB+" -p "+other.port, `backup restore [^\n]*`+keyA+keyB+` .*done`)
+}
+
+// awaitEncryptedGroup waits until the node names a group whose encryption it does not continue, or none.
+func (n *backedUpNode) awaitEncryptedGroup(want string) {
+	n.t.Helper()
+	testkit.Eventually(n.t, "the encrypted group is "+strconv.Quote(want), func() bool {
+		return resp.ParseInfo(n.do("INFO persistence"))["holdfast_backup_encrypted_group"] == want
+	})
+}
+
+func TestOmittedRecipientsAreReportedUntilTheEncryptedObjectsExpire(t *testing.T) {
+	t.Parallel()
+	_, public := newIdentity(t)
+	dir, store := t.TempDir(), t.TempDir()
+	for _, recipients := range []string{public, "", "", public} {
+		n, stop := startEncrypting(t, dir, store, recipients)
+		n.write("INCR a")
+		if recipients == "" {
+			n.awaitEncryptedGroup(wantBackup(t, "list "+store, `group (\w+)`)[1])
+		} else {
+			n.awaitEncryptedGroup("")
+		}
+		stop()
+	}
+	encrypted := `encrypted: \S+ to \S+, for ` + public + `\n`
+	wantBackup(t, "list "+store, encrypted+`in the clear: \S+ to \S+\n`+encrypted+` +FROM`)
+	wantBackup(t, "list --json "+store, `"encrypted": false.*`+public+`.*"recipients": "".*`+public)
+
+	n, _ := startEncrypting(t, dir, store, "")
+	n.write("CONFIG SET backup-retention 1s backup-snapshot-interval 1s")
+	n.awaitEncryptedGroup("")
+}
+
+func TestRebuildWithoutRecipientsIsReported(t *testing.T) {
+	t.Parallel()
+	key, public := newIdentity(t)
+	store := t.TempDir()
+	lost, stop := startEncrypting(t, t.TempDir(), store, public)
+	lost.write("SET a v")
+	stop()
+	old := wantBackup(t, "list --json "+store, `"group": "(\w+)".*"encrypted": true`)[1]
+	plain, _ := startEncrypting(t, t.TempDir(), store, "")
+	encrypting, _ := startEncrypting(t, t.TempDir(), t.TempDir(), public)
+	plain.awaitEncryptedGroup(old)
+	for target, warns := range map[string]bool{"--replace -p " + plain.port: true, "--replace -p " + encrypting.port: false, "-o " + t.TempDir() + "/out": true} {
+		for _, mode := range []string{" --dry-run ", " "} {
+			said := wantBackup(t, "restore "+store+key+" --group "+old+mode+target, `((?:Warning: [^\n]*\n)+).*done$`)
+			if strings.Contains(said[1], "in the clear") != warns {
+				t.Errorf("%s%s: %s", mode, target, said[0])
+			}
+		}
+	}
+	segments, _ := filepath.Glob(filepath.Join(store, old, "*", "*.zst"))
+	for _, name := range segments {
+		noError(t, os.Remove(name))
+	}
+	wantBackup(t, "list "+store, `\nencrypted: `) // by the snapshot alone
+	noError(t, os.RemoveAll(filepath.Join(store, old)))
+	plain.awaitEncryptedGroup("")
 }

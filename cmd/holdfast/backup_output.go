@@ -33,6 +33,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time
 	if r.output == "-" {
 		out = cmd.ErrOrStderr()
 	}
+	m.WarnOfCleartext(true, nil)
 	m.Describe(out)
 	var count backups.Count
 	fill := func(w io.Writer) (err error) {

@@ -125,6 +125,7 @@ func (r *backupRestore) findFor(ctx context.Context, o restore.Options, target c
 	if err != nil {
 		return nil, err
 	}
+	m.WarnOfCleartext(false, info)
 	m.Describe(o.Out)
 	return m, unreachable
 }

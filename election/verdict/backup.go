@@ -90,6 +90,10 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 	if state := g.master.Info["holdfast_backup_branch_state"]; state == "contested" || state == "copied" { // a dismissed master is failing
 		cs.Noticef("backup-"+state, "%s", g.master.Info["holdfast_backup_branch_notice"])
 	}
+	if id := g.master.Info["holdfast_backup_encrypted_group"]; id != "" {
+		cs.Noticef("backup-not-encrypted", "the master %s uploads in the clear, but the store has encrypted objects in the directory %s: set backup-recipients on every node, and restart them one at a time. "+
+			"If you want no encryption, this notice ends when those objects expire, when you remove a former group's directory, or with another backup-url", g.master.Addr, id)
+	}
 	switch m, age := &g.master, seconds(b.AgeSeconds); {
 	case b.State == "none" && !m.isPlain() && !g.isTrial():
 		cs.Noticef("no-backup", "the group has no continuous backup, and replicas do not protect against a wrong FLUSHALL or DEL: set backup-url on every node, and restart them one at a time")

@@ -54,6 +54,7 @@ func TestBackup(t *testing.T) {
 		{"a replica without the setting", but(1, nil), nil, "at-risk backup-not-on-replica", "m1:7001"},
 		{"such a replica that never leads", but(1, resp.Info{"slave_priority": "0"}), nil, "ok", ""},
 		{"encrypted", all("recipients", "age1a"), nil, "ok", "encrypted"},
+		{"no longer encrypted", but(0, backingUp("encrypted_group", "49c2")), nil, "ok backup-not-encrypted", "m0:7000 uploads in the clear"},
 		{"only the master encrypts", nodes{0: backingUp("recipients", "age1a"), 1: backingUp()}, nil, "at-risk backup-recipients-differ backup-not-on-replica", "age1a"},
 		{"only a replica encrypts", but(1, backingUp("recipients", "age1a")), nil, "at-risk backup-recipients-differ", "age1a"},
 		{"another URL", but(1, backingUp("url", "s3://other")), nil, "at-risk backup-urls-differ", "s3://other"},

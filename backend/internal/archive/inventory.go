@@ -60,6 +60,7 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 	if err := v.probe(ctx, store); err != nil {
 		return nil, err
 	}
+	v.readSnapshotKeys(ctx, store)
 	v.findWriters()
 	return v, nil
 }
@@ -82,7 +83,7 @@ func (v *inventory) readHeaders(ctx context.Context, store objectstore.Store) er
 			d, damaged := errors.AsType[*damage](got.err)
 			switch {
 			case got.err == nil, errors.Is(got.err, encryption.ErrKey):
-				v.keys[got.object.term.ID] = got.recipients
+				v.noteKeys(got.object.term.ID, got.recipients)
 				began, seen, _ := strings.Cut(got.origin, " ")
 				v.began[got.object.term.ID], _ = strconv.ParseInt(began, 10, 64) // 0.2.0 states none
 				for id := range strings.FieldsSeq(seen) {

@@ -45,6 +45,8 @@ type object struct {
 	fraction int    // of that second, in nanoseconds
 	size     int64
 	doubtful bool // see objectstore.Object
+
+	encrypted bool // according to the header of one object of its term
 }
 
 // length returns the number of bytes of the stream in o.

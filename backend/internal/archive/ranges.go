@@ -80,12 +80,14 @@ func (c *chain) periods() (ranges []Range) {
 }
 
 func (r *Range) count(snapshots []*object, pieces []piece) {
-	r.Snapshots, r.Segments = len(snapshots), len(pieces)
+	r.Snapshots, r.Segments, r.Encrypted = len(snapshots), len(pieces), len(snapshots)+len(pieces) > 0
 	for _, s := range snapshots {
 		r.Bytes += s.size
+		r.Encrypted = r.Encrypted && s.encrypted
 	}
 	for _, p := range pieces {
 		r.Bytes += p.object.size
+		r.Encrypted = r.Encrypted && p.object.encrypted
 	}
 }
 

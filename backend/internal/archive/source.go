@@ -53,6 +53,7 @@ type Range struct {
 	Bytes               int64  // as stored
 	End                 string // the position at its end
 	Undone              bool   // a failover has discarded these writes, so only their position restores them
+	Encrypted           bool   // all of its objects are encrypted
 }
 
 // Target says what to restore. The zero value is the latest state.

@@ -43,7 +43,10 @@ func (t *term) attach() error {
 	})
 	found, ok := catalog.Continuation(t.history, offset)
 	empty := len(catalog.Ranges()) == 0
-	t.locked(func() { t.continueAt(found, ok, empty) })
+	t.locked(func() {
+		t.cleartext.object = catalog.LastEncrypted()
+		t.continueAt(found, ok, empty)
+	})
 	return nil
 }
 

@@ -71,10 +71,12 @@ func request(ctx context.Context, call func() error) error {
 
 func (t *term) request(call func() error) error { return request(t.ctx, call) }
 
-func (t *term) list() (*archive.Catalog, error) {
+func (t *term) list() (*archive.Catalog, error) { return t.listGroup(t.dir.Group) }
+
+func (t *term) listGroup(group string) (*archive.Catalog, error) {
 	var catalog *archive.Catalog
 	err := t.request(func() (err error) {
-		catalog, err = archive.Load(t.ctx, t.store, t.dir.Group)
+		catalog, err = archive.Load(t.ctx, t.store, group)
 		return err
 	})
 	if err != nil {

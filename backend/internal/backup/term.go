@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -48,6 +49,7 @@ type term struct {
 	snapshots snapshotState
 	branch    branchWatch
 	pruner    pruner
+	cleartext cleartextWatch
 }
 
 // newTerm returns the term that would begin now, and changes nothing. The engine lock is held.
@@ -69,6 +71,7 @@ func (t *term) run() {
 	if !t.retry(&t.segments.err, firstRetry, t.awaitLevel, nil) || !t.retry(&t.segments.err, quickRetry, t.attach, nil) {
 		return
 	}
+	t.Tasks.Go(func() { t.cleartext.run(t) })
 	var snapshots sync.WaitGroup
 	snapshots.Go(t.takeSnapshots)
 	t.uploadSegments()
@@ -170,6 +173,9 @@ func (t *term) describe(b *info.Backup) {
 	}
 	if b.Err == nil && !t.attached && time.Since(t.began) > slowListing {
 		b.Err = errors.New("the store has not answered the listing yet; check its load and the network")
+	}
+	if t.keys.Text == "" {
+		b.EncryptedGroup, _, _ = strings.Cut(t.cleartext.object, "/")
 	}
 	b.FlushPending = t.stored() < t.Stream.Stamps().FlushEnd()
 	b.BranchState, b.BranchNotice = t.branch.State, explain(t.branch.Branch, b.URL)

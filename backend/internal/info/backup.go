@@ -18,6 +18,7 @@ const (
 type Backup struct {
 	URL                        string // empty if the node makes no backup
 	Recipients                 string // empty if it is not encrypted
+	EncryptedGroup             string // for a master without Recipients, a group that has encrypted objects at URL
 	State                      string
 	Oldest                     time.Time // of the oldest write that the store has not accepted; zero if there is none
 	FlushPending               bool      // a FLUSHALL or FLUSHDB may be among those writes
@@ -43,6 +44,7 @@ func (p *Backup) print(b *text) {
 	}
 	b.field("holdfast_backup_url", p.URL)
 	b.field("holdfast_backup_recipients", p.Recipients)
+	b.field("holdfast_backup_encrypted_group", oneLine(p.EncryptedGroup))
 	b.field("holdfast_backup_state", p.State)
 	b.field("holdfast_backup_age_seconds", secondsUp(p.age()))
 	b.flag("holdfast_backup_flush_pending", p.FlushPending)

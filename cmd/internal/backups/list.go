@@ -28,6 +28,13 @@ func (s *Source) printGroup(w io.Writer, t check.History) {
 	if b := t.Branch(); b.State != "" {
 		fmt.Fprintf(w, "branch %s: the master_replid in INFO of its last master\n", b.ID)
 	}
+	for _, p := range keyPeriods(t) {
+		if p.Recipients != "" {
+			fmt.Fprintf(w, "encrypted: %s to %s, for %s\n", stamp(p.From), stamp(p.To), p.Recipients)
+		} else if slices.ContainsFunc(s.groups, hasEncrypted) {
+			fmt.Fprintf(w, "in the clear: %s to %s\n", stamp(p.From), stamp(p.To))
+		}
+	}
 	if len(ranges) == 0 {
 		return
 	}
@@ -100,18 +107,20 @@ func (s *Source) ListJSON(w io.Writer) error {
 		Bytes     int64     `json:"bytes"`
 		End       string    `json:"end"`
 		Undone    bool      `json:"undone"`
+		Encrypted bool      `json:"encrypted"`
 	}
 	type group struct {
-		Group  string   `json:"group"`
-		Branch string   `json:"branch"`
-		State  string   `json:"state"`
-		Ranges []period `json:"ranges"`
+		Group  string            `json:"group"`
+		Branch string            `json:"branch"`
+		State  string            `json:"state"`
+		Ranges []period          `json:"ranges"`
+		Keys   []check.KeyPeriod `json:"keys,omitempty"`
 	}
 	var groups []group
 	for _, t := range s.groups {
-		g := group{t.Group(), t.Branch().ID, t.Branch().State, []period{}}
+		g := group{t.Group(), t.Branch().ID, t.Branch().State, []period{}, keyPeriods(t)}
 		for _, r := range t.Ranges() {
-			g.Ranges = append(g.Ranges, period{r.From.UTC(), r.To.UTC(), r.Snapshots, r.Segments, r.Bytes, r.End, r.Undone})
+			g.Ranges = append(g.Ranges, period{r.From.UTC(), r.To.UTC(), r.Snapshots, r.Segments, r.Bytes, r.End, r.Undone, r.Encrypted})
 		}
 		groups = append(groups, g)
 	}
