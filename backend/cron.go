@@ -133,6 +133,9 @@ func (n *Node) everySecond() {
 	n.readLease.forgetOldUses()
 	n.leaseConsent.review()
 	n.observer.ready.noteHolder(n.Stream)
+	if write := n.keptSetup.Capture(false); write != nil {
+		n.Tasks.Go(write)
+	}
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
 	n.recentReads.Sample(n.commands.reads(), time.Now())

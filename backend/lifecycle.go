@@ -158,6 +158,9 @@ func (n *Node) Close() error {
 	}
 	n.targets.Sweep(time.Now())
 	n.Mu.Lock()
+	if write := n.keptSetup.Capture(true); write != nil {
+		defer write() // runs after the unlock
+	}
 	defer n.Mu.Unlock()
 	n.Stopped = true
 	n.scripts.end()

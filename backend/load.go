@@ -89,6 +89,9 @@ func (n *Node) loadFile(name string) error {
 		n.Log.Warn("Terminating server after rdb file reading failure.")
 		return fmt.Errorf("cannot load %s: %w%s", name, err, remedy(err))
 	}
+	if fresh.Len()+len(info.Functions) > 0 || info.Setup != "" { // a node that has started empty saves none of these
+		n.keptSetup.Replace(&info, n.loading.Fingerprint())
+	}
 	n.Mu.Lock()
 	if err := n.replaceFunctions(info.Functions); err != nil {
 		n.Mu.Unlock()

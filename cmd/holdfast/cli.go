@@ -40,7 +40,7 @@ changes anything. It covers all keys and the functions, or only the keys of --db
   holdfast cli -u redis://alice:secret@10.0.0.1:6380/2 --scan --pattern 'user:*'
   holdfast cli --eval limit.lua key1 , 10
   holdfast cli --rdb backup.rdb
-  holdfast cli --restore backup.rdb
+  holdfast cli --restore backup.rdb --functions=false
   holdfast cli --restore backup.rdb.gz --pattern 'order:*' --keep-existing --dry-run
   cat requests.txt | holdfast cli --pipe`,
 		Args: func(cmd *cobra.Command, args []string) error { return f.checkRestore(cmd.Flags(), args) },

@@ -68,7 +68,7 @@ var directions = []struct {
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/aof/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/snapshot", "backend/resp")},
 	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/member", "backend/internal/objectstore", "backend/internal/rdb", "backend/internal/snapshot")},
-	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/script", "backend/resp")},
+	{"backend/internal/groupsetup", subsystem("backend/acl/...", "backend/internal/member", "backend/internal/rdb", "backend/internal/script", "backend/resp")},
 	{"backend/internal/site", []string{"backend/protocol"}},
 	{"backend/internal/standby", subsystem("backend/acl", "backend/client", "backend/internal/groupsetup", "backend/internal/site", "backend/internal/sourcelink", "backend/peer", "backend/resp")},
 	{"backend/internal/sourcelink", subsystem("backend/acl", "backend/internal/governor", "backend/internal/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/site", "backend/internal/snapshot", "backend/internal/types", "backend/resp")},
