@@ -150,12 +150,11 @@ func aclSave(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	if err := groupsetup.UsersIn(n.Config()).Save(n.users); err != nil {
+	if err := n.setup.SaveUsers(); err != nil {
 		n.Log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
 		x.Err(userconf.NotSaved)
 		return
 	}
-	n.setup.Saved()
 	x.OK()
 }
 

@@ -30,7 +30,6 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 			return err
 		}
 		n.setup.ApplyRecord(r.Content, r.End)
-		n.keptSetup.NoteRecord(r.Content)
 		if r.Mark != nil {
 			n.links.replies.Replay(r.Mark, nil, protocol.Position{Epoch: n.Stream.EpochAt(b, r.End), Offset: r.End})
 		}

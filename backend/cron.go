@@ -133,7 +133,7 @@ func (n *Node) everySecond() {
 	n.readLease.forgetOldUses()
 	n.leaseConsent.review()
 	n.observer.ready.noteHolder(n.Stream)
-	if write := n.keptSetup.Capture(false); write != nil {
+	if write := n.setup.Capture(false); write != nil {
 		n.Tasks.Go(write)
 	}
 	n.saves.SaveIfDue()

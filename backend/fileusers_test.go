@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
 )
 
 // filedGroup is three nodes whose files define users. The first begins as the master.
@@ -111,6 +112,13 @@ func (g *filedGroup) expect(want string) {
 	}
 }
 
+// tell performs steps that semicolons separate.
+func (g *filedGroup) tell(story string) {
+	for step := range strings.SplitSeq(story, ";") {
+		g.do(step)
+	}
+}
+
 // do performs a step: "= …" is an expectation, digits select the nodes for an action, and all else is a command.
 func (g *filedGroup) do(step string) {
 	g.t.Log(step)
@@ -146,6 +154,8 @@ func (g *filedGroup) act(n *savingNode, action string, users []string) {
 		if os.Remove(filepath.Join(n.home, g.file)) != nil || backend.Reload(n.node) == nil {
 			g.t.Fatal("the reload must fail without the file")
 		}
+	case "send":
+		n.must(strings.Join(users, " "))
 	case "stop":
 		n.stop()
 		g.down[n] = true
@@ -170,17 +180,20 @@ func (g *filedGroup) act(n *savingNode, action string, users []string) {
 func TestUsersFollowTheFiles(t *testing.T) {
 	t.Parallel()
 	for name, story := range map[string]string{
-		"restarts":             "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
-		"a machine is down":    "2 stop; 01 reload a:2; 1 lead; = a:1 a:2 users-differ; 01 reload; = a:1 users-differ; 2 remove; =",
-		"a missing file":       "2 lose-file; 01 reload; = a:1 users-differ; 2 reload; =; 1 reload a:2; = a:2 users-differ",
-		"a command overrides":  "ACL SETUSER a resetpass >2; 012 reload a:1 b:1; = a:2 b:1 not-in-force; HOLDFAST CONFIG RESET user:a; = a:1 b:1",
-		"a deletion lasts":     "2 stop; ACL DELUSER a; 01 reload; 2 start; 2 lead; = not-in-force; 2 reload; =; 012 reload a:2; 0 stop; 0 start; = a:2",
-		"a save keeps origins": "ACL SETUSER b on +@all >1; SAVE; = a:1 b:1; 012 reload; = b:1 user-kept; ACL SETUSER b; = b:1",
-		"a late save":          "2 stop; SAVE; 01 reload; 2 edit; 2 start; =",
-		"a late deletion":      "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
-		"a new machine":        "SAVE; 012 reload; =; + a:1; = not-in-force",
-		"a component's login":  "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
-		"ACL LOAD":             "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 2 start; = a:2; 012 reload; =",
+		"restarts":               "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
+		"a machine is down":      "2 stop; 01 reload a:2; 1 lead; = a:1 a:2 users-differ; 01 reload; = a:1 users-differ; 2 remove; =",
+		"a missing file":         "2 lose-file; 01 reload; = a:1 users-differ; 2 reload; =; 1 reload a:2; = a:2 users-differ",
+		"a command overrides":    "ACL SETUSER a resetpass >2; 012 reload a:1 b:1; = a:2 b:1 not-in-force; HOLDFAST CONFIG RESET user:a; = a:1 b:1",
+		"a deletion lasts":       "2 stop; ACL DELUSER a; 01 reload; 2 start; 2 lead; = not-in-force; 2 reload; =; 012 reload a:2; 0 stop; 0 start; = a:2",
+		"a save keeps origins":   "ACL SETUSER b on +@all >1; SAVE; = a:1 b:1; 012 reload; = b:1 user-kept; ACL SETUSER b; = b:1",
+		"a late save":            "2 stop; SAVE; 01 reload; 2 edit; 2 start; =",
+		"a save during a change": "2 stop; 01 reload a:2; 2 edit a:2; SAVE; 2 start; = a:2",
+		"an edit after a save":   "2 stop; SAVE; 2 edit; 2 start; 01 reload; =",
+		"a replica's own user":   "1 send ACL SETUSER b on >1; 1 send SAVE; ACL DELUSER b; = a:1",
+		"a late deletion":        "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
+		"a new machine":          "SAVE; 012 reload; =; + a:1; = not-in-force",
+		"a component's login":    "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
+		"ACL LOAD":               "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 2 start; = a:2; 012 reload; =",
 	} {
 		for file, save := range map[string]string{"users.acl": "ACL SAVE", "redis.conf": "CONFIG REWRITE"} {
 			if name == "ACL LOAD" && file != "users.acl" {
@@ -188,11 +201,68 @@ func TestUsersFollowTheFiles(t *testing.T) {
 			}
 			t.Run(name+", "+file, func(t *testing.T) {
 				t.Parallel()
-				g := newFiledGroup(t, file)
-				for step := range strings.SplitSeq(strings.ReplaceAll(story, "SAVE", save), ";") {
-					g.do(step)
-				}
+				newFiledGroup(t, file).tell(strings.ReplaceAll(story, "SAVE", save))
 			})
+		}
+	}
+}
+
+func TestUsersOfASourcesFiles(t *testing.T) {
+	t.Parallel()
+	source, standby := newFiledGroup(t, "users.acl"), newFiledGroup(t, "users.acl")
+	peer := func(g *filedGroup) protocol.SitePeer {
+		return protocol.SitePeer{Group: "g", Nodes: []string{g.lead.addr()}}
+	}
+	source.lead.putSite(protocol.Site{Pair: "p", Peer: peer(standby)})
+	standby.lead.putSite(protocol.Site{Pair: "p", Peer: peer(source), State: protocol.SiteCopying})
+	for _, step := range [][2]string{
+		{"012 reload a:1 b:1", "= a:1 b:1 user-kept"},
+		{"012 reload a:1", "= a:1; 012 reload; = a:1 user-kept"},
+		{"0 edit a:2; ACL LOAD", "= a:2 user-kept"},
+		{"ACL SETUSER a off", "="},
+		{"HOLDFAST CONFIG RESET user:a; 012 reload a:2 b:1", "= a:2 b:1 user-kept; 012 reload a:1"},
+	} {
+		source.tell(step[0])
+		standby.lead.caughtUpWith(source.lead.process)
+		standby.tell(step[1])
+	}
+	standby.lead.node.ChangeSite(func(s *protocol.Site) { s.Pending = 1 })
+	standby.lead.reportWhen("the standby has taken over", func(r protocol.SiteReport) bool { return r.State == protocol.SitePrimary })
+	standby.tell("= a:1 b:1 user-kept; 012 reload; = b:1 user-kept; ACL DELUSER b; =; 012 reload b:1; = b:1")
+}
+
+// reloadWith replaces the node's configuration file, and reloads it.
+func (n *savingNode) reloadWith(text string) {
+	n.edit("redis.conf", text)
+	if err := backend.Reload(n.node); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func TestReloadOfRequirepass(t *testing.T) {
+	t.Parallel()
+	n := newSavingNode(t, "--managed", "no")
+	n.must("ACL SETUSER default -flushall")
+	n.reloadWith("requirepass old\n")
+	refused(t, n.data, "NOPERM User default has no permissions to run the 'flushall' command", "FLUSHALL")
+	n.must("CONFIG SET requirepass new")
+	n.reloadWith("requirepass new\n")
+	n.must("HOLDFAST CONFIG RESET user:default")
+	if got := lettingIn(t, n.process); got != `lets in with "new"` {
+		t.Error(got)
+	}
+}
+
+func TestPasswordFileTakesOverFromACommand(t *testing.T) {
+	t.Parallel()
+	n := newSavingNode(t)
+	n.leadAlone(1)
+	n.reloadWith("password old\n")
+	n.mustAll("AUTH old", "CONFIG SET requirepass new")
+	for _, step := range [][2]string{{"old", `"old" "new" [old-password]`}, {"new", `"new" []`}, {"other", `"other" []`}} {
+		n.reloadWith("password " + step[0] + "\n")
+		if got := fmt.Sprint(lettingIn(t, n.process), " ", n.node.UserNotices()); got != "lets in with "+step[1] {
+			t.Errorf("with the password %s: %s", step[0], got)
 		}
 	}
 }

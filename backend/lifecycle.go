@@ -158,7 +158,7 @@ func (n *Node) Close() error {
 	}
 	n.targets.Sweep(time.Now())
 	n.Mu.Lock()
-	if write := n.keptSetup.Capture(true); write != nil {
+	if write := n.setup.Capture(true); write != nil {
 		defer write() // runs after the unlock
 	}
 	defer n.Mu.Unlock()

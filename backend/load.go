@@ -56,6 +56,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 		n.life.fail(err)
 		return false
 	}
+	n.setup.Recover()
 	n.alone.Inherit()
 	n.keeper.Look()
 	n.Mu.Lock()
@@ -88,9 +89,6 @@ func (n *Node) loadFile(name string) error {
 		n.Log.Warn(err.Error())
 		n.Log.Warn("Terminating server after rdb file reading failure.")
 		return fmt.Errorf("cannot load %s: %w%s", name, err, remedy(err))
-	}
-	if fresh.Len()+len(info.Functions) > 0 || info.Setup != "" { // a node that has started empty saves none of these
-		n.keptSetup.Replace(&info, n.loading.Fingerprint())
 	}
 	n.Mu.Lock()
 	if err := n.replaceFunctions(info.Functions); err != nil {

@@ -125,7 +125,6 @@ type Node struct {
 	setup          *groupsetup.Setup
 	journal        journal.Journal
 	refusals       refusalWatch
-	keptSetup      groupsetup.Kept
 	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
 	replicaReads   replicareads.Sample

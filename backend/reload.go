@@ -60,9 +60,8 @@ var userSources = []string{"user", "aclfile", "password", "password-file", "pass
 func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
 	next := *n.Config()
 	next.MasterUser = read.MasterUser
-	var requirePass *string
 	if slices.ContainsFunc(changes, func(p conf.Pair) bool { return p.Name == "requirepass" }) {
-		next.RequirePass, requirePass = read.RequirePass, &read.RequirePass
+		next.RequirePass = read.RequirePass
 	}
 	if n.Role.Managed && !slices.Equal(read.Users, next.Users) && !slices.Contains(others, "user") { // an edit has undone a CONFIG REWRITE
 		others = append(others, "user")
@@ -118,5 +117,5 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	if len(users.Names()) > 0 && to.File != "" && !slices.Contains(changed, "aclfile") {
 		changed = append(changed, "aclfile")
 	}
-	return changed, fixed, n.setup.Reloaded(users, requirePass)
+	return changed, fixed, n.setup.Reloaded(users, read.RequirePass)
 }

@@ -265,7 +265,6 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.links.replies.ExpectMarks()
 	n.Stream.Follow()
 	n.setup.Adopt(about.Setup)
-	n.keptSetup.NoteChange()
 	n.newUpstreamID()
 	n.backup.NoteMaster(false)
 	n.gate.ResetKeyOffsets()

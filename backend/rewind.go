@@ -149,7 +149,6 @@ func (s *rewind) end() {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	n.saves.Release()
-	n.keptSetup.NoteChange()
 	n.upstream.cancelRewind = nil
 	n.Loading.Store(s.broken) // after a fatal error, stay in the loading state so that the exit does not save partial data
 	n.refreshFlags()

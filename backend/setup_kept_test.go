@@ -46,7 +46,7 @@ func TestOperatorsSnapshotChangesOnlyTheData(t *testing.T) {
 		{name: "of the group, without appendonly", appendOnly: "no"},
 		{name: "foreign", appendOnly: "yes", foreign: true},
 		{name: "foreign, without appendonly", appendOnly: "no", foreign: true},
-		{name: "the node's own", appendOnly: "no", left: true, wantOld: true},
+		{name: "the node's own", appendOnly: "no", left: true},
 		{name: "damaged record", appendOnly: "yes", kept: "g:*3\r\n", wantOld: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -86,7 +86,7 @@ func TestOperatorsSnapshotChangesOnlyTheData(t *testing.T) {
 	}
 }
 
-// Running nodes store their setup. A replica that adds it to an old snapshot must not replay the changes since.
+// Running nodes store their setup. It leaves the position of an old snapshot alone, so a replica continues from there.
 func TestReplicaWithOperatorsSnapshot(t *testing.T) {
 	t.Parallel()
 	all := found(t, 3, 1)
@@ -108,7 +108,29 @@ func TestReplicaWithOperatorsSnapshot(t *testing.T) {
 	r = begin(t, r.dir, "--managed", "yes").loadedAsMember()
 	r.followIn(1, m)
 	settle(t, m, r)
-	if got, want := r.setupAndFunctions(), m.setupAndFunctions(); got != want || m.info("sync_partial_ok") != partial {
+	if got, want := r.setupAndFunctions(), m.setupAndFunctions(); got != want || m.info("sync_partial_ok") == partial {
 		t.Errorf("after %s partial resyncs the replica has\n%q\nwant\n%q", m.info("sync_partial_ok"), got, want)
+	}
+}
+
+// A replica that has the same old data gets the kept setup and functions from the stream.
+func TestKeptSetupReachesTheReplicas(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	all[0].setUpAs("old")
+	all[0].must("SAVE")
+	all[0].setUpAs("current")
+	snapshot, want := all[0].fileText("dump.rdb"), all[0].setupAndFunctions()
+	for i, p := range all {
+		p.replaceDataFiles(snapshot)
+		if i == 1 && os.Remove(filepath.Join(p.dir, "setup")) != nil {
+			t.Fatal("the replica has kept nothing")
+		}
+		all[i] = begin(t, p.dir, "--managed", "yes").loadedAsMember()
+	}
+	takesOver(t, all[0], 2, all[1])
+	settle(t, all[0], all[1])
+	if got, full := all[1].setupAndFunctions(), all[0].info("sync_full"); got != want || full != "0" {
+		t.Errorf("after %s full resyncs the replica has\n%q\nwant\n%q", full, got, want)
 	}
 }

@@ -111,7 +111,7 @@ func (n *Node) wireGroup(state *engine.State) {
 	n.setup = groupsetup.New(groupsetup.Deps{
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
 		UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
-		HoldReply:       func(offset uint64) { n.keptSetup.NoteChange(); n.current.holdReply(offset) },
+		HoldReply: n.current.holdReply, Home: n.dirs.Home(), ReplaceFunctions: n.replaceFunctions,
 		UserDeleted:     func(user *acl.User) { n.killUser(nil, user) },
 		NextSiteVersion: n.standby.Recorder.NextVersion,
 		NodeID:          n.identity.NodeID, Addrs: n.joiner.NodeAddrs, Logins: n.componentUsers, IsPeer: n.isPeer,
@@ -123,7 +123,6 @@ func (n *Node) wireGroup(state *engine.State) {
 			reportSettings(n)
 		},
 	})
-	n.keptSetup = groupsetup.Kept{Setup: n.setup, Dir: n.dirs.Home(), Snapshot: n.keeper.KnownSnapshot}
 	n.standby.Deps = standby.Deps{
 		State: state, Setup: n.setup, Addrs: n.joiner.NodeAddrs, Confirmed: n.gate.confirmed, Allow: n.features.AllowRequest,
 		HasData:     func() bool { return !n.hasNoData() || len(n.scripts.Codes()) > 0 },

@@ -47,7 +47,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time
 		_, err = cli.Save(r.output, cmd.OutOrStdout(), check.WarnOfDisputes(fill, cmd.ErrOrStderr()))
 	}
 	if err == nil {
-		fmt.Fprintln(out, "The snapshot also holds that moment's users, functions and settings. A node of an existing group that starts with it takes only the data.")
+		fmt.Fprintln(out, "The snapshot also holds that moment's users, functions and settings. A node that has served its group with 0.4.0 or later takes only the data.")
 		fmt.Fprintf(out, result, r.output, count)
 	}
 	return err

@@ -149,7 +149,7 @@ func (r *backupRestore) throughKeptFile(ctx context.Context, m *backups.Moment, 
 // have been lost with its terminal.
 func withKeptFiles(err error) error {
 	for _, name := range restore.LeftTempFiles() {
-		err = fmt.Errorf("%w\nAn interrupted restore has left its snapshot. To finish it, give its flags to: holdfast cli --restore %s", err, argv.Quote(name))
+		err = fmt.Errorf("%w\nAn interrupted restore has left its snapshot. To finish it, give its flags to: holdfast cli --restore %s --functions=false", err, argv.Quote(name))
 	}
 	return err
 }

@@ -33,12 +33,24 @@ func ReplacedBy(user string, rules, passwords []string) Replaced {
 	return Replaced(strings.Join(all, " "))
 }
 
+func (r Replaced) has(password string) bool {
+	return strings.Contains(string(r), hashOf(password)[:fingerprintLen])
+}
+
+// Finish returns the default user's rules without the group's passwords, if none of those is a replaced one any more.
+func (r Replaced) Finish(rules string, passwords []string) string {
+	if !slices.ContainsFunc(passwords, r.has) {
+		for _, p := range passwords {
+			rules = strings.Replace(rules, " #"+hashOf(p), "", 1)
+		}
+	}
+	return rules
+}
+
 // Notices returns a notice if the default user's rules have a new password, and a replaced one is still among the group's.
 func (r Replaced) Notices(users *acl.Users, passwords []string) (cs protocol.Conditions) {
 	rules := users.Default().Rules()
-	works := func(p string) bool {
-		return strings.Contains(string(r), hashOf(p)[:fingerprintLen]) && !strings.Contains(rules, hashOf(p))
-	}
+	works := func(p string) bool { return r.has(p) && !strings.Contains(rules, hashOf(p)) }
 	if strings.Contains(rules, " #") && slices.ContainsFunc(passwords, works) {
 		cs.Noticef("old-password", "a command has given the default user a new password, but the group's old password still logs in with all rights. "+
 			"To end it, edit the password file and reload every machine three times: add the new password as a second line, move it to the top, "+

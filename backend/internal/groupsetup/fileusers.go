@@ -26,6 +26,9 @@ type fileUsers struct {
 	stored map[string]listing.Listing // the replicated listings, by node ID; none while the group never had a user
 	merged listing.Users              // what follows from own and stored
 	report repl.Report                // own, for the master
+
+	requirePass string                     // as the node's file has it
+	parsed      map[string]listing.Listing // the replicas' latest reports, by their texts
 }
 
 // nodes returns the listings of the nodes, this one's first.
@@ -46,21 +49,26 @@ func (f *fileUsers) store(c Change) {
 	}
 }
 
-// changes returns all listings for the replicas.
-func (f *fileUsers) changes() (all []Change) {
+// listings returns all listings for the replicas.
+func (g *Setup) listings() (all []Change) {
+	f := &g.files
 	for _, id := range slices.Sorted(maps.Keys(f.stored)) {
 		all = append(all, Change{Key: Key{Listed, id}, Text: f.stored[id].Encode()})
 	}
 	if all == nil {
 		return nil
 	}
-	return append(all, f.export())
+	return append(all, g.export())
 }
 
 // export returns the users for a standby, which has its own default user and its own components.
-func (f *fileUsers) export() Change {
-	users := f.nodes().Merge()
-	maps.DeleteFunc(users, func(name, _ string) bool { return name == acl.DefaultName || f.stored[ofComponents].Has(name) })
+func (g *Setup) export() Change {
+	users := g.files.nodes().Merge()
+	for name := range users {
+		if users[name] = g.dueRules(name); users[name] == "" || name == acl.DefaultName || g.files.stored[ofComponents].Has(name) {
+			delete(users, name)
+		}
+	}
 	return Change{Key: Key{Kind: Exported}, Text: listing.Listing{Users: users}.Encode()}
 }
 
@@ -113,7 +121,9 @@ func (g *Setup) Report() *repl.Report { return &g.files.report }
 func (g *Setup) Connected(m repl.Master) {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
-	if g.saves.current = m.SavesFrom; !m.KnowsFiles() {
+	g.saves.current, g.kept.recovered = m.SavesFrom, nil
+	if !m.KnowsFiles() && len(g.files.stored) > 0 {
+		g.diverged = true
 		clear(g.files.stored)
 		g.mergeFiles()
 	}

@@ -45,7 +45,9 @@ type Deps struct {
 	SiteChanged func()              // is called when engine.State.Site may have changed
 	MasterTime  func() int64        // returns the master's time in Unix milliseconds
 
-	NextSiteVersion func() uint64
+	NextSiteVersion  func() uint64
+	ReplaceFunctions func(codes []string) error
+	Home             string // the node's directory
 
 	NodeID   func() string
 	Addrs    func() (own string, all []string)         // returns the addresses of the group's nodes, or nothing while they are unknown
@@ -68,10 +70,12 @@ type Setup struct {
 	last   uint64     // replication offset just after the last change to scripts, users or settings
 
 	ownScripts bool // a client has given this node a script while it was no master, so the others may lack it
+	diverged   bool // the setup is not that of the node's replication offset
 
 	localUsers map[string]bool // the users that a command has changed while this node was no master
 	deletions  deletions
 	notices    userNotices
+	kept       keptSetup
 }
 
 // New returns a Setup that has no shared scripts, users or settings yet.
@@ -79,7 +83,7 @@ type Setup struct {
 func New(deps Deps) *Setup {
 	g := &Setup{Deps: deps, values: make(valueTable), localUsers: map[string]bool{}}
 	g.files.stored, g.files.merged = map[string]listing.Listing{}, listing.Of(deps.Users)
-	g.saves.current = math.MaxInt64
+	g.files.requirePass, g.saves.current = g.Config().RequirePass, math.MaxInt64
 	g.setOwnUsers(g.files.merged, false)
 	return g
 }
@@ -163,6 +167,8 @@ func scriptChange(text string, stays bool) Change {
 // reply waits until replicas have acknowledged the appended data. If a replica runs a Holdfast release
 // that cannot read this data, Announce appends nothing and sets g.due.
 func (g *Setup) Announce(changes ...Change) {
+	g.kept.changed = g.kept.changed || g.due
+	g.kept.note(changes)
 	if !g.Feeds.KnowSetup() {
 		g.due = true
 		return
@@ -188,17 +194,21 @@ func (g *Setup) AnnounceIfDue() {
 }
 
 // encode serializes changes, prefixed with the group ID, for a stream record or a snapshot.
-func (g *Setup) encode(changes []Change) string {
-	b := []byte(g.Role.NewestID() + ":")
+func (g *Setup) encode(changes []Change) string { return string(encodeAs(g.Role.NewestID(), changes)) }
+
+func encodeAs(group string, changes []Change) []byte {
+	b := []byte(group + ":")
 	for _, c := range changes {
 		b = c.AppendTo(b)
 	}
-	return string(b)
+	return b
 }
 
 // EncodeAll serializes all shared scripts, users and settings, and the group's last ACL SAVE and
 // CONFIG REWRITE.
-func (g *Setup) EncodeAll() string {
+func (g *Setup) EncodeAll() string { return g.encode(g.all()) }
+
+func (g *Setup) all() []Change {
 	all := []Change{{Key: Key{Kind: Whole}}}
 	g.Scripts.Scripts(func(text string, stays bool) { all = append(all, scriptChange(text, stays)) })
 	for c := range g.values.All() {
@@ -210,7 +220,7 @@ func (g *Setup) EncodeAll() string {
 	if g.pause.Until != 0 {
 		all = append(all, g.pauseChange())
 	}
-	return g.encode(slices.Concat(all, g.files.changes(), g.siteChanges(), g.shareableSaves()))
+	return slices.Concat(all, g.listings(), g.siteChanges(), g.shareableSaves())
 }
 
 // ForSnapshot serializes the shared scripts, users and settings for a snapshot's header. It returns ""
@@ -233,7 +243,7 @@ func (g *Setup) ForSnapshot() string {
 func (g *Setup) ReplicaState() repl.Setup {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
-	if g.Role.Managed && !g.whole {
+	if g.Role.Managed && (!g.whole || g.diverged) {
 		return repl.LacksSetup
 	}
 	return repl.HasSetup
@@ -248,8 +258,9 @@ func (g *Setup) Lead() {
 		}
 	}
 	g.reportRestart()
-	g.due = g.due || g.ownScripts || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
-	g.whole, g.ownScripts = true, false
+	g.due = g.due || g.ownScripts || g.diverged || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.whole, g.ownScripts, g.diverged = true, false, false
+	g.leadRecovered()
 }
 
 // Adopt applies the shared scripts, users and settings from the header of a snapshot that replaces the
@@ -294,6 +305,7 @@ func (g *Setup) apply(content []byte) {
 	if err != nil {
 		g.Log.Error(err.Error())
 	}
+	g.kept.note(changes)
 	g.closeDeleted(changes)
 	for _, c := range changes {
 		g.applyChange(c)
@@ -333,7 +345,7 @@ func (g *Setup) applyChange(c Change) {
 	}
 	switch c.Kind {
 	case Whole:
-		g.whole, g.deletions.kept = true, nil
+		g.whole, g.diverged, g.deletions.kept = true, false, nil
 		g.applyPause("")
 		g.forgetSite()
 		g.values.Void()

@@ -36,6 +36,18 @@ func (g *Setup) NoteRules(user string, rules ...string) {
 	}
 }
 
+// finishReplacement takes a command's new password from the default user's rules once it has replaced the old one in
+// the master's password file. Otherwise it would outlast the next change of that file.
+func (g *Setup) finishReplacement() {
+	replaced, v := g.values[replacedKey], g.userValue(acl.DefaultName)
+	if replaced == nil || v == nil || !g.Leads() {
+		return
+	}
+	if rules := userconf.Replaced(replaced.text).Finish(v.text, g.Config().Passwords); rules != v.text {
+		g.announceAny(g.setUser(acl.DefaultName, rules, v.origin))
+	}
+}
+
 // Notices returns what CheckUsers last found. It does not need the engine lock.
 func (g *Setup) Notices() protocol.Conditions {
 	all, _ := g.notices.all.Load().(protocol.Conditions)
@@ -48,6 +60,7 @@ func (g *Setup) CheckUsers() {
 	if unknown := g.unknownNodes(); !slices.Equal(unknown, n.unknown) {
 		n.unknown, n.outdated = unknown, true
 	}
+	g.finishReplacement()
 	if g.ReviewFiles(); n.outdated && g.Role.Managed {
 		n.ofUsers, n.outdated = g.findNotices(), false
 	}
@@ -117,16 +130,20 @@ func (g *Setup) finding(name string, files listing.Files) (kind, text string) {
 	overridden := places(files, func(l listing.Listing) bool { return l.Has(name) && l.Users[name] != rules })
 	switch {
 	case g.localUsers[name]:
-		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: repeat it at the endpoint"
+		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: set or delete the user at the endpoint"
 	case files.Have(name) && rules == "":
 		return notInForce, "was deleted, but still has a line in " + overridden + ", by which a sentinel may admit it: delete the line, and reload"
 	case files.Have(name) && (v == nil || v.origin == FromFile) && files.Count(name, files[0].Users[name]) < len(files):
-		return "users-differ", "differs between the files (" + versions(name, files) + "). A user or password can log in until no file has it: " +
+		return "users-differ", "differs between the files (" + versions(name, files) + "). Each of its passwords logs in, with the permissions of a node's own line, until no file has it: " +
 			"make the files agree and reload them, or remove a machine that will not return"
 	case v != nil && v.origin != FromFile && overridden != "":
 		return notInForce, "in the file is overridden (" + overridden + "; origin: " + g.originOf(name, files) + "), though a sentinel or proxy with that line still accepts its password: " +
 			"correct the line and reload, or apply it with holdfast config reset user:NAME"
 	case files.Have(name) || rules == "":
+	case g.files.stored[ofSource].Has(name) && v == nil:
+		return kept, "is in no file here, but stays (origin: file of the source): add its line here, or delete it at the source"
+	case g.files.stored[ofSource].Has(name) && rules != g.files.stored[ofSource].Users[name] && v.origin != FromSource:
+		return notInForce, "in the source's files is overridden here: apply them with holdfast config reset user:NAME"
 	case name == acl.DefaultName:
 		if v != nil && v.origin == FromUnknown && strings.Contains(rules, " #") {
 			return kept, "has a password that is in no file (origin: unknown): keep it with ACL SETUSER default, or end it with ACL SETUSER default resetpass"

@@ -19,13 +19,14 @@ func (g *Setup) ReviewFiles() {
 	if !g.Leads() {
 		return
 	}
+	g.adoptSourceUsers()
 	before, next := maps.Clone(f.stored), g.currentListings()
 	changes := slices.Concat(g.keepDeleted(next), differences(before, next))
 	if changes != nil {
 		f.stored = next
 		g.mergeFiles()
 		g.due = g.due || len(before) == 0 // drops the tombstones that 0.3.0 has left at single replicas
-		changes = append(append(changes, g.noteUnlisted(before)...), f.export())
+		changes = append(append(changes, g.noteUnlisted(before)...), g.export())
 	}
 	if dropped := g.notices.outdated && g.dropValues(); dropped || changes != nil {
 		g.Announce(changes...)
@@ -38,8 +39,14 @@ func (g *Setup) currentListings() map[string]listing.Listing {
 	_, members := g.Addrs()
 	own := f.nodes()[0]
 	next, replaced := map[string]listing.Listing{f.id: own}, map[string]bool{own.Addr: true}
+	parsed := f.parsed
+	f.parsed = map[string]listing.Listing{}
 	for _, r := range g.Feeds.Replicas() {
-		if l := listing.Parse(r.Files); len(l.Users) > 0 && r.NodeID != f.id && g.IsPeer(r) {
+		l, ok := parsed[r.Files]
+		if !ok {
+			l = listing.Parse(r.Files)
+		}
+		if f.parsed[r.Files] = l; len(l.Users) > 0 && r.NodeID != f.id && g.IsPeer(r) {
 			l.Addr = cmp.Or(l.Addr, f.stored[r.NodeID].Addr, r.Addr())
 			next[r.NodeID], replaced[l.Addr] = l, true
 		} else if r.Native && !r.KnowsFiles { // it has gone back to 0.3.0

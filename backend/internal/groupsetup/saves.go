@@ -3,6 +3,7 @@ package groupsetup
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -21,8 +22,8 @@ import (
 //     shared users and settings, so a node that was down, or joins later, gets them too.
 //  2. A node executes each save once, and records that in dir/saves. Otherwise every restart would replay
 //     the save over what an operator has edited since.
-//  3. A node executes only saves that are current when it connects to the master. If the master's file has been
-//     edited since, the save would bring back what the operator has deleted.
+//  3. A node executes only saves that are current when it connects to the master. If the master's file or its own has
+//     been edited since, the save would bring back what the operator has deleted.
 //  4. A node that cannot write a file continues to replicate, and refuses to load an outdated ACL file.
 //  5. The master replicates no saves while any replica runs a release that does not support them
 //     (protocol.CapSaves).
@@ -103,6 +104,10 @@ func (g *Setup) applySavedUsers(c Change) error {
 	if g.Config().ACLFile == "" {
 		return nil
 	}
+	if f := &g.files; f.stored[f.id].Users != nil && !f.own.Saved && !maps.Equal(f.stored[f.id].Users, f.own.Users) {
+		g.Log.Warn("Not replacing the ACL file with the master's, because it was edited while this node was away")
+		return nil
+	}
 	saved, err := savedUsers(c)
 	if err != nil {
 		return err
@@ -179,10 +184,16 @@ func (g *Setup) writeUsers(saved *acl.Users) error {
 	return nil
 }
 
-// Saved is called after ACL SAVE has written the node's file.
-func (g *Setup) Saved() {
-	g.setOwnUsers(listing.Of(g.Users), true)
-	g.ShareSave(SavedUsers, g.Users.File())
+// SaveUsers implements ACL SAVE.
+func (g *Setup) SaveUsers() error {
+	users := g.usersToSave()
+	if err := UsersIn(g.Config()).Save(usersOf(users)); err != nil {
+		return err
+	}
+	g.Users.SetFileText(users.File())
+	g.setOwnUsers(users, true)
+	g.ShareSave(SavedUsers, users.File())
+	return nil
 }
 
 // SavesFrom returns the lowest serial number of an ACL SAVE that a replica may execute (rule 3). It is never 0.
@@ -201,12 +212,13 @@ func (g *Setup) Rewrite(next *conf.NodeConfig, write func() error) error {
 	if _, replaced := g.Settings.FileOf("user"); replaced || next.ACLFile != "" {
 		return write()
 	}
-	users := g.usersToRewrite()
+	users := g.usersToSave()
 	err := userconf.Keep(g.Settings, usersOf(users), next, UsersIn)
 	if err == nil {
 		err = write()
 	}
 	if err == nil {
+		g.files.requirePass = next.RequirePass
 		g.setOwnUsers(users, true)
 	}
 	return err

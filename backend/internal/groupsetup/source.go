@@ -1,6 +1,9 @@
 package groupsetup
 
 import (
+	"strings"
+
+	"holdfast/backend/acl"
 	"holdfast/backend/internal/groupsetup/listing"
 )
 
@@ -14,7 +17,7 @@ func (g *Setup) Import(changes []Change) {
 		switch d, isDeletion := deletionIn(c); {
 		case c.Kind == Whole:
 			whole = true
-		case c.Kind == User:
+		case c.Kind == User && (c.Origin != FromFile || c.Text == ""):
 			users[c.Name] = c.Text
 		case isDeletion:
 			deleted = append(deleted, d.user)
@@ -41,11 +44,28 @@ func (g *Setup) Import(changes []Change) {
 	if !whole {
 		return
 	}
-	for name := range inFiles.Users { // the source has dropped its value, and its files count again
-		if _, named := users[name]; !named && g.userValue(name) != nil && g.userValue(name).origin == FromSource {
-			_ = g.ResetUser(name) // after a refusal, the notices name the user
+	for k, v := range g.values { // where the source has dropped its value, the files count again
+		if _, named := users[k.Name]; !named && strings.HasPrefix(string(v.origin), string(FromSource)) && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
+			_ = g.dropValue(k.Name) // after a refusal, the notices name the user
 		}
 	}
+	g.AnnounceIfDue()
+}
+
+// adoptSourceUsers turns the users that only the source's files have into values, once the group no longer follows.
+func (g *Setup) adoptSourceUsers() {
+	source, files := g.files.stored[ofSource], g.files.nodes()
+	if source.Users == nil || g.Site.State.IsStandby() {
+		return
+	}
+	var changes []Change
+	for name := range source.Users {
+		if !files.Have(name) && g.userValue(name) == nil {
+			changes = append(changes, g.setUser(name, g.dueRules(name), FromSource+unlisted)...)
+		}
+	}
+	g.announceAny(changes)
+	g.importFiles("")
 }
 
 // importFiles stores the users of the source's files.

@@ -2,7 +2,6 @@ package groupsetup
 
 import (
 	"errors"
-	"slices"
 
 	"holdfast/backend/internal/script"
 )
@@ -48,7 +47,7 @@ func (s *Summary) add(c Change) error {
 			return errors.New("cannot load a cached script: " + fail)
 		}
 	case Setting, User:
-		if !slices.Contains([]Key{pauseKey, siteKey, followedKey, neededKey}, c.Key) {
+		if lasting(c) {
 			s.values.Put(c)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
 	"holdfast/backend/internal/groupsetup/listing"
+	"holdfast/backend/internal/role"
 )
 
 // A user has the group's value if there is one, and otherwise what the files define (fileusers.go). A value without
@@ -24,8 +25,8 @@ const (
 	FromSource  Origin = "source"  // a standby has it from its source
 	FromFile    Origin = "file"    // the master's file overrides the others, until all agree or none has these rules
 
-	unlisted  Origin = ", lines deleted" // is appended when the files cease to define a user that stays
-	forgotten Origin = "forgotten"       // marks a deletion that needs no tombstone
+	unlisted  Origin = ", in no file" // is appended when the files cease to define a user that stays
+	forgotten Origin = "forgotten"    // marks a deletion that needs no tombstone
 )
 
 func (o Origin) isUnlisted() bool { return strings.HasSuffix(string(o), string(unlisted)) }
@@ -57,7 +58,7 @@ func (g *Setup) setUser(name, rules string, from Origin) []Change {
 	switch g.settleUser(name); {
 	case rules == "" && existed:
 		return []Change{c, g.deletions.next(name)}
-	case changed:
+	case changed || from == FromCommand: // a command also ends the replicas' local changes
 		return []Change{c}
 	}
 	return nil
@@ -86,9 +87,11 @@ func (g *Setup) ShareUsers(names ...string) {
 func (g *Setup) Loaded() {
 	loaded := listing.Of(g.Users)
 	names := slices.AppendSeq(g.userNames(), maps.Keys(loaded))
+	files, allKnown := g.files.nodes(), g.unknownNodes() == nil
 	var changes []Change
 	for _, name := range names {
-		if v := g.userValue(name); g.Leads() && (v == nil || v.text != loaded[name] || v.origin == FromUnknown) {
+		v, agreed := g.userValue(name), allKnown && files.Count(name, loaded[name]) == len(files)
+		if g.Leads() && (v == nil && !agreed || v != nil && (v.text != loaded[name] || v.origin == FromUnknown)) {
 			changes = append(changes, g.setUser(name, loaded[name], FromFile)...)
 		}
 	}
@@ -97,15 +100,19 @@ func (g *Setup) Loaded() {
 		g.settleUser(name)
 	}
 	g.announceAny(changes)
-	g.ShareSave(SavedUsers, g.Users.File())
+	g.ShareSave(SavedUsers, loaded.File())
 }
 
-// Reloaded applies the changes that a reload has found in the node's files. requirePass is nil unless it has changed.
-func (g *Setup) Reloaded(found userconf.Changes, requirePass *string) error {
+// Reloaded applies the changes that a reload has found in the node's files, which now have this requirepass.
+func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 	own, names := usersOf(g.files.own.Users), found.Names()
-	if requirePass != nil {
-		own.SetPassword(*requirePass)
-		names = append(names, acl.DefaultName)
+	if g.localUsers[acl.DefaultName] && !g.Role.Managed && !slices.Contains(names, acl.DefaultName) {
+		defer g.ShareUsers(acl.DefaultName) // requirepass changes no permissions
+		defer g.put(Change{Key: Key{User, acl.DefaultName}, Text: g.Users.Default().Rules()})
+	}
+	if requirePass != g.files.requirePass {
+		own.SetPassword(requirePass)
+		g.files.requirePass, names = requirePass, append(names, acl.DefaultName)
 	}
 	if _, err := found.Apply(own); err != nil {
 		return err
@@ -136,33 +143,44 @@ func (g *Setup) needsValue(name string) bool {
 
 // ResetUser undoes the commands that have changed a user, so that the files count again.
 func (g *Setup) ResetUser(name string) error {
-	if g.Leads() && g.userValue(name) != nil {
-		rules := g.files.merged[name]
-		if rules == "" {
-			return errors.New("no file defines the user " + name + ": add its line and reload, or remove it with ACL DELUSER")
-		}
-		if err := g.LocksOut(replacing(name, rules)); err != nil {
-			return err
-		}
-		delete(g.values, Key{User, name})
-		g.due = true
-		g.Announce()
+	if !g.Leads() || g.userValue(name) == nil {
+		g.settleUser(name)
+		return nil
 	}
+	defer g.AnnounceIfDue()
+	return g.dropValue(name)
+}
+
+// dropValue gives a user back to the files. The replicas learn that from the next whole setup.
+func (g *Setup) dropValue(name string) error {
+	rules := g.files.merged[name]
+	if rules == "" {
+		return errors.New("no file defines the user " + name + ": add its line and reload, or remove it with ACL DELUSER")
+	}
+	if err := g.LocksOut(replacing(name, rules)); err != nil {
+		return err
+	}
+	delete(g.values, Key{User, name})
+	g.due = true
 	g.settleUser(name)
 	return nil
 }
 
-// usersToRewrite returns the users for the node's configuration file. It leaves out what only other files define,
-// or deleting a line there would no longer remove it.
-func (g *Setup) usersToRewrite() listing.Users {
+// usersToSave returns the node's own lines with the changes of commands. It leaves out what only other files define,
+// which an operator may be removing, and a replica's local changes, which would reach the group through its file.
+func (g *Setup) usersToSave() listing.Users {
+	if !g.Role.Managed {
+		return listing.Of(g.Users)
+	}
 	users := maps.Clone(g.files.own.Users)
 	for _, name := range g.userNames() {
-		if v := g.userValue(name); v != nil && v.origin != FromFile || g.localUsers[name] {
-			if users[name] = g.currentText(Key{User, name}); users[name] == "" {
-				delete(users, name)
-			}
+		if g.localUsers[name] && g.Role.Kind != role.Replica {
+			users[name] = g.currentText(Key{User, name})
+		} else if v := g.userValue(name); v != nil {
+			users[name] = v.text
 		}
 	}
+	maps.DeleteFunc(users, func(_, rules string) bool { return rules == "" })
 	return users
 }
 

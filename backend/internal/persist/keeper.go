@@ -22,13 +22,12 @@ import (
 
 // Keeper preserves data that the node is about to replace and that may be the last copy, in directories
 // named unused-…, and reports them until an operator removes them. It is safe for concurrent use, and
-// only Report and KnownSnapshot may be called with the engine lock held.
+// only Report may be called with the engine lock held.
 type Keeper struct {
 	Deps
 	AOF *AOF
 
 	found atomic.Pointer[[]string] // the directories, as of the last look
-	known atomic.Value             // the result of KnownSnapshot
 
 	mu       sync.Mutex
 	watching bool        // a goroutine waits for the directories to be removed
@@ -93,15 +92,6 @@ func (k *Keeper) NoteSnapshot(path string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.path, k.file = path, statOrNil(path)
-	if k.file != nil {
-		k.known.Store(fmt.Sprint(k.file.Size(), k.file.ModTime().UnixNano()))
-	}
-}
-
-// KnownSnapshot returns a text that identifies the file of the last NoteSnapshot, or "" if there was none.
-func (k *Keeper) KnownSnapshot() string {
-	text, _ := k.known.Load().(string)
-	return text
 }
 
 // keepBrought preserves a snapshot file that someone has put at path while the node was running. The
