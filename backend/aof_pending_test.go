@@ -54,12 +54,4 @@ func TestRewriteKeepsPendingEntriesOfDeletedMessages(t *testing.T) {
 	p.stop()
 	r := redis(t, append([]string{"--dir", p.dir}, flags...)...).loaded()
 	check(r, "Redis")
-
-	// Redis, like 0.3.0, writes no placeholder entries.
-	r.must("BGREWRITEAOF")
-	r.rewritten()
-	w := r.wire()
-	w.command("SHUTDOWN NOSAVE")
-	w.ended()
-	check(begin(t, p.dir, flags...).loaded(), "from the file of Redis, the node")
 }

@@ -18,7 +18,6 @@ type claiming struct {
 	retry  int64 // delivery count to set; -1: increment it
 	justID bool
 	force  bool // FORCE: also claim entries that are not pending
-	loads  bool // the command comes from a rewrite, so the ID becomes pending even if its entry is gone
 }
 
 // claimable checks that the stream and the group in argument 2 exist, and replies with an error if not.
@@ -51,7 +50,7 @@ func (c *Ctx) claim(cl *claiming, id types.StreamID, text []byte) claimed {
 	p, pending := cl.g.FindPending(id)
 	e := cl.s.Entries(id, id, false)
 	switch {
-	case !e.Next() && (pending || !cl.loads):
+	case !e.Next():
 		if !pending {
 			return notClaimed
 		}
@@ -111,7 +110,6 @@ func xclaim(c *Ctx) {
 	if !ok {
 		return
 	}
-	cl.loads = c.Replaying && cl.justID && is(c.Args[len(c.Args)-1], "force") // a replicated XCLAIM ends with LASTID
 	c.PropagateNothing()
 	s, _, _ := c.DB.EditStream(cl.key)
 	defer s.Done(false)
