@@ -41,20 +41,3 @@ func TestLoweredMaxmemoryKeepsWhatFits(t *testing.T) {
 		})
 	}
 }
-
-func TestFlushedDatabaseEvictsNothingDuringASnapshot(t *testing.T) {
-	t.Parallel()
-	p := begin(t, t.TempDir(), "--maxmemory-policy", "allkeys-lru", "--rdb-key-save-delay", "1000")
-	p.must("DEBUG POPULATE 1000")
-	limit := countedMemory(t, p) + 200<<10
-	p.must("SELECT 1")
-	p.must("DEBUG POPULATE 30000")
-	p.must("BGSAVE")
-	p.must("FLUSHDB")
-	p.must(fmt.Sprint("CONFIG SET maxmemory ", limit))
-	p.must("SET one more")
-	if evicted, saving := p.info("evicted_keys"), p.info("rdb_bgsave_in_progress"); evicted != "0" || saving != "1" {
-		t.Errorf("evicted_keys:%s rdb_bgsave_in_progress:%s", evicted, saving)
-	}
-	p.must("CONFIG SET rdb-key-save-delay 0")
-}

@@ -122,7 +122,7 @@ func (g *Governor) Overhead() int64 {
 // backlog, because evictions are replicated too.
 func (g *Governor) Uncounted() int64 {
 	log := g.Stream.Backlog()
-	return max(log.Memory()-int64(log.Size()), 0) + g.Store.PendingMemory() + g.Store.FlushedMemory()
+	return max(log.Memory()-int64(log.Size()), 0) + g.Store.PendingMemory()
 }
 
 // heapBytes returns the size of the objects in Go's heap. It does not stop the world for that.

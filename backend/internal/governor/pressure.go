@@ -191,13 +191,16 @@ func (g *Governor) freeSome(missing, floor int64) bool {
 	return true
 }
 
-// evictBatch evicts a few small keys or a large one, and reports whether there were any.
+// evictBatch evicts a few small keys or a large one, or continues a rehash as evictSome does. It reports any progress.
 func (g *Governor) evictBatch() (evicted bool) {
 	const enough = 64 << 10
 	if !g.mayEvict() || g.evictionPaused() {
 		return false
 	}
-	for goal := g.Store.UsedMemory() - enough; g.Store.UsedMemory() > goal && !g.Store.Reclaim(TidySlice) && g.Store.Evict(); {
+	for goal := g.Store.UsedMemory() - enough; g.Store.UsedMemory() > goal && !g.Store.Reclaim(TidySlice); {
+		if rehashing := g.Store.Rehash(TidySlice); rehashing || !g.Store.Evict() {
+			return rehashing || evicted
+		}
 		g.Unit.Cut() // replicate the eviction on its own, even when Retry evicts in the middle of a command
 		evicted = true
 	}

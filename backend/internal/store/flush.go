@@ -56,7 +56,7 @@ func (s *Store) flush(dbs ...*DB) {
 	}
 	for _, db := range dbs {
 		if s.heap == old {
-			db.ks.keys, db.ks.bytes = db.Len(), db.ks.estimate()
+			db.ks.keys = db.Len()
 			old.detached = append(old.detached, db.ks)
 		}
 		db.ks = newKeyspace(s.heap)
@@ -120,31 +120,6 @@ func (s *Store) Reclaim(n int) (more bool) {
 // HoldsFlushed reports whether flushed databases wait to be freed. None is freed during a Walk.
 func (s *Store) HoldsFlushed() bool { return len(s.heap.detached)+len(s.retired) > 0 }
 
-// FlushedMemory estimates the part of UsedMemory that flushed databases take while a Walk keeps Reclaim from
-// freeing them.
-func (s *Store) FlushedMemory() (bytes int64) {
-	if s.walk != nil {
-		for _, ks := range s.heap.detached {
-			bytes += max(ks.bytes, 0)
-		}
-	}
-	return min(bytes, s.UsedMemory())
-}
-
-// estimate extrapolates the size of a keyspace in bytes from some of its keys. The largest of them counts only
-// once, since it may be the only one of its kind.
-func (ks *keyspace) estimate() int64 {
-	const keys, elements = 512, 5
-	var seen, sum, largest int64
-	ks.dict.Each(func(e types.Ref) bool {
-		v := ks.value(e)
-		size := int64(ks.dict.Size(e) + v.memory(elements))
-		seen, sum, largest = seen+1, sum+size, max(largest, size)
-		return seen < keys
-	})
-	return largest + (sum-largest)*int64(ks.dict.Len()-1)/max(seen-1, 1) + int64(ks.dict.Overhead()+4*ks.ttl.n)
-}
-
 // retiredBytes converts a work budget from elements to bytes. Releasing this many bytes of a flushed
 // heap takes as long as freeing one element, about 0.1 µs.
 const retiredBytes = 2 << 10
@@ -186,12 +161,11 @@ func (h *heap) clearGarbage(n int) (freed int64) {
 func (h *heap) clearDetached(n int) (freed int64) {
 	for len(h.detached) > 0 && n > 0 {
 		last := len(h.detached) - 1
-		ks, before := h.detached[last], h.arena.Allocated()
-		if !ks.clearStep(&n) {
-			ks.bytes -= before - h.arena.Allocated()
+		keys := h.detached[last].keys
+		if !h.detached[last].clearStep(&n) {
 			return freed
 		}
-		freed += int64(ks.keys)
+		freed += int64(keys)
 		h.detached[last] = nil
 		h.detached = h.detached[:last]
 	}

@@ -37,7 +37,6 @@ type keyspace struct {
 	cursor  uint64 // scan cursor with which clearStep frees the keyspace after a flush
 	emptied bool   // clearStep, which frees a flushed database in steps, has freed all values
 	keys    int    // number of keys when clearStep began to free the flushed database
-	bytes   int64  // estimate of the memory that clearStep has yet to free
 }
 
 func newKeyspace(h *heap) *keyspace {
