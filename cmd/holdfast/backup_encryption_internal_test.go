@@ -149,7 +149,7 @@ func TestOmittedRecipientsAreReportedUntilTheEncryptedObjectsExpire(t *testing.T
 		stop()
 	}
 	encrypted := `encrypted: \S+ to \S+, for ` + public + `\n`
-	wantBackup(t, "list "+store, encrypted+`in the clear: \S+ to \S+\n`+encrypted+` +FROM`)
+	wantBackup(t, "list "+store, `LAST POSITION\n.*`+encrypted+`in the clear: \S+ to \S+\n`+encrypted+`done`)
 	wantBackup(t, "list --json "+store, `"encrypted": false.*`+public+`.*"recipients": "".*`+public)
 
 	n, _ := startEncrypting(t, dir, store, "")
@@ -163,6 +163,11 @@ func TestRebuildWithoutRecipientsIsReported(t *testing.T) {
 	store := t.TempDir()
 	lost, stop := startEncrypting(t, t.TempDir(), store, public)
 	lost.write("SET a v")
+	lost.write("CONFIG SET backup-snapshot-interval 1s")
+	testkit.Eventually(t, "the term has two snapshots", func() bool {
+		lost.write("INCR b")
+		return wantBackup(t, "list --json "+store, `"snapshots": (\d+)`)[1] != "1"
+	})
 	stop()
 	old := wantBackup(t, "list --json "+store, `"group": "(\w+)".*"encrypted": true`)[1]
 	plain, _ := startEncrypting(t, t.TempDir(), store, "")
@@ -180,7 +185,7 @@ func TestRebuildWithoutRecipientsIsReported(t *testing.T) {
 	for _, name := range segments {
 		noError(t, os.Remove(name))
 	}
-	wantBackup(t, "list "+store, `\nencrypted: `) // by the snapshot alone
+	wantBackup(t, "list "+store, `\nencrypted: `) // by the snapshots alone
 	noError(t, os.RemoveAll(filepath.Join(store, old)))
 	plain.awaitEncryptedGroup("")
 }

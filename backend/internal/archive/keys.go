@@ -49,10 +49,11 @@ func (v *inventory) noteKeys(id, recipients string) {
 	}
 }
 
-// readSnapshotKeys reads the keys of the terms of which pruning has left only a snapshot.
+// readSnapshotKeys reads the keys of the terms of which pruning has left only snapshots.
 func (v *inventory) readSnapshotKeys(ctx context.Context, store objectstore.Store) {
 	for _, t := range v.terms {
-		if o := v.last[t.ID]; len(v.objects[t.ID]) == 1 && o.snapshot && !v.isDamaged(o) {
+		_, known := v.keys[t.ID]
+		if o := v.last[t.ID]; !known && o.snapshot && !v.isDamaged(o) {
 			d := &download{ctx: ctx, store: store, object: o}
 			if _, label, err := d.decrypt(); err == nil || label.Recipients != "" {
 				v.noteKeys(t.ID, label.Recipients)

@@ -102,11 +102,10 @@ func explain(b archive.Branch, url string) error {
 	switch b.State {
 	case archive.Contested:
 		own, other := b.ID, "BRANCH, with the other writer's branch from holdfast backup list"
-		if len(b.Others) > 0 {
-			other = b.Others[0]
-		}
-		if b.Copy {
+		if b.Copy { // the other branch is probably the real one, so no command for it is ready to paste
 			own += ", which began on copied disks"
+		} else if len(b.Others) > 0 {
+			other = b.Others[0]
 		}
 		return fmt.Errorf("the backup has two writers, so nothing is pruned. This group writes the branch %s. If it is a clone, follow holdfast status "+
 			"at the real group; if it is the real one, run: holdfast backup dismiss '%s' %s", own, url, other)

@@ -19,18 +19,24 @@ type cleartextWatch struct {
 }
 
 // run continues from the term's first listing, until the store has no encrypted object. Its errors do not fail the
-// backup, because the credentials may cover only the group's own directory.
+// backup, because the credentials may cover only the group's own directory. So only a passing error keeps the notice.
 func (w *cleartextWatch) run(t *term) {
 	cleared := map[string]bool{t.dir.Group: w.object == ""}
-	for t.keys.Text == "" && t.ctx.Err() == nil {
+	const passing, maxDoublings = 3, 10
+	for failures := 0; t.keys.Text == "" && t.ctx.Err() == nil; {
 		if w.object == "" || errors.Is(t.stat(w.object), fs.ErrNotExist) {
 			object, err := findEncrypted(t, cleared)
-			t.locked(func() { w.object = object })
+			if failures++; err == nil {
+				failures = 0
+			}
+			if err == nil || failures > passing {
+				t.locked(func() { w.object = object })
+			}
 			if object == "" && err == nil {
 				return
 			}
 		}
-		_ = engine.Sleep(t.ctx, busyIntervals*t.Config().BackupInterval) // the loop checks the context
+		_ = engine.Sleep(t.ctx, busyIntervals*t.Config().BackupInterval<<min(failures, maxDoublings)) // the loop checks the context
 	}
 }
 

@@ -23,11 +23,11 @@ func (s *Source) List(w io.Writer) {
 }
 
 func (s *Source) printGroup(w io.Writer, t check.History) {
-	ranges := t.Ranges()
 	fmt.Fprintf(w, "group %s: %s\n", t.Group(), s.summary(t))
 	if b := t.Branch(); b.State != "" {
 		fmt.Fprintf(w, "branch %s: the master_replid in INFO of its last master\n", b.ID)
 	}
+	printRanges(w, t.Ranges())
 	for _, p := range keyPeriods(t) {
 		if p.Recipients != "" {
 			fmt.Fprintf(w, "encrypted: %s to %s, for %s\n", stamp(p.From), stamp(p.To), p.Recipients)
@@ -35,6 +35,9 @@ func (s *Source) printGroup(w io.Writer, t check.History) {
 			fmt.Fprintf(w, "in the clear: %s to %s\n", stamp(p.From), stamp(p.To))
 		}
 	}
+}
+
+func printRanges(w io.Writer, ranges []check.Range) {
 	if len(ranges) == 0 {
 		return
 	}
