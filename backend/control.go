@@ -148,7 +148,7 @@ func (s *controlSession) dispatch(args [][]byte) {
 			n.collectStatsFor(args[1:])
 			n.Mu.Unlock()
 		}
-		s.out = resp.AppendBulkString(s.out, s.node.info(args[1:]))
+		s.out = resp.AppendBulkString(s.out, s.node.info(s.user, args[1:]))
 	case name == "script" && len(args) == 2 && strings.EqualFold(string(args[1]), "kill"):
 		// On the control port, SCRIPT KILL works even before the script has exceeded
 		// busy-reply-threshold.

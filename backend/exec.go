@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/replycache"
@@ -55,6 +56,7 @@ func (s *session) plain() bool {
 // fail replies with an error for a command that was not executed. Inside MULTI, it makes the later EXEC
 // fail. A rejected EXEC discards the transaction.
 func (n *Node) fail(s *session, x *commands.Ctx, text string) {
+	n.refusals.count(text)
 	if s.last != nil && s.last.cmd.Name == "exec" {
 		s.endMulti()
 		s.unwatch()
@@ -174,7 +176,9 @@ func (n *Node) countFailed(h *handler, reply []byte, isNew bool) {
 	h.failed++
 	if isNew {
 		line, _, _ := bytes.Cut(reply[1:], crlf)
-		n.countError(string(line))
+		if n.countError(string(line)); h.cmd.Has(command.Write) { // no command that runs a script has this flag
+			n.refusals.count(string(line))
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/info"
@@ -36,12 +37,16 @@ type infoStats struct {
 
 func infoCommand(s *session, x *commands.Ctx) {
 	s.node.collectStatsFor(x.Args[1:])
-	x.Out = appendText(x, s.node.info(x.Args[1:]))
+	x.Out = appendText(x, s.node.info(s.user, x.Args[1:]))
 }
 
 // info prints the named sections of INFO. It is safe for concurrent use.
-func (n *Node) info(sections [][]byte) string {
-	return info.Text(sections, infoSource{n, n.infoStats.Load()})
+func (n *Node) info(user *acl.User, sections [][]byte) string {
+	f := *n.infoStats.Load()
+	if probe := [][]byte{[]byte("holdfast"), []byte("probe")}; !user.Check(command.Find(probe), probe).OK() {
+		f.journal = "" // it names users, so it needs the rights of a sentinel
+	}
+	return info.Text(sections, infoSource{n, &f})
 }
 
 // collectStatsFor collects the statistics for the named INFO sections. The engine lock is held.

@@ -1,14 +1,14 @@
 package backend
 
 import (
-	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
 )
 
-// refusalCauses words the codes of errors for the history. An error's own text may come from a script, and contain data.
+// refusalCauses words the codes of errors for the history.
 var refusalCauses = map[string]string{
 	"MISCONF":    "the master cannot write to its disk (MISCONF)",
 	"OOM":        "the master is out of memory (OOM)",
@@ -22,13 +22,20 @@ type refusalWatch struct {
 	serving, waiting bool
 	confirmed        uint64
 	timeouts         int64
-	errors           map[string]int64
+	codes            []string // of the refusals since then
 }
 
-// sample runs once a second, with the engine lock held. The counters reveal the refusals between two samples.
+// count notes an error that the node itself has produced. One that a script returns proves nothing.
+func (w *refusalWatch) count(text string) {
+	if code, _, _ := strings.Cut(text, " "); refusalCauses[code] != "" && !slices.Contains(w.codes, code) {
+		w.codes = append(w.codes, code)
+	}
+}
+
+// sample runs once a second, with the engine lock held.
 func (w *refusalWatch) sample(n *Node) {
 	was, refusal := *w, n.writeRefusal()
-	*w = refusalWatch{time.Now(), n.Role.Managed && n.Role.Serving, n.gate.waiting.Load() > 0, n.gate.confirmed(), n.gate.stats.Counts().Timeouts, maps.Clone(n.errors)}
+	*w = refusalWatch{time.Now(), n.Role.Managed && n.Role.Serving, n.gate.waiting.Load() > 0, n.gate.confirmed(), n.gate.stats.Counts().Timeouts, nil}
 	due := was.at.Add(min(time.Second, w.at.Sub(was.at))) // a script or a stall delays the sample
 	note := func(applies bool, cause string) {
 		if applies && (w.serving || was.serving) && !was.at.IsZero() {
@@ -36,7 +43,7 @@ func (w *refusalWatch) sample(n *Node) {
 		}
 	}
 	for code, cause := range refusalCauses {
-		note(strings.HasPrefix(refusal, code) || w.errors[code] > was.errors[code], cause)
+		note(strings.HasPrefix(refusal, code) || slices.Contains(was.codes, code), cause)
 	}
 	note(w.timeouts > was.timeouts || w.waiting && was.waiting && w.confirmed == was.confirmed, "too few replicas or disks confirm them (NOACKS)")
 	if w.serving && was.serving { // otherwise a failover is the cause, and the history has it
@@ -44,6 +51,6 @@ func (w *refusalWatch) sample(n *Node) {
 		note(n.gate.lease.over, "no sentinel renews the master's lease")
 		note(n.Site.State == protocol.SiteFenced, "the group is fenced")
 		note(n.Loading.Load(), "the master loads data (LOADING)")
-		note(w.at.Sub(was.at) > 3*time.Second && w.errors["BUSY"] == was.errors["BUSY"], "a slow command or its machine stalls the master")
+		note(w.at.Sub(was.at) > 3*time.Second && !slices.Contains(was.codes, "BUSY"), "a slow command or its machine stalls the master")
 	}
 }

@@ -165,6 +165,7 @@ func (h *scriptHost) Refuses(c *command.Command, args [][]byte, readOnly bool) s
 func (h *scriptHost) Refused(c *command.Command, text string) {
 	n := h.s.node
 	n.countError(text)
+	n.refusals.count(text)
 	if c != nil {
 		n.commands.handlers[c.ID].rejected++
 	}

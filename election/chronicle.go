@@ -32,6 +32,7 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 		return
 	}
 	h := l.s.history
+	h.Alive(now)
 	if c.at = now; c.last == nil {
 		c.last = map[subject]string{}
 		for _, e := range h.Events(g.Name) {
@@ -41,7 +42,7 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 				c.last[subject{e.Kind, e.Subject}] = e.Text
 			}
 		}
-		h.Add(g.Name, history.Event{At: l.s.started, Kind: "sentinel", Subject: l.s.announced(), Text: "started"})
+		h.Add(g.Name, history.Event{At: l.s.started, After: h.LastAlive, Kind: "sentinel", Subject: l.s.announced(), Text: "started"})
 	}
 	h.Outlined(g.Name, conf.Sentinel, "self", l.s.announced(), l.s.settings.Outline())
 	note := func(s subject, text string, at time.Time) {
@@ -65,21 +66,23 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 		judge(subject{"sentinel", p.addr}, p.down, &p.health)
 	}
 	c.updateProxies(l, g, note)
-	master := l.groups[g.Name].nodes[g.Master.Addr]
-	c.updateOutage(h, g.Name, g.Opened.Epoch > 0 && (g.Phase != group.Stable || master == nil || master.down))
+	c.updateOutage(h, g, l.groups[g.Name].nodes[g.Master.Addr])
 }
 
 // updateOutage records the times in which no master serves, also if no failover ends them.
-func (c *chronicle) updateOutage(h *history.Log, name string, lasts bool) {
-	e := &c.outage
-	if !e.At.IsZero() && (lasts && c.at.Sub(e.Until) >= outageStep || !lasts && e.Until.After(e.At)) {
+func (c *chronicle) updateOutage(h *history.Log, g *group.Group, master *node) {
+	e, lasts := &c.outage, g.Opened.Epoch > 0 && (g.Phase != group.Stable || master == nil || master.down)
+	if !e.At.IsZero() && (lasts && c.at.Sub(e.Until) >= outageStep || !lasts && c.at.Sub(e.At) >= outageStep) {
 		e.Until = c.at
-		h.Add(name, *e)
+		h.Add(g.Name, *e)
 	}
 	if !lasts {
 		*e = history.Event{}
 	} else if e.At.IsZero() {
 		*e = history.Event{At: c.at, Until: c.at, Kind: "writes", Text: "refused: no master serves", Seen: true}
+		if master != nil {
+			e.At = c.at.Add(-master.health.Silence(c.at))
+		}
 	}
 }
 

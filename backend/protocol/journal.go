@@ -10,12 +10,12 @@ import (
 // Event is anything but a failover that has happened to a group. `holdfast status` merges those of all components.
 type Event struct {
 	At      time.Time `json:"at"`
-	Kind    string    `json:"kind"`              // node, sentinel, proxy, write-acks, floating-address, setting, user or writes
+	Kind    string    `json:"kind"`              // node, sentinel, proxy, write-acks, floating-address, setting, user, users or writes
 	Subject string    `json:"subject,omitempty"` // an address or a user; for a setting, the component
 	Text    string    `json:"text"`
 	Seen    bool      `json:"seen,omitempty"`   // one sentinel's observation; the others have their own, at other times
 	Until   time.Time `json:"until,omitzero"`   // when a lasting event was last observed
-	After   time.Time `json:"after,omitzero"`   // if set, the event happened at an unknown time between After and At
+	After   time.Time `json:"after,omitzero"`   // nobody watched between After and At: a user changed then, or the started sentinel was away
 	Series  string    `json:"series,omitempty"` // the events with which it shares a limit; by default, those of its subject
 }
 
@@ -31,7 +31,8 @@ func (e Event) AddTo(all []Event, ofSeries, ofKind int) (_ []Event, changed bool
 	slices.SortStableFunc(all, func(a, b Event) int { return a.At.Compare(b.At) })
 	series := cmp.Or(e.Series, e.Subject)
 	all = keepNewest(all, ofSeries, func(o Event) bool { return o.Kind == e.Kind && cmp.Or(o.Series, o.Subject) == series })
-	return keepNewest(all, ofKind, func(o Event) bool { return o.Kind == e.Kind }), true
+	all = keepNewest(all, ofKind, func(o Event) bool { return o.Kind == e.Kind })
+	return all, slices.Contains(all, e)
 }
 
 // keepNewest keeps only the newest n of the events that match.
@@ -57,7 +58,7 @@ func UserEvent(at time.Time, name, before, after string) Event {
 	return e
 }
 
-// Journal is the INFO field holdfast_journal: what a node has witnessed as its group's master.
+// Journal is the field holdfast_journal of INFO journal: what a node has witnessed as its group's master.
 type Journal struct {
 	Events  []Event           `json:"events,omitempty"`
 	Led     time.Time         `json:"led,omitzero"`      // since when it has been the master; zero if it is not

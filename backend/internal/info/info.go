@@ -35,8 +35,8 @@ type section struct {
 // to compute.
 const LatencyStats = "Latencystats"
 
-// debug is the name of the section that is printed only if it is asked for by name.
-const debug = "Debug"
+// These sections are printed only if they are asked for by name.
+const debug, journal = "Debug", "Journal"
 
 // tlsSection is Valkey's section. A node without TLS prints it only if it is asked for by name.
 const tlsSection = "TLS"
@@ -56,6 +56,7 @@ var sections = []section{
 	{LatencyStats, true, func(s Source, b *text) { printLines(b, s.Latencies()) }},
 	{"Cluster", false, func(_ Source, b *text) { b.field("cluster_enabled", 0) }},
 	{"Keyspace", false, func(s Source, b *text) { printKeyspace(b, s.Keyspace()) }},
+	{journal, true, func(s Source, b *text) { b.field("holdfast_journal", s.Server().Journal) }},
 	{debug, true, func(s Source, b *text) { f := s.Stats(); f.printDebug(b) }},
 }
 
@@ -89,7 +90,7 @@ func wanted(names [][]byte, section string, extra bool) bool {
 	for _, name := range names {
 		switch w := strings.ToLower(string(name)); w {
 		case "all", "everything":
-			if section != debug {
+			if section != debug && section != journal {
 				return true
 			}
 		case strings.ToLower(section):

@@ -75,9 +75,6 @@ func (s *Server) print(b *text) {
 	if s.Outline != "" {
 		b.field("holdfast_settings", s.Outline)
 	}
-	if s.Journal != "" {
-		b.field("holdfast_journal", s.Journal)
-	}
 }
 
 // listeners describes the addresses that the node listens on (server.c, getListensInfoString). As

@@ -21,6 +21,7 @@ const (
 	keptOfSeries, keptOfKind, comparedUsers = 16, 48, 100 // these limit the size of INFO
 
 	sameOutage = 10 * time.Second // refusals of one cause that are closer than this are one event
+	unread     = 12 * time.Second // the sentinels may not have read an event that is younger
 )
 
 var (
@@ -37,6 +38,8 @@ type Journal struct {
 	text    string            // told as JSON; "" if that is outdated
 	batch   time.Time         // identifies the batch of requests that made the pending changes
 	pending map[string]change // by user
+	omitted int               // the changes of users that found no room since summed
+	summed  time.Time         // when an event last gave their number
 }
 
 type change struct {
@@ -81,8 +84,16 @@ func (j *Journal) flush() {
 	for _, name := range slices.Sorted(maps.Keys(j.pending)) {
 		if c := j.pending[name]; c.before != c.after {
 			e := protocol.UserEvent(c.at, shown(name), c.before, c.after)
+			if was, is := strings.Count(c.before, " #"), strings.Count(c.after, " #"); e.Text == "changed" && was != is {
+				e.Text += fmt.Sprintf(", number of passwords from %d to %d", was, is) // while the files differ, a user has those of all
+			}
 			e.Series = serial.ReplaceAllString(e.Subject, "*")
-			j.add(e)
+			recent := slices.DeleteFunc(slices.Clone(j.told.Events), func(o protocol.Event) bool { return c.at.Sub(o.At).Abs() > unread })
+			if with, _ := e.AddTo(recent, keptOfSeries, keptOfKind); len(with) > len(recent) {
+				j.add(e)
+			} else {
+				j.omitted++
+			}
 		}
 	}
 	j.pending, j.batch = map[string]change{}, j.Began
@@ -97,6 +108,10 @@ func shown(name string) string {
 func (j *Journal) Text() string {
 	j.flush()
 	t, now := &j.told, time.Now().UTC()
+	if j.omitted > 0 && time.Since(j.summed) >= time.Second {
+		j.add(protocol.Event{At: now, Kind: "users", Text: fmt.Sprint(j.omitted, " more users changed")})
+		j.omitted, j.summed = 0, time.Now()
+	}
 	if j.leads() == t.Led.IsZero() { // the role has changed
 		if *t, j.text = (protocol.Journal{Events: t.Events}), ""; j.leads() {
 			t.Led = now

@@ -26,7 +26,7 @@ func TestUsersOfTasksDisplaceNoOthers(t *testing.T) {
 		j.UserChanged(fmt.Sprint("task-", i), "", "on")
 		j.UserChanged(fmt.Sprintf("%x", md5.Sum(fmt.Append(nil, i))), "", "on")
 	}
-	if got := protocol.ParseJournal(j.Text()).Events; len(got) != 1+2*keptOfSeries || got[0].Subject != "leaver" {
+	if got := protocol.ParseJournal(j.Text()).Events; len(got) != 2+2*keptOfSeries || got[0].Subject != "leaver" {
 		t.Errorf("got %v", got)
 	}
 }
@@ -55,6 +55,21 @@ func TestFlappingDisplacesNoOtherCause(t *testing.T) {
 		}
 		if got := protocol.ParseJournal(j.Text()).Events; len(got) != want || got[0].Series != "disk" {
 			t.Errorf("every %d seconds: got %v", gap, got)
+		}
+	}
+}
+
+func TestOmittedUsersAreCounted(t *testing.T) {
+	for format, listed := range map[string]int{"task-%s": keptOfSeries, "%s": keptOfKind} {
+		for _, between := range []time.Duration{0, 1} { // one batch, or many
+			j := ofMaster()
+			for i := range 60 {
+				j.Began = j.Began.Add(between)
+				j.UserChanged(fmt.Sprintf(format, strings.Repeat("x", i+1)), "on", "")
+			}
+			if got := protocol.ParseJournal(j.Text()).Events; len(got) != listed+1 || got[listed].Text != fmt.Sprint(60-listed, " more users changed") {
+				t.Errorf("%s: got %v", format, got)
+			}
 		}
 	}
 }

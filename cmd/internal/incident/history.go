@@ -11,7 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 // History is the merged history of a group.
@@ -48,7 +51,11 @@ func AskHistory(ctx context.Context, g *view.Group) History {
 		for _, e := range n.Outline().Edits {
 			all = append(all, Event{At: e.At, Kind: "setting", Subject: "node " + n.Addr, Text: e.Text})
 		}
-		for _, e := range n.Journal().Events {
+		if n.Err != nil {
+			continue
+		}
+		told, _ := view.Do(ctx, conf.Node, n.Addr, "INFO", "journal") // the sentinels have all but the latest events
+		for _, e := range protocol.ParseJournal(resp.ParseInfo(told.Text)["holdfast_journal"]).Events {
 			all = append(all, Event{At: e.At, Until: e.Until, Kind: e.Kind, Subject: e.Subject, Text: e.Text})
 		}
 	}
@@ -105,9 +112,9 @@ const sameMoment = 30 * time.Second
 
 // original returns the index of the event that e repeats, or -1.
 func original(merged []Event, e Event) int {
-	if !e.After.IsZero() { // a master may have witnessed what a sentinel has inferred
+	if e.Kind == "user" && !e.After.IsZero() { // a master may have witnessed what a sentinel has inferred
 		return slices.IndexFunc(merged, func(o Event) bool {
-			return o.Kind == e.Kind && o.Subject == e.Subject && (o.At.After(e.After) || o.At.Equal(e.At))
+			return o.Kind == e.Kind && o.Subject == e.Subject && (o.Text == e.Text || e.Text == "changed") && (o.At.After(e.After) || o.At.Equal(e.At))
 		})
 	}
 	if e.Kind == "writes" && e.SeenBy != nil { // a sentinel that was cut off for longer must not prolong what the others saw
@@ -161,6 +168,8 @@ func (h History) Print(w io.Writer) {
 	for _, e := range h.Events {
 		if !e.Until.IsZero() {
 			e.Text += fmt.Sprintf(", for %v until %s", max(time.Second, e.Until.Sub(e.At).Round(time.Second)), e.Until.UTC().Format("15:04:05Z"))
+		} else if away := e.At.Sub(e.After).Round(time.Second); e.Kind != "user" && !e.After.IsZero() && away > 0 {
+			e.Text += fmt.Sprintf(", away for %v since it was last known to run at %s", away, e.After.UTC().Format("15:04:05Z"))
 		}
 		if (e.Text == "down" || e.Kind == "writes") && len(e.SeenBy) == 1 {
 			e.Text += " (seen only by " + e.SeenBy[0] + ")"

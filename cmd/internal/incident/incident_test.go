@@ -66,10 +66,15 @@ func TestMetricsAreNumbersOrListed(t *testing.T) {
 }
 
 func TestRestartOfAMachineIsOneEvent(t *testing.T) {
-	// An event is its second, its kind, its host and its text.
+	// An event is its second, its kind, its host, its text, and for a start the second when it last ran.
 	for _, c := range []struct{ name, told, want string }{
 		{"quick", "1 sentinel a started,2 node a restarted", "machine restarted"},
 		{"slow", "1 sentinel a down,2 node a down,8 proxy a down,99 sentinel a started,99 node a restarted,99 node a back,99 proxy a back,101 sentinel a back", "machine restarted, away for 1m40s"},
+		{"all were off", "900 sentinel a started 5,900 sentinel b down,920 proxy b removed,950 sentinel b started 6,950 proxy b joined,951 node a restarted,951 node b restarted", "machine restarted since 5;machine restarted since 6"},
+		{"crash that others saw", "50 sentinel a down,60 sentinel a started 5,60 node a restarted", "machine restarted, away for 10s"},
+		{"witness", "5 sentinel w down,60 sentinel w started 5,61 sentinel w back", "machine restarted, away for 56s"},
+		{"new witness", "1 sentinel w started", "sentinel started"},
+		{"two nodes", "1 node a:2 joined,60 sentinel a started 5,60 node a restarted", "node joined;sentinel started since 5;node restarted"},
 		{"twice", "1 sentinel a started,1 node a restarted,2 sentinel a started,2 node a restarted", "machine restarted;machine restarted"},
 		{"no majority", "1 sentinel a started,99 sentinel b started,99 node a restarted,99 node b restarted", "machine restarted;machine restarted"},
 		{"unrelated", "1 sentinel a started,2 node b restarted,99 node a restarted", "sentinel started;node restarted;node restarted"},
@@ -80,13 +85,19 @@ func TestRestartOfAMachineIsOneEvent(t *testing.T) {
 	} {
 		var all []Event
 		for line := range strings.SplitSeq(c.told, ",") {
-			e, second := Event{}, int64(0)
-			fmt.Sscan(line, &second, &e.Kind, &e.Subject, &e.Text)
-			e.At, e.Subject = time.Unix(second, 0), e.Subject+":"+e.Kind
+			e, second, alive := Event{}, int64(0), int64(0)
+			fmt.Sscan(line, &second, &e.Kind, &e.Subject, &e.Text, &alive)
+			host, port, _ := strings.Cut(e.Subject, ":")
+			if e.At, e.Subject = time.Unix(second, 0), host+":"+e.Kind+port; alive > 0 {
+				e.After = time.Unix(alive, 0)
+			}
 			all = append(all, e)
 		}
 		var got []string
 		for _, e := range merge(all) {
+			if !e.After.IsZero() {
+				e.Text += fmt.Sprint(" since ", e.After.Unix())
+			}
 			got = append(got, e.Kind+" "+e.Text)
 		}
 		if strings.Join(got, ";") != c.want {
@@ -105,12 +116,14 @@ func TestRefusalsAndUsersAreListedOnce(t *testing.T) {
 		{At: at(11), Until: at(21), Kind: "writes", Text: "no master", SeenBy: []string{"b"}},
 		{At: at(30), Kind: "user", Subject: "u", Text: "changed"},
 		{At: at(35), After: at(25), Kind: "user", Subject: "u", Text: "changed"},
-		{At: at(50), After: at(35), Kind: "user", Subject: "u", Text: "deleted"},
+		{At: at(50), After: at(25), Kind: "user", Subject: "u", Text: "deleted"},
+		{At: at(59), After: at(52), Kind: "sentinel", Subject: "w:1", Text: "started"},
 	})}.Print(&b)
 	if want := `1970-01-01 00:00:01.000Z  writes      disk, for 8s until 00:00:09Z
 1970-01-01 00:00:10.000Z  writes      no master, for 11s until 00:00:21Z
 1970-01-01 00:00:30.000Z  user        u: changed
 1970-01-01 00:00:50.000Z  user        u: deleted
+1970-01-01 00:00:59.000Z  machine     w: restarted, away for 7s since it was last known to run at 00:00:52Z
 `; b.String() != want {
 		t.Errorf("got\n%swant\n%s", &b, want)
 	}

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -12,14 +13,21 @@ const startSkew = 3 * time.Second
 
 // foldRestarts replaces the events of each restart of a machine by one.
 func foldRestarts(all []Event) []Event {
+	told := slices.Clone(all)
 	for i, start := range all {
 		if start.Kind != "sentinel" || start.Text != "started" {
 			continue
 		}
-		if steps := restartAround(all, i); steps != nil {
+		if steps := restartAround(all, i, nodesAt(told, start)); steps != nil {
 			first := slices.Min(steps)
 			e := Event{At: all[first].At, Kind: "machine", Subject: hostOf(start), Text: "restarted"}
-			if all[first].Text == "down" {
+			// A sentinel that was away itself dates the failure by its own start.
+			late := func(o Event) bool {
+				return o.Text == "started" && o.At.After(start.After) && o.At.Sub(e.At).Abs() < startSkew
+			}
+			if !start.After.IsZero() && (all[first].Text != "down" || slices.ContainsFunc(told, late)) {
+				first, e.At, e.After = i, start.At, start.After
+			} else if all[first].Text == "down" {
 				e.Text += fmt.Sprint(", away for ", all[slices.Max(steps)].At.Sub(e.At).Round(time.Second))
 			}
 			for _, step := range steps {
@@ -31,11 +39,12 @@ func foldRestarts(all []Event) []Event {
 	return slices.DeleteFunc(all, func(e Event) bool { return e.Kind == "" })
 }
 
-// restartAround returns the indexes of the events that belong to a sentinel's start, or nil unless the node of its host
-// has restarted with it. The failure of a component that had failed long before, or has not returned, is not among them.
-func restartAround(all []Event, at int) (steps []int) {
+// restartAround returns the indexes of the events that belong to a sentinel's start, or nil unless its host has no node,
+// or one that has restarted too. The failure of a component that had failed long before, or has not returned, is not among them.
+func restartAround(all []Event, at, nodes int) (steps []int) {
 	start, downs, returned := all[at], map[string][]int{}, map[string]bool{}
-	began, lastStart := start.At, start.At
+	began, lastStart := cmp.Or(start.After, start.At), start.At
+	returned["node restarted"] = nodes == 0 && !start.After.IsZero() // a witness, but not its first start
 	for i, e := range all {
 		if i > at && e.Text == "started" {
 			lastStart = e.At // a node's restart is recorded only once a majority of the sentinels runs
@@ -51,21 +60,32 @@ func restartAround(all []Event, at int) (steps []int) {
 		case e.Kind == "":
 		case e.Text == "down" && returned["node restarted"] && e.At.Sub(start.At) > startSkew: // a new failure
 			returned[e.Kind+" back"] = true
-		case e.Text == "down":
+		case e.Text == "down", e.Kind == "proxy" && e.Text == "removed": // a new leader does not know an absent proxy
 			downs[e.Subject] = append(down, i)
 			continue
 		case i == at && down != nil:
 			began = all[down[0]].At
 			fallthrough
-		case i == at, near && (e.Text == "back" || e.Text == "restarted") && !returned[e.Kind+" "+e.Text]:
+		case i == at, near && (e.Text == "back" || e.Text == "restarted" || e.Text == "joined" && down != nil) && !returned[e.Kind+" "+e.Text]:
 			steps, returned[e.Kind+" "+e.Text] = append(append(steps, down...), i), true
 		}
 		delete(downs, e.Subject)
 	}
-	if !returned["node restarted"] {
+	if nodes > 1 || !returned["node restarted"] {
 		return nil
 	}
 	return slices.DeleteFunc(steps, func(i int) bool { return began.Sub(all[i].At) > sameMoment })
+}
+
+// nodesAt counts the nodes that the history knows at the host of an event.
+func nodesAt(all []Event, at Event) int {
+	nodes := map[string]bool{}
+	for _, e := range all {
+		if e.Kind == "node" && hostOf(e) == hostOf(at) {
+			nodes[e.Subject] = true
+		}
+	}
+	return len(nodes)
 }
 
 func hostOf(e Event) string {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"holdfast/backend/client"
-	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -21,9 +20,6 @@ func Do(ctx context.Context, kind conf.Part, addr string, args ...string) (v res
 	})
 	return v, err
 }
-
-// Journal returns what the node has witnessed as the master.
-func (n Node) Journal() protocol.Journal { return protocol.ParseJournal(n.info["holdfast_journal"]) }
 
 // Outline returns what the node tells about its settings.
 func (n Node) Outline() conf.Outline { return conf.ParseOutline(n.info["holdfast_settings"]) }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -75,5 +76,33 @@ func TestUsersChangedByARestart(t *testing.T) {
 	}
 	if want := []string{"b changed", "c deleted", "d created"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestLastAliveSurvivesACrashAndAFailedStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		age := func() time.Duration {
+			l := Open(dir, quiet())
+			defer l.Close()
+			return time.Since(l.LastAlive)
+		}
+		l := Open(dir, quiet())
+		for range 150 {
+			time.Sleep(time.Second)
+			l.Alive(time.Now())
+		}
+		running := age()
+		l.Close()
+		time.Sleep(time.Hour)
+		if first, second := age(), age(); running > time.Minute || first != time.Hour || second != time.Hour {
+			t.Errorf("the ages are %v, %v and %v", running, first, second)
+		}
+	})
+}
+
+func TestEventThatIsTooOldToKeepIsNoChange(t *testing.T) {
+	if all, changed := (Event{At: start}).AddTo([]Event{{At: start.Add(time.Second)}}, 1, 1); changed {
+		t.Errorf("changed to %v", all)
 	}
 }

@@ -25,6 +25,7 @@ type content struct {
 	Failovers []Failover                   `json:"failovers"`          // oldest first
 	Events    map[string][]Event           `json:"events,omitempty"`   // by group, oldest first; 0.2.0 drops them
 	Outlines  map[string]map[string]string `json:"settings,omitempty"` // by group and component; see Outlined
+	Alive     time.Time                    `json:"alive,omitzero"`     // see Log.Alive; 0.3.0 drops it
 }
 
 // Open reads the failover history in dir. If the file cannot be read, it logs a warning and starts
@@ -47,7 +48,7 @@ func Open(dir string, log *slog.Logger) *Log {
 		log.Warn("The history of failovers cannot be read: starting an empty one", "file", l.path, "error", err.Error())
 		l.content = content{}
 	}
-	l.content.Version = version
+	l.content.Version, l.LastAlive = version, l.content.Alive
 	if l.content.Groups == nil {
 		l.content.Groups = map[string]Summary{}
 	}
@@ -59,6 +60,16 @@ func Open(dir string, log *slog.Logger) *Log {
 	}
 	go l.write()
 	return l
+}
+
+// Alive notes that the sentinel runs. That time is stored once a minute, with any event, and by Close.
+func (l *Log) Alive(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.UTC().Minute() != l.content.Alive.Minute() {
+		l.saveSoon()
+	}
+	l.content.Alive = now.UTC()
 }
 
 // saveRetry is the pause before another attempt to write the file.
@@ -113,6 +124,11 @@ const closeWait = 10 * time.Second
 
 // Close saves any unsaved history and stops the writer goroutine. No failover may be added afterwards.
 func (l *Log) Close() {
+	l.mu.Lock()
+	if !l.content.Alive.Equal(l.LastAlive) { // a sentinel that has failed to start leaves the file alone
+		l.saveSoon()
+	}
+	l.mu.Unlock()
 	close(l.quit)
 	select {
 	case <-l.ended:

@@ -80,6 +80,8 @@ const kept = 256
 
 // Log is the history. It is safe for concurrent use.
 type Log struct {
+	LastAlive time.Time // when the previous process is last known to have run, or zero
+
 	path    string
 	log     *slog.Logger
 	foreign bool          // the history file is in a newer format, so this process does not overwrite it

@@ -45,7 +45,7 @@ func (p *Probe) info(ctx context.Context) error {
 		return nil
 	}
 	p.lastInfo = time.Now()
-	v, refused, broken := p.do(ctx, []string{"INFO"})
+	v, refused, broken := p.do(ctx, []string{"INFO", "default", "journal"})
 	if broken != nil {
 		return broken
 	}

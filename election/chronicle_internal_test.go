@@ -1,0 +1,26 @@
+package election
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"holdfast/election/internal/group"
+	"holdfast/election/internal/history"
+)
+
+func TestOutageBeginsWithTheLastReply(t *testing.T) {
+	for silence, want := range map[time.Duration]int{time.Second: 0, 30 * time.Second: 1} {
+		h, replied := history.Open(t.TempDir(), slog.New(slog.DiscardHandler)), time.Now()
+		c, g, master := chronicle{at: replied.Add(silence)}, &group.Group{Phase: group.Stable}, &node{}
+		g.Opened.Epoch = 1
+		master.health.Start(replied)
+		for _, master.down = range []bool{true, false} {
+			c.updateOutage(h, g, master)
+		}
+		if got := h.Events(""); len(got) != want || want > 0 && !got[0].At.Equal(replied) {
+			t.Errorf("after %v: got %v", silence, got)
+		}
+		h.Close()
+	}
+}
