@@ -26,6 +26,7 @@ const (
 	Zones         Feature = 3
 	ReleaseGate   Feature = 4 // feature level 2
 	AddressFence  Feature = 5 // a master refuses a former holder of the floating address
+	UserOrigins   Feature = 5 // a user remembers whether a file or a command made it
 )
 
 // versions are those of the releases that .ci/run lists, oldest first.

@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	settingsSteps = flag.Int("settings.steps", 14, "random steps of TestSettingsFollowTheRule")
-	settingsSeed  = flag.Uint64("settings.seed", 1, "seed of TestSettingsFollowTheRule")
+	settingsSteps = flag.Int("settings.steps", 14, "random steps of TestSettingsFollowTheRule and TestUsersFollowTheRule")
+	settingsSeed  = flag.Uint64("settings.seed", 1, "seed of TestSettingsFollowTheRule and TestUsersFollowTheRule")
 )
 
 // knob is a setting, as "Change settings" in docs/maintenance.md classifies it.
@@ -57,22 +57,34 @@ type ruledGroup struct {
 	commanded knobValues
 }
 
-func startRuledGroup(t *testing.T, program string) *ruledGroup {
-	g := &ruledGroup{scene: &scene{t: t}, commanded: knobValues{knobs[6]: "1"}}
+// machinesWithFiles returns three machines that read holdfast.toml. The caller writes that file and starts them.
+func (s *scene) machinesWithFiles(program string) []*servedMachine {
 	network := nextNetwork()
 	hosts := []string{network + "1", network + "2", network + "3"}
 	for _, host := range hosts {
-		m := &ruledMachine{servedMachine: &servedMachine{scene: g.scene, host: host, dir: t.TempDir(), program: program}, file: knobValues{}, saved: knobValues{}}
+		m := &servedMachine{scene: s, host: host, dir: s.t.TempDir(), program: program}
 		m.args = []string{"serve", "holdfast.toml", "--peers", strings.Join(hosts, ","), "--address", host, "--port-offset", strconv.Itoa(sceneOffset), "--metrics", "yes",
 			"--down-after-milliseconds", "20000", "--node.pidfile", m.dir + "/node.pid", "--sentinel.pidfile", m.dir + "/sentinel.pid", "--proxy.pidfile", m.dir + "/proxy.pid"}
-		g.all, g.machines = append(g.all, m), append(g.machines, m.servedMachine)
-		m.edit(knobs[0], "")
-		m.begin()
-		t.Cleanup(func() {
-			if m.lose(); t.Failed() {
-				t.Logf("%s said:\n%s", host, &m.out)
+		s.machines = append(s.machines, m)
+		s.t.Cleanup(func() {
+			if m.process == nil {
+				return
+			}
+			if m.lose(); s.t.Failed() {
+				s.t.Logf("%s said:\n%s", host, &m.out)
 			}
 		})
+	}
+	return s.machines
+}
+
+func startRuledGroup(t *testing.T, program string) *ruledGroup {
+	g := &ruledGroup{scene: &scene{t: t}, commanded: knobValues{knobs[6]: "1"}}
+	for _, served := range g.machinesWithFiles(program) {
+		m := &ruledMachine{servedMachine: served, file: knobValues{}, saved: knobValues{}}
+		g.all = append(g.all, m)
+		m.edit(knobs[0], "")
+		m.begin()
 	}
 	g.awaitWhole()
 	return g
@@ -116,7 +128,7 @@ func (m *ruledMachine) begin() {
 	m.start()
 }
 
-func (m *ruledMachine) tool(args ...string) (output string, status int) {
+func (m *servedMachine) tool(args ...string) (output string, status int) {
 	stdout, stderr, status := harness.Execute(m.t, time.Minute, append(args, "--dir", m.dir+"/data")...)
 	return stdout + stderr, status
 }

@@ -1,0 +1,169 @@
+package operations
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// This file is a model of the rule under "Users" in docs/security.md. It shares no code with the product.
+
+var (
+	drawnUsers = []string{"alice", "bruno", "carla"}
+	ruledUsers = append([]string{"default"}, drawnUsers...)
+)
+
+// accounts has the passwords of each user, sorted and separated by spaces. The default user is absent while it has
+// its initial rules, and the group's password is never listed.
+type accounts map[string]string
+
+// noPassword is the value in accounts of a user that exists without any password.
+const noPassword = "-"
+
+func joinPasswords(lists ...string) string {
+	all := slices.Compact(slices.Sorted(strings.FieldsSeq(strings.Join(lists, " "))))
+	if len(all) > 1 && all[0] == noPassword {
+		all = all[1:]
+	}
+	return strings.Join(all, " ")
+}
+
+func hasPassword(list, password string) bool { return slices.Contains(strings.Fields(list), password) }
+
+// userFiles is what the rule needs to know about a machine.
+type userFiles struct {
+	file      accounts // what the operator's file has now
+	generated accounts // what CONFIG REWRITE has saved
+	read      accounts // what the machine counts with
+	released  bool     // it runs 0.3.0
+}
+
+// heldUser is a user that the files do not decide.
+type heldUser struct {
+	passwords string // empty: deleted
+	origin    string // command or unknown
+	hadLine   bool   // a file has had the user since the last command
+	doubtful  bool   // the group may have forgotten the deletion
+}
+
+type userRule struct {
+	files []*userFiles
+	held  map[string]*heldUser
+}
+
+func (r *userRule) mixed() bool {
+	return slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.released })
+}
+
+func (r *userRule) inFiles(name string) (passwords string) {
+	for _, f := range r.files {
+		passwords = joinPasswords(passwords, f.read[name])
+	}
+	return passwords
+}
+
+// inForce is sentences 1 to 3.
+func (r *userRule) inForce() accounts {
+	all := accounts{}
+	for _, name := range ruledUsers {
+		if all[name] = r.inFiles(name); r.held[name] != nil {
+			all[name] = r.held[name].passwords
+		}
+	}
+	maps.DeleteFunc(all, func(_, passwords string) bool { return passwords == "" })
+	return all
+}
+
+// commanded returns the users that a backup has.
+func (r *userRule) commanded() accounts {
+	all := r.inForce()
+	maps.DeleteFunc(all, func(name, _ string) bool { return r.held[name] == nil })
+	return all
+}
+
+// saved returns what ACL SAVE and CONFIG REWRITE write: a machine's own lines, with the changes of commands.
+func (r *userRule) saved(f *userFiles) accounts {
+	all := r.commanded()
+	for name, passwords := range f.read {
+		if r.held[name] == nil {
+			all[name] = passwords
+		}
+	}
+	return all
+}
+
+func (r *userRule) origin(name string) string {
+	switch {
+	case r.inForce()[name] == "":
+		return ""
+	case r.held[name] != nil:
+		return r.held[name].origin
+	}
+	return "file"
+}
+
+func (r *userRule) command(master *userFiles, name, passwords string) {
+	if r.held[name] = (&heldUser{passwords: passwords, origin: "command"}); master.released {
+		r.held[name].origin = "unknown"
+	}
+	r.review()
+}
+
+// review forgets the deletion of a user that no file has, and notes which users have lines.
+func (r *userRule) review() {
+	for name, h := range r.held {
+		if r.inFiles(name) != "" {
+			h.hadLine = true
+		} else if h.doubtful = h.passwords == ""; h.doubtful && !r.mixed() {
+			delete(r.held, name)
+		}
+	}
+}
+
+// read is a start, or the reload of a replica.
+func (r *userRule) read(f *userFiles) {
+	if f.read = f.generated; len(f.file) > 0 {
+		f.read, f.generated = maps.Clone(f.file), nil
+	}
+	r.review()
+}
+
+func (r *userRule) reloadMaster(f *userFiles) {
+	before := f.read
+	r.read(f)
+	for _, name := range ruledUsers {
+		switch h := r.held[name]; {
+		case f.read[name] == before[name]:
+		case f.released:
+			r.command(f, name, f.read[name])
+		case h != nil && h.origin == "unknown" && h.passwords != "" && f.read[name] != "":
+			delete(r.held, name)
+		}
+	}
+}
+
+// load is ACL LOAD, apart from what it writes to the files.
+func (r *userRule) load(master *userFiles) {
+	for _, name := range ruledUsers {
+		switch h, line := r.held[name], master.file[name]; {
+		case line == "" && name != "default":
+			r.command(master, name, "")
+		case h != nil && (h.origin != "command" || h.passwords != line):
+			delete(r.held, name)
+		}
+	}
+}
+
+func (r *userRule) overrides(f *userFiles, name string) bool {
+	return r.held[name] != nil && f.read[name] != "" && f.read[name] != r.held[name].passwords
+}
+
+// notices says for each kind of notice whether it has to name the user.
+func (r *userRule) notices(name string) map[string]bool {
+	h := r.held[name]
+	return map[string]bool{
+		"users-differ": h == nil && slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != r.files[0].read[name] }),
+		"not-in-force": slices.ContainsFunc(r.files, func(f *userFiles) bool { return r.overrides(f, name) }),
+		"user-kept":    name != "default" && h != nil && h.passwords != "" && r.inFiles(name) == "" && (h.hadLine || h.origin == "unknown"),
+	}
+}

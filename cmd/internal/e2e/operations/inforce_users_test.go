@@ -1,0 +1,199 @@
+package operations
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// step performs actions on one user, and checks the group at each comma and at the end. Actions on files and
+// processes apply to the given machines in turn.
+func (g *userGroup) step(what, name string, at ...*userMachine) {
+	var hosts []string
+	for _, m := range at {
+		hosts = append(hosts, m.host)
+	}
+	for part := range strings.SplitSeq(what, ", ") {
+		g.steps++
+		g.t.Logf("%s: %s at %v; the master is %s", part, name, hosts, g.master().host)
+		for action := range strings.FieldsSeq(part) {
+			if !g.actOnFiles(action, name, at) && !g.actOnMachines(action, at) {
+				g.actAtEndpoint(action, name)
+			}
+		}
+		g.check()
+	}
+	for _, name := range ruledUsers {
+		if g.open[name] && g.down() == nil && !g.rule.mixed() {
+			g.settle(name)
+		}
+	}
+}
+
+func (g *userGroup) actOnFiles(action, name string, at []*userMachine) (known bool) {
+	switch action {
+	case "edit":
+		g.edit(name, g.newPassword(name), at...)
+	case "delete":
+		g.edit(name, "", at...)
+	case "empty":
+		for _, name := range ruledUsers {
+			g.edit(name, "", at...)
+		}
+	case "agree": // the remedy for all notices about files
+		g.edit(name, g.rule.inForce()[name], g.all...)
+		g.actOnFiles("reload", name, g.all)
+	case "spoil":
+		g.spoil(at[0])
+	case "reload":
+		for _, m := range at {
+			g.reload(m)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (g *userGroup) actOnMachines(action string, at []*userMachine) (known bool) {
+	switch action {
+	case "up":
+		if m := g.down(); m != nil {
+			g.begin(m)
+			g.check()
+		}
+	case "down", "lose":
+		g.actOnMachines("up", nil)
+		g.takeDown(at[0], action == "lose")
+	case "restart", "kill", "upgrade":
+		g.actOnMachines("up", nil)
+		for _, m := range at {
+			if g.stop(m, action == "kill"); action == "upgrade" {
+				m.program = ""
+			}
+			g.begin(m)
+		}
+	case "restart-all", "kill-all":
+		g.stopAll(action == "kill-all")
+		g.begin(g.all...)
+	case "failover":
+		g.failOver()
+	default:
+		return false
+	}
+	return true
+}
+
+func (g *userGroup) actAtEndpoint(action, name string) {
+	switch action {
+	case "setuser":
+		g.setUser(name, g.newPassword(name))
+	case "addpass":
+		if g.open[name] {
+			g.settle(name)
+		}
+		password := g.newPassword(name)
+		g.change(name, joinPasswords(g.rule.inForce()[name], password), "ACL SETUSER "+name+" "+userRules(name, password))
+	case "deluser":
+		g.change(name, "", "ACL DELUSER "+name)
+	case "requirepass":
+		password := g.newPassword("default")
+		g.change("default", password, "CONFIG SET requirepass "+password)
+	case "newpass":
+		password := g.newPassword("default")
+		g.change("default", password, "ACL SETUSER default resetpass >"+password)
+	case "resetpass":
+		g.change("default", noPassword, "ACL SETUSER default resetpass")
+	case "reset":
+		g.handBack(name)
+	case "save", "load":
+		g.saveOrLoad(action)
+	case "rewrite":
+		g.rewrite()
+	case "backup":
+		g.backUp()
+	default:
+		road, ok := strings.CutPrefix(action, "restore-")
+		if !ok {
+			g.t.Fatalf("unknown action %q", action)
+		}
+		g.restore(strings.CutSuffix(road, "+users"))
+	}
+}
+
+// The steps to draw from. Those of releasedUserSteps are also drawn before and during an upgrade.
+var (
+	releasedUserSteps = []string{"edit reload", "edit reload", "delete reload", "edit restart", "delete restart", "setuser", "deluser", "failover"}
+	otherUserSteps    = []string{"edit", "delete", "reload", "agree", "edit reload, delete reload", "spoil reload", "addpass", "deluser, delete reload, edit reload", "reset", "reset",
+		"edit kill", "delete kill-all", "edit restart-all", "down, delete reload", "lose, edit reload", "up", "newpass", "requirepass rewrite, resetpass", "rewrite",
+		"setuser backup, deluser", "backup, edit reload", "restore-url", "restore-url+users", "restore-directory", "restore-directory+users",
+		"restore-snapshot", "restore-snapshot+users", "up restore-large", "up restore-large+users"}
+	aclFileSteps  = []string{"save", "setuser save", "load", "edit load", "delete load", "down, setuser save, up", "down, delete load, up"}
+	userLineSteps = []string{"save load", "empty reload, setuser rewrite"}
+)
+
+// userDraw draws steps, and the users and machines for them.
+type userDraw struct {
+	*rand.Rand
+	group *userGroup
+	name  string
+}
+
+// walk takes n steps, and repeats none before it has taken all.
+func (d *userDraw) walk(n int, steps []string) {
+	var order []int
+	for i := range n {
+		if i%len(steps) == 0 {
+			order = d.Perm(len(steps))
+		}
+		if d.IntN(4) == 0 { // precedence shows only when several steps meet at one user
+			d.name = drawnUsers[d.IntN(len(drawnUsers))]
+		}
+		d.group.step(steps[order[i%len(steps)]], d.name, d.machines()[:min(3, 1+d.IntN(4))]...)
+	}
+}
+
+func (d *userDraw) machines() []*userMachine {
+	all := slices.Clone(d.group.all)
+	d.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	return all
+}
+
+// walkAll draws from all steps, after making a backup in which every restore finds an outdated user.
+func (d *userDraw) walkAll(n int) {
+	d.group.step("setuser backup deluser", "carla")
+	if d.group.aclFile {
+		d.walk(n, slices.Concat(releasedUserSteps, otherUserSteps, aclFileSteps))
+	} else {
+		d.walk(n, slices.Concat(releasedUserSteps, otherUserSteps, userLineSteps))
+	}
+}
+
+// The seed decides which of the two groups has ACL files, and which has user lines.
+func TestUsersFollowTheRule(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	t.Run("new", func(t *testing.T) {
+		t.Parallel()
+		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 1)), startUserGroup(t, "", *settingsSeed%2 == 1), "bruno"}
+		d.group.step("edit reload delete restart", "alice", d.machines()...) // 0.3.0 keeps this user
+		d.walkAll(*settingsSteps)
+	})
+	t.Run("upgraded", func(t *testing.T) {
+		t.Parallel()
+		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 2)), startUserGroup(t, harness.NewestWithout(t, harness.UserOrigins), *settingsSeed%2 == 0), "bruno"}
+		d.group.step("edit reload", "alice", d.machines()...) // her origin will be unknown
+		d.walk(*settingsSteps/7, releasedUserSteps)
+		for _, m := range d.machines() {
+			d.walk(*settingsSteps/14, releasedUserSteps)
+			d.group.step("upgrade", d.name, m)
+		}
+		d.group.step([]string{"edit reload", "delete reload"}[d.IntN(2)], "alice", d.machines()[:1+d.IntN(3)]...)
+		d.group.step("edit reload", "alice", d.group.leader())
+		d.walkAll(*settingsSteps / 2)
+	})
+}
