@@ -190,6 +190,7 @@ func TestUsersFollowTheFiles(t *testing.T) {
 		"a save during a change": "2 stop; 01 reload a:2; 2 edit a:2; SAVE; 2 start; = a:2",
 		"an edit after a save":   "2 stop; SAVE; 2 edit; 2 start; 01 reload; =",
 		"a replica's own user":   "1 send ACL SETUSER b on >1; 1 send SAVE; ACL DELUSER b; = a:1",
+		"a save beside edits":    "12 reload a:2 b:1; SAVE; = a:1 a:2 b:1 users-differ users-differ; 0 reload a:2 b:1; = a:2 b:1",
 		"a late deletion":        "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
 		"a new machine":          "SAVE; 012 reload; =; + a:1; = not-in-force",
 		"a component's login":    "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",

@@ -134,3 +134,24 @@ func TestKeptSetupReachesTheReplicas(t *testing.T) {
 		t.Errorf("after %s full resyncs the replica has\n%q\nwant\n%q", full, got, want)
 	}
 }
+
+// After a crash, or a time under 0.3.0, the data is newer than the file.
+func TestOutdatedKeptSetupIsIgnored(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--managed", "yes", "--appendonly", "yes"}
+	p := begin(t, t.TempDir(), flags...).loadedAsMember()
+	p.leadAlone(1)
+	p.must("ACL SETUSER early on >old")
+	testkit.Eventually(t, "the user is kept", func() bool { return strings.Contains(p.fileText("setup"), "early") })
+	outdated := p.fileText("setup")
+	p.mustAll("ACL SETUSER early resetpass >new", "SET k v")
+	want := p.setupAndFunctions()
+	p.stop()
+	if err := os.WriteFile(filepath.Join(p.dir, "setup"), []byte(outdated), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p = begin(t, p.dir, flags...).loadedAsMember()
+	if p.leadAlone(2); p.setupAndFunctions() != want {
+		t.Errorf("the node has\n%q\nwant\n%q", p.setupAndFunctions(), want)
+	}
+}

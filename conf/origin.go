@@ -92,20 +92,22 @@ func (s *Settings[C]) noteOrigins(said *allSources) {
 	}
 }
 
-// FileOf names the place where an operator changes a directive. replaced is true if `holdfast serve` would overwrite
-// what CONFIG REWRITE saves for it.
-func (s *Settings[C]) FileOf(name string) (file string, replaced bool) {
+// FileOf names the place where an operator changes a directive. It also reports whether `holdfast serve` generates the
+// component's file, and whether the operator has set the directive.
+func (s *Settings[C]) FileOf(name string) (file string, generated, set bool) {
 	d := Lookup(s.part, name)
-	switch o, _ := s.origins.of(d, ""); {
-	case o.Source == FromFlag || o.Source == fromEnvironment:
-		return "the " + string(o.Source), s.origins.generated
+	o, _ := s.origins.of(d, "")
+	switch set = o.isOperators() || o.Source == fromEnvironment; {
+	case set && o.Source != FromFile:
+		file = "the " + string(o.Source)
 	case !s.origins.generated:
-		return cmp.Or(s.File(), "the configuration"), false
-	case o.Source != FromFile && s.now.Load().text(d) != d.DefaultText():
-		return "what CONFIG REWRITE has saved (repeat it to update that)", false
+		file = cmp.Or(s.File(), "the configuration")
+	case !set && s.now.Load().text(d) != d.DefaultText():
+		file = "the file of CONFIG REWRITE"
 	default:
-		return "holdfast.toml", o.Source == FromFile
+		file = "holdfast.toml"
 	}
+	return file, s.origins.generated, set
 }
 
 // DefaultText returns the default as CONFIG GET would show it.

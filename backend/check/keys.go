@@ -61,7 +61,7 @@ func (e *Extras) addSetup(setup string) error {
 		switch pair := (conf.Pair{Name: c.Name, Value: c.Text}); {
 		case c.Kind == groupsetup.Loaded:
 			e.Scripts = append(e.Scripts, c.Text)
-		case c.Kind == groupsetup.User && c.Text != "" && c.Origin != groupsetup.FromFile:
+		case c.Kind == groupsetup.User && c.Text != "" && !c.Origin.IsFile():
 			e.Users = append(e.Users, pair)
 		case c.Kind == groupsetup.Setting && !strings.HasPrefix(c.Name, "group."):
 			e.Settings = append(e.Settings, pair)

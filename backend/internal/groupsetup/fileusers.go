@@ -91,7 +91,7 @@ func (g *Setup) mergeFiles() {
 
 // setOwnUsers records what the node's files define after it has read or saved them.
 func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
-	file, _ := g.Settings.FileOf("user")
+	file, _, _ := g.Settings.FileOf("user")
 	g.files.own = listing.Listing{Addr: g.files.own.Addr, File: cmp.Or(g.Config().ACLFile, file), Saved: saved, Users: users}
 	g.files.report.Set(g.files.own.Encode())
 	g.mergeFiles()

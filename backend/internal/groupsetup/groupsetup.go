@@ -23,6 +23,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/engine"
@@ -267,6 +268,8 @@ func (g *Setup) Lead() {
 // node's data.
 func (g *Setup) Adopt(content string) {
 	g.last, g.Followed = 0, protocol.StreamPoint{}
+	group, _, _ := strings.Cut(content, ":")
+	g.kept.foreign = group != "" && !g.Role.HasHad(group)
 	g.apply([]byte(content))
 }
 

@@ -26,6 +26,7 @@ const (
 type keptSetup struct {
 	changed   bool      // the setup may have changed since the last capture
 	seen      []string  // all else that the file depends on, as of the last capture
+	foreign   bool      // the node has loaded data with the setup of another group
 	recovered *keptFile // is newer than the loaded data; nil once the node leads or has reached a master
 
 	busy    atomic.Bool // a write is running, and owns the fields below
@@ -113,7 +114,7 @@ func (g *Setup) Recover() {
 		if g.whole {
 			g.Log.Warn("Taking the users, functions and settings of the data files, because the node has no other record of them. If those files are from a backup, check holdfast config", "file", g.keptPath())
 		}
-	case g.whole && !g.Stream.Position().Before(f.at):
+	case !g.kept.foreign && !g.Stream.Position().Before(f.at):
 	default:
 		g.Log.Warn("The data files are older than this node's record of the group's users, functions and settings, so these stay as recorded", "file", g.keptPath())
 		g.apply([]byte(g.encode(append(f.changes, slices.DeleteFunc(g.all(), lasting)...))))

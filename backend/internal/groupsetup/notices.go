@@ -131,14 +131,16 @@ func (g *Setup) finding(name string, files listing.Files) (kind, text string) {
 	switch {
 	case g.localUsers[name]:
 		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: set or delete the user at the endpoint"
+	case v != nil && strings.Contains(overridden, "CONFIG REWRITE"):
+		return notInForce, "has an outdated line in " + overridden + ": repeat CONFIG REWRITE"
 	case files.Have(name) && rules == "":
 		return notInForce, "was deleted, but still has a line in " + overridden + ", by which a sentinel may admit it: delete the line, and reload"
-	case files.Have(name) && (v == nil || v.origin == FromFile) && files.Count(name, files[0].Users[name]) < len(files):
+	case files.Have(name) && (v == nil || v.origin.IsFile()) && files.Count(name, files[0].Users[name]) < len(files):
 		return "users-differ", "differs between the files (" + versions(name, files) + "). Each of its passwords logs in, with the permissions of a node's own line, until no file has it: " +
 			"make the files agree and reload them, or remove a machine that will not return"
-	case v != nil && v.origin != FromFile && overridden != "":
+	case v != nil && !v.origin.IsFile() && overridden != "":
 		return notInForce, "in the file is overridden (" + overridden + "; origin: " + g.originOf(name, files) + "), though a sentinel or proxy with that line still accepts its password: " +
-			"correct the line and reload, or apply it with holdfast config reset user:NAME"
+			"correct the line, and reload. Only if the line and its password are to count again, run holdfast config reset user:NAME"
 	case files.Have(name) || rules == "":
 	case g.files.stored[ofSource].Has(name) && v == nil:
 		return kept, "is in no file here, but stays (origin: file of the source): add its line here, or delete it at the source"

@@ -124,7 +124,7 @@ func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Chang
 	return changes
 }
 
-// dropValues drops the tombstones and the values FromFile that have done their job, and reports whether there were
+// dropValues drops the tombstones and the values from files that have done their job, and reports whether there were
 // any. The replicas learn that from the whole setup.
 func (g *Setup) dropValues() (dropped bool) {
 	files, allKnown := g.files.nodes(), g.unknownNodes() == nil
@@ -132,11 +132,11 @@ func (g *Setup) dropValues() (dropped bool) {
 		if k.Kind == User && v.text == "" && v.origin == FromUnknown { // only nodes with the line have kept it
 			v.origin, g.due, dropped = FromCommand, true, true
 		}
-		if k.Kind != User || v.text != "" && v.origin != FromFile {
+		if k.Kind != User || v.text != "" && !v.origin.IsFile() {
 			continue
 		}
 		agreeing, listed := files.Count(k.Name, v.text), g.files.merged[k.Name] != ""
-		if v.text == "" && (listed || !allKnown) || agreeing > 0 && (agreeing < len(files) || !allKnown) {
+		if v.text == "" && (listed || !allKnown) || agreeing > 0 && (agreeing < len(files) && v.origin == FromFile || !allKnown) {
 			continue
 		}
 		if v.text != "" && !listed {

@@ -1,6 +1,7 @@
 package groupsetup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -108,7 +109,7 @@ func (g *Setup) applySavedUsers(c Change) error {
 		g.Log.Warn("Not replacing the ACL file with the master's, because it was edited while this node was away")
 		return nil
 	}
-	saved, err := savedUsers(c)
+	saved, err := g.savedUsers(c)
 	if err != nil {
 		return err
 	}
@@ -129,7 +130,7 @@ func (g *Setup) CatchUpACLFile() error {
 	if inFile, err := UsersIn(g.Config()).All(); err == nil && inFile.FileText() != g.Users.FileText() {
 		return nil
 	}
-	saved, err := savedUsers(*g.saves.unwritten)
+	saved, err := g.savedUsers(*g.saves.unwritten)
 	if err == nil {
 		err = g.writeUsers(saved)
 	}
@@ -162,10 +163,21 @@ func (g *Setup) recordSave(c Change) {
 	}
 }
 
-func savedUsers(c Change) (*acl.Users, error) {
-	users := acl.NewUsers()
-	_, err := users.Load("the master's ACL file", c.Text)
-	return users, err
+// savedUsers returns the users that a save puts into this node's ACL file. A node whose listing counts keeps its lines
+// for the users without a value: an operator may be changing those one machine at a time.
+func (g *Setup) savedUsers(c Change) (*acl.Users, error) {
+	saved := acl.NewUsers()
+	if _, err := saved.Load("the master's ACL file", c.Text); err != nil || g.files.stored[g.files.id].Users == nil {
+		return saved, err
+	}
+	users := listing.Of(saved)
+	maps.DeleteFunc(users, func(name, _ string) bool { return g.userValue(name) == nil })
+	for name, rules := range g.files.own.Users {
+		if g.userValue(name) == nil {
+			users[name] = rules
+		}
+	}
+	return usersOf(users), nil
 }
 
 // writeUsers writes the ACL file, unless it already defines the same users.
@@ -208,12 +220,20 @@ func (g *Setup) SavesFrom() int64 {
 
 // Rewrite puts the users into the settings, and calls write to save those in the configuration file. The argument
 // next is the configuration that a restart would load.
-func (g *Setup) Rewrite(next *conf.NodeConfig, write func() error) error {
-	if _, replaced := g.Settings.FileOf("user"); replaced || next.ACLFile != "" {
+func (g *Setup) Rewrite(next conf.NodeConfig, write func() error) error {
+	_, generated, hasLines := g.Settings.FileOf("user")
+	if _, _, hasPass := g.Settings.FileOf("requirepass"); generated && !hasPass && next.RequirePass != "" {
+		next.RequirePass = "" // no operator would find it there, after the default user has got another password
+		writeAll := write
+		write = func() error {
+			return cmp.Or(writeAll(), conf.Rewrite(g.Settings.File(), conf.Node, conf.Change{Key: "requirepass", Remove: true}))
+		}
+	}
+	if generated && hasLines || next.ACLFile != "" { // `holdfast serve` would write its own lines again
 		return write()
 	}
 	users := g.usersToSave()
-	err := userconf.Keep(g.Settings, usersOf(users), next, UsersIn)
+	err := userconf.Keep(g.Settings, usersOf(users), &next, UsersIn)
 	if err == nil {
 		err = write()
 	}
@@ -244,7 +264,7 @@ func (g *Setup) rewriteGroupSettings() error {
 	if err != nil || !hasUsers || g.Config().ACLFile != "" {
 		return err
 	}
-	return g.Rewrite(next, func() error {
+	return g.Rewrite(*next, func() error {
 		return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
 	})
 }

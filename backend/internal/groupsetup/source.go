@@ -1,8 +1,6 @@
 package groupsetup
 
 import (
-	"strings"
-
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/groupsetup/listing"
 )
@@ -17,7 +15,11 @@ func (g *Setup) Import(changes []Change) {
 		switch d, isDeletion := deletionIn(c); {
 		case c.Kind == Whole:
 			whole = true
-		case c.Kind == User && (c.Origin != FromFile || c.Text == ""):
+		case c.Key == replacedKey:
+			if g.values.Put(c) {
+				g.Announce(c)
+			}
+		case c.Kind == User && g.imports(c):
 			users[c.Name] = c.Text
 		case isDeletion:
 			deleted = append(deleted, d.user)
@@ -45,11 +47,20 @@ func (g *Setup) Import(changes []Change) {
 		return
 	}
 	for k, v := range g.values { // where the source has dropped its value, the files count again
-		if _, named := users[k.Name]; !named && strings.HasPrefix(string(v.origin), string(FromSource)) && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
+		if _, named := users[k.Name]; !named && v.origin.isSource() && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
 			_ = g.dropValue(k.Name) // after a refusal, the notices name the user
 		}
 	}
 	g.AnnounceIfDue()
+}
+
+// imports reports whether the source's value for a user becomes this group's. What its files define arrives as a
+// listing, and what it has kept from this group's files must not override those.
+func (g *Setup) imports(c Change) bool {
+	if c.Text == "" || g.userValue(c.Name) != nil && g.userValue(c.Name).origin.isSource() {
+		return true
+	}
+	return !c.Origin.IsFile() && (c.Origin != FromSource+unlisted || !g.files.nodes().Have(c.Name))
 }
 
 // adoptSourceUsers turns the users that only the source's files have into values, once the group no longer follows.

@@ -23,12 +23,17 @@ const (
 	FromUnknown Origin = ""        // 0.3.0 has replicated it, after a command or a reload
 	FromCommand Origin = "command" // it lasts until another command
 	FromSource  Origin = "source"  // a standby has it from its source
-	FromFile    Origin = "file"    // the master's file overrides the others, until all agree or none has these rules
+	FromFile    Origin = "file"    // after ACL LOAD, the master's file overrides the others, until all agree or none has these rules
 
-	unlisted  Origin = ", in no file" // is appended when the files cease to define a user that stays
-	forgotten Origin = "forgotten"    // marks a deletion that needs no tombstone
+	fromReload Origin = "file, for 0.3.0" // takes a reload of the master to nodes that know no listings
+	unlisted   Origin = ", in no file"    // is appended when the files cease to define a user that stays
+	forgotten  Origin = "forgotten"       // marks a deletion that needs no tombstone
 )
 
+// IsFile reports whether the value only stands in for a line of a file.
+func (o Origin) IsFile() bool { return o == FromFile || o == fromReload }
+
+func (o Origin) isSource() bool   { return strings.HasPrefix(string(o), string(FromSource)) }
 func (o Origin) isUnlisted() bool { return strings.HasSuffix(string(o), string(unlisted)) }
 
 func (g *Setup) userValue(name string) *value { return g.values[Key{User, name}] }
@@ -91,7 +96,7 @@ func (g *Setup) Loaded() {
 	var changes []Change
 	for _, name := range names {
 		v, agreed := g.userValue(name), allKnown && files.Count(name, loaded[name]) == len(files)
-		if g.Leads() && (v == nil && !agreed || v != nil && (v.text != loaded[name] || v.origin == FromUnknown)) {
+		if g.Leads() && (v == nil && !agreed || v != nil && (v.text != loaded[name] || v.origin == FromUnknown || v.origin == fromReload)) {
 			changes = append(changes, g.setUser(name, loaded[name], FromFile)...)
 		}
 	}
@@ -111,7 +116,11 @@ func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 		defer g.put(Change{Key: Key{User, acl.DefaultName}, Text: g.Users.Default().Rules()})
 	}
 	if requirePass != g.files.requirePass {
-		own.SetPassword(requirePass)
+		if g.Role.Managed && g.hasDefaultLine() { // as at a restart
+			g.Log.Warn("requirepass has no effect, because a line defines the default user: change that line")
+		} else {
+			own.SetPassword(requirePass)
+		}
 		g.files.requirePass, names = requirePass, append(names, acl.DefaultName)
 	}
 	if _, err := found.Apply(own); err != nil {
@@ -124,19 +133,30 @@ func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 	for _, name := range names {
 		g.saves.unwritten = nil
 		if rules := g.files.own.Users[name]; g.Leads() && rules != "" && g.needsValue(name) {
-			g.announceAny(g.setUser(name, rules, FromFile))
+			g.announceAny(g.setUser(name, rules, fromReload))
 		}
 		g.settleUser(name)
+	}
+	if g.Role.Managed && !g.localUsers[acl.DefaultName] { // the reload may have ended a CONFIG SET of requirepass
+		g.settleUser(acl.DefaultName)
 	}
 	g.ReviewFiles()
 	return nil
 }
 
-// needsValue reports whether a changed line at the master must become the group's value: to replace one that may have
-// come from a file, or to reach nodes of 0.3.0.
+// hasDefaultLine reports whether a user line or the ACL file gives the default user other rules than it has anyway.
+func (g *Setup) hasDefaultLine() bool {
+	source := UsersIn(g.Config())
+	source.RequirePass = ""
+	users, err := source.AsLoaded(g.Users.FileText())
+	return err == nil && listing.Listing{Users: listing.Of(users)}.Has(acl.DefaultName)
+}
+
+// needsValue reports whether a changed line at the master must become the group's value until all listings are known:
+// to replace a value that may have come from a file, or to reach nodes of 0.3.0.
 func (g *Setup) needsValue(name string) bool {
 	if v := g.userValue(name); v != nil {
-		return v.text != "" && (v.origin == FromUnknown || v.origin == FromFile)
+		return v.text != "" && (v.origin == FromUnknown || v.origin.IsFile())
 	}
 	return g.unknownNodes() != nil
 }
