@@ -338,18 +338,23 @@ func (g *userGroup) saveOrLoad(verb string) {
 	g.mend(g.all...)
 	g.send(g.asked(), "proxy", "ACL", verb)
 	g.catchUp()
-	saved := g.rule.saved(master.userFiles)
+	written := func(m *userMachine) accounts {
+		switch {
+		case verb == "load":
+			return maps.Clone(master.file)
+		case len(g.open) > 0 && m.runs():
+			return g.onDisk(g.usersPath(m))
+		}
+		return g.rule.saved(m.userFiles)
+	}
 	if verb == "load" {
 		g.rule.load(master.userFiles)
-		saved = master.file
-	} else if len(g.open) > 0 {
-		saved = g.onDisk(g.usersPath(master))
 	}
 	for _, m := range g.running() {
-		m.file, m.read, m.edited = maps.Clone(saved), maps.Clone(saved), false
+		m.file, m.read, m.edited = written(m), written(m), false
 	}
 	if m := g.down(); m != nil {
-		before := m.read
+		before, saved := m.read, written(m)
 		if m.missedSave = maps.Clone(saved); verb == "load" {
 			m.read = maps.Clone(saved)
 		}
