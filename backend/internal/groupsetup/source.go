@@ -9,7 +9,7 @@ import (
 // continue here after a promotion. It leaves out a change of a user that would lock out a component. The node
 // must be the group's master.
 func (g *Setup) Import(changes []Change) {
-	users, whole := make(map[string]string), false
+	users, whole, exported := make(map[string]string), false, false
 	var deleted []string
 	for _, c := range changes {
 		switch d, isDeletion := deletionIn(c); {
@@ -24,6 +24,7 @@ func (g *Setup) Import(changes []Change) {
 		case isDeletion:
 			deleted = append(deleted, d.user)
 		case c.Kind == Exported:
+			exported = true
 			g.importFiles(c.Text)
 		case c.Kind == Loaded, c.Kind == Evaluated, c.Kind == Flush:
 			g.applyChange(c)
@@ -43,11 +44,12 @@ func (g *Setup) Import(changes []Change) {
 			g.announceAny(g.setUser(name, rules, FromSource))
 		}
 	}
-	if !whole {
+	if !whole && !exported {
 		return
 	}
-	for k, v := range g.values { // where the source has dropped its value, the files count again
-		if _, named := users[k.Name]; !named && v.origin.isSource() && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
+	for k, v := range g.values { // where the source has no value, or this group has made one while it led, the files count again
+		_, named := users[k.Name]
+		if !named && v.origin.isSource() && (whole || v.origin.isUnlisted()) && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
 			_ = g.dropValue(k.Name) // after a refusal, the notices name the user
 		}
 	}
