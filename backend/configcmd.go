@@ -242,7 +242,7 @@ func configRewrite(s *session, x *commands.Ctx) { s.node.rewriteFor(x, false) }
 func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	next, err := n.Settings.AfterRewrite()
 	if err == nil {
-		err = n.setup.Rewrite(*next, func() error { return n.Settings.Rewrite(all) })
+		err = n.setup.Rewrite(next, func() error { return n.Settings.Rewrite(all) })
 	}
 	switch {
 	case errors.Is(err, conf.ErrNoFile):

@@ -194,7 +194,7 @@ func TestUsersFollowTheFiles(t *testing.T) {
 		"a late deletion":        "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
 		"a new machine":          "SAVE; 012 reload; =; + a:1; = not-in-force",
 		"a component's login":    "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
-		"ACL LOAD":               "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 2 start; = a:2; 012 reload; =",
+		"ACL LOAD":               "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 0 reload a:3; = users-differ; 2 start; 012 reload a:2; = a:2; 012 reload; =",
 	} {
 		for file, save := range map[string]string{"users.acl": "ACL SAVE", "redis.conf": "CONFIG REWRITE"} {
 			if name == "ACL LOAD" && file != "users.acl" {
@@ -251,6 +251,17 @@ func TestReloadOfRequirepass(t *testing.T) {
 	n.must("HOLDFAST CONFIG RESET user:default")
 	if got := lettingIn(t, n.process); got != `lets in with "new"` {
 		t.Error(got)
+	}
+}
+
+// A line for the default user would override a requirepass that is added later.
+func TestRewriteOmitsAnUnchangedDefaultUser(t *testing.T) {
+	t.Parallel()
+	n := newSavingNode(t)
+	n.leadAlone(1)
+	n.mustAll("ACL SETUSER app", "CONFIG REWRITE")
+	if text := n.content("redis.conf"); !strings.Contains(text, "user app") || strings.Contains(text, "user default") {
+		t.Error(text)
 	}
 }
 

@@ -36,6 +36,9 @@ type Source struct {
 	Dir         string   // base directory of a relative File
 	AllChannels bool     // new users may use all channels
 
+	// ImpliesDefault makes Keep omit a needless line for the default user, which would hide later edits of requirepass.
+	ImpliesDefault bool
+
 	NameBy func(full string) *command.Command // resolves command names in rules; nil: use a node's commands
 }
 
@@ -159,7 +162,7 @@ func Keep[C conf.Config](settings *conf.Settings[C], users *acl.Users, next *C, 
 		return err
 	}
 	if elsewhere, err := source(next).Users(nil); err == nil {
-		next, err = put(lines(users, elsewhere, len(source(next).Lines) > 0))
+		next, err = put(lines(users, elsewhere, len(source(next).Lines) > 0 || source(next).ImpliesDefault))
 		if err == nil && same(next) {
 			return nil
 		}

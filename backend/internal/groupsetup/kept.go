@@ -108,13 +108,16 @@ func (g *Setup) Recover() {
 	f := readKept(g.keptPath())
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
+	// The append-only file that the node makes from another group's snapshot has no setup at all.
+	isValue := func(c Change) bool { return c.Kind == User || c.Kind == Setting }
+	foreign := g.kept.foreign || !g.whole && !slices.ContainsFunc(g.all(), isValue) && slices.ContainsFunc(f.changes, isValue)
 	switch empty := !g.whole && g.Store.Len()+len(g.Scripts.Codes()) == 0; {
 	case !g.Role.Managed || empty:
 	case !g.Role.HasHad(f.group):
 		if g.whole {
 			g.Log.Warn("Taking the users, functions and settings of the data files, because the node has no other record of them. If those files are from a backup, check holdfast config", "file", g.keptPath())
 		}
-	case !g.kept.foreign && !g.Stream.Position().Before(f.at):
+	case !foreign && !g.Stream.Position().Before(f.at):
 	default:
 		g.Log.Warn("The data files are older than this node's record of the group's users, functions and settings, so these stay as recorded", "file", g.keptPath())
 		g.apply([]byte(g.encode(append(f.changes, slices.DeleteFunc(g.all(), lasting)...))))

@@ -1,7 +1,6 @@
 package groupsetup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -220,26 +219,32 @@ func (g *Setup) SavesFrom() int64 {
 
 // Rewrite puts the users into the settings, and calls write to save those in the configuration file. The argument
 // next is the configuration that a restart would load.
-func (g *Setup) Rewrite(next conf.NodeConfig, write func() error) error {
+func (g *Setup) Rewrite(next *conf.NodeConfig, write func() error) error {
 	_, generated, hasLines := g.Settings.FileOf("user")
-	if _, _, hasPass := g.Settings.FileOf("requirepass"); generated && !hasPass && next.RequirePass != "" {
-		next.RequirePass = "" // no operator would find it there, after the default user has got another password
-		writeAll := write
-		write = func() error {
-			return cmp.Or(writeAll(), conf.Rewrite(g.Settings.File(), conf.Node, conf.Change{Key: "requirepass", Remove: true}))
+	_, _, hasPass := g.Settings.FileOf("requirepass")
+	savesUsers := next.ACLFile == "" && !(generated && hasLines) // `holdfast serve` would write its own lines again
+	// In a generated file, no operator would find a requirepass that the default user no longer has.
+	dropsPass := generated && !hasPass && next.RequirePass != "" && (savesUsers || next.PasswordRequired())
+	source := func(cfg *conf.NodeConfig) userconf.Source {
+		s := UsersIn(cfg)
+		if s.ImpliesDefault = g.Role.Managed; dropsPass {
+			s.RequirePass = ""
 		}
-	}
-	if generated && hasLines || next.ACLFile != "" { // `holdfast serve` would write its own lines again
-		return write()
+		return s
 	}
 	users := g.usersToSave()
-	err := userconf.Keep(g.Settings, usersOf(users), &next, UsersIn)
-	if err == nil {
-		err = write()
+	if savesUsers {
+		if err := userconf.Keep(g.Settings, usersOf(users), next, source); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		g.files.requirePass = next.RequirePass
+	err := write()
+	if err == nil && savesUsers {
+		g.files.requirePass = source(next).RequirePass
 		g.setOwnUsers(users, true)
+	}
+	if err == nil && dropsPass {
+		err = conf.Rewrite(g.Settings.File(), conf.Node, conf.Change{Key: "requirepass", Remove: true})
 	}
 	return err
 }
@@ -264,7 +269,7 @@ func (g *Setup) rewriteGroupSettings() error {
 	if err != nil || !hasUsers || g.Config().ACLFile != "" {
 		return err
 	}
-	return g.Rewrite(*next, func() error {
+	return g.Rewrite(next, func() error {
 		return errors.Join(g.Settings.RewriteOnly("requirepass"), g.Settings.RewriteOnly("user"))
 	})
 }

@@ -133,7 +133,11 @@ func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 	for _, name := range names {
 		g.saves.unwritten = nil
 		if rules := g.files.own.Users[name]; g.Leads() && rules != "" && g.needsValue(name) {
-			g.announceAny(g.setUser(name, rules, fromReload))
+			from := fromReload
+			if v := g.userValue(name); v != nil && v.origin == FromFile { // what ACL LOAD has ended must not return
+				from = FromFile
+			}
+			g.announceAny(g.setUser(name, rules, from))
 		}
 		g.settleUser(name)
 	}

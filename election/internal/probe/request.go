@@ -45,7 +45,11 @@ func (p *Probe) info(ctx context.Context) error {
 		return nil
 	}
 	p.lastInfo = time.Now()
-	v, refused, broken := p.do(ctx, []string{"INFO", "default", "journal"})
+	args := []string{"INFO"}
+	if p.native { // Redis takes several sections only from 7.0 on
+		args = append(args, "default", "journal")
+	}
+	v, refused, broken := p.do(ctx, args)
 	if broken != nil {
 		return broken
 	}
