@@ -198,7 +198,7 @@ func TestRoutineChanges(t *testing.T) {
 		c.expect("hahahahah", "--user app -a APP_PASSWORD get abc")
 
 		wants(t, s.do(docpage.Procedure(t, "operations.md", "After an incident")), "SENTINEL FAILOVER was called",
-			"10.0.0.2:6379: restarted", "loglevel set to verbose", "write-acks-policy set to strict", "password changed", "wrote holdfast-report-")
+			"10.0.0.2: restarted", "app: created", "loglevel set to verbose", "write-acks-policy set to strict", "password changed", "wrote holdfast-report-")
 		a.run("tar -xOf holdfast-report-* >report; grep -q used_memory report; if grep -F -e '" + old + "' -e APP_PASSWORD -e PRIVATE report; then false; fi")
 	})
 }
