@@ -40,9 +40,13 @@ func TestFullCacheSwitchesSites(t *testing.T) {
 			overfill(t, a.addrs[0])
 			b.send(protocol.SiteRequest{Action: protocol.SiteFollow, From: a.act(protocol.SiteGet), Peer: b.act(protocol.SiteGet).Peer, Replace: true})
 			for range 2 {
-				b.takeOverFrom(a)
+				b.awaitReady(protocol.SiteFollowing)
+				a.awaitReady(protocol.SitePrimary)
+				b.act(protocol.SiteAsk)
+				b.awaitReady(protocol.SitePrimary)
 				a, b = b, a
-				overfill(t, a.addrs[0])
+				overfill(t, a.addrs[0]) // the same keys may leave room here, and the full standby is then rightly an obstacle
+				b.awaitReady(protocol.SiteFollowing)
 			}
 
 			overfill(t, server.Addr)
