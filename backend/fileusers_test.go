@@ -98,8 +98,10 @@ func (g *filedGroup) expect(want string) {
 			conn := n.dial(n.port)
 			defer conn.Close()
 			for _, login := range []string{"a:1", "a:2", "b:1"} {
-				if _, err := ask(g.t, conn, "AUTH", login[:1], login[2:]); err == nil {
+				if _, err := conn.Do(g.t.Context(), "AUTH", login[:1], login[2:]); err == nil {
 					got = append(got, login)
+				} else if !strings.HasPrefix(err.Error(), "WRONGPASS") { // the deletion of a user closes its connections
+					got = append(got, err.Error())
 				}
 			}
 			text := strings.Join(append(got, g.lead.node.UserNotices()...), " ")
