@@ -83,7 +83,7 @@ func (g *Setup) ShareUsers(names ...string) {
 		}
 	}
 	g.announceAny(changes)
-	if len(g.files.stored) == 0 { // the first deletion begins the listings
+	if len(g.files.stored) == 0 && len(g.deletions.kept) > 0 { // the first deletion begins the listings
 		g.ReviewFiles()
 	}
 }
