@@ -12,6 +12,7 @@ import (
 	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/resp"
 )
 
@@ -36,7 +37,7 @@ type migration struct {
 	refused   error  // why a key cannot be sent, or the target's first error reply
 	committed uint64 // replication offset just after the migrated keys were deleted here
 
-	dialect rdb.Dialect // of the target; asked only if a key needs it
+	dialect types.Dialect // of the target; asked only if a key needs it
 }
 
 // migrant is a key that is being migrated.
@@ -149,7 +150,7 @@ func (m *migration) take(k *migrant) {
 		return
 	}
 	payload, disputed, err := rdb.AppendDumpFor(nil, v, m.dialect)
-	if k.risky = disputed && m.dialect == rdb.UnknownDialect; err != nil {
+	if k.risky = disputed && m.dialect == types.UnknownDialect; err != nil {
 		m.refused = err
 		return
 	}
@@ -181,7 +182,7 @@ func (m *migration) adapt() error {
 	m.batch.Requests = [][]string{{"INFO", "server"}}
 	answer, err := m.n.targets.Send(m.n.Tasks.Context(), &m.batch)
 	info := resp.ParseInfo(answer.Text)
-	if m.dialect = rdb.DialectOf(info["redis_version"], info["valkey_version"]); m.dialect == rdb.UnknownDialect {
+	if m.dialect = types.DialectOf(info["redis_version"], info["valkey_version"]); m.dialect == types.UnknownDialect {
 		return cmp.Or(err, fmt.Errorf("ERR the form of key %.128q depends on the target's version, which INFO must tell (%w): copy its elements with ordinary commands",
 			m.keys[i].key, cmp.Or(answer.Refused, errors.New("the version is unknown"))))
 	}

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 )
 
 // snapshotEngine adapts Node to the interface that package snapshot needs.
@@ -60,7 +61,7 @@ type source Node
 
 // Snapshot writes an RDB snapshot of the data, or of the requested part, to w. The snapshot shows the
 // data as of the moment when the begin callback is called.
-func (f *source) Snapshot(ctx context.Context, part repl.Part, reader rdb.Dialect, begin func() repl.Cut, w io.Writer) error {
+func (f *source) Snapshot(ctx context.Context, part repl.Part, reader types.Dialect, begin func() repl.Cut, w io.Writer) error {
 	n := (*Node)(f)
 	cut := func() rdb.Info { return n.snapshotHeader(begin()) }
 	if part == repl.Whole {

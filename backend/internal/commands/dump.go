@@ -17,7 +17,7 @@ var dumpRows = []Row{
 
 // Servers stands for the Redis and Valkey servers that may get a payload. See engine.State for the methods.
 type Servers interface {
-	PeerDialect() rdb.Dialect
+	PeerDialect() types.Dialect
 	WithholdCommand()
 }
 
@@ -30,7 +30,7 @@ func dump(c *Ctx) {
 	if !c.affordsCopies(2, c.Args[1]) {
 		return
 	}
-	reader := rdb.UnknownDialect
+	reader := types.UnknownDialect
 	if c.Servers != nil {
 		reader = c.Servers.PeerDialect()
 	}

@@ -11,10 +11,10 @@ import (
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/internal/unit"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
@@ -55,9 +55,9 @@ type State struct {
 	StandbyNeeds uint64               // the offset from which the group's standby may ask for the stream
 
 	// A master learns these fields from the other site.
-	SourceMemory  MemoryLimit // of a standby's source
-	ServerDialect rdb.Dialect // of a server that is the source or the way back
-	ServerFields  bool        // that server loads hash fields that expire
+	SourceMemory  MemoryLimit   // of a standby's source
+	ServerDialect types.Dialect // of a server that is the source or the way back
+	ServerFields  bool          // that server loads hash fields that expire
 
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds
@@ -87,9 +87,9 @@ func (s *State) Config() *conf.NodeConfig { return s.Settings.Config() }
 func (s *State) IsPrimary() bool { return s.Site.State == protocol.SitePrimary || !s.Role.Managed }
 
 // PeerDialect returns the dialect of the server that the group follows or keeps as its way back. The engine lock is held.
-func (s *State) PeerDialect() rdb.Dialect {
+func (s *State) PeerDialect() types.Dialect {
 	if !s.Site.Peer.IsServer() {
-		return rdb.UnknownDialect
+		return types.UnknownDialect
 	}
 	return s.ServerDialect
 }

@@ -17,6 +17,7 @@ import (
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/types"
 	"holdfast/conf"
 )
 
@@ -35,7 +36,7 @@ func NewEncoder(cfg *conf.NodeConfig) *rdb.Writer { return rdb.NewWriter(cfg.RDB
 // fileEncoder is like NewEncoder, and warns of the first keys that some servers cannot read from the file.
 func fileEncoder(cfg *conf.NodeConfig, warn func(string, ...any)) *rdb.Writer {
 	left := 10
-	return NewEncoder(cfg).For(rdb.UnknownDialect, func(dispute string) {
+	return NewEncoder(cfg).For(types.UnknownDialect, func(dispute string) {
 		if left--; left >= 0 {
 			warn("In this snapshot, " + dispute + "; holdfast check-rdb lists all such keys")
 		}

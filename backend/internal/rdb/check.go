@@ -16,7 +16,7 @@ type Entry struct {
 	Bytes    int64 // size of the key and its value in the file
 	End      int64 // file offset just after the value
 	Expires  bool
-	Disputed bool // see Dialect
+	Disputed bool // see types.Dialect
 }
 
 // checkedDatabases is the maximum number of databases that Check accepts in a snapshot. Hardly any

@@ -3,52 +3,24 @@ package rdb
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 
 	"holdfast/backend/internal/types"
 )
 
-// Dialect is the form of listpack that a server reads (see types.WidenListpack). It matters only for a "disputed"
-// value, which has an element of one of three sizes. Holdfast reads both forms. Any other server loads the wrong one
-// without a complaint, and crashes when it reads the element. No form of such a stream suits all servers.
-type Dialect uint8
-
-// The dialects. An unknown reader gets the wide form, if anything. Each number is the version of a disputed payload,
-// chosen so that the reader and Holdfast accept it, and as few servers of the other form as possible.
-const (
-	UnknownDialect Dialect = 0 // Valkey 9 refuses it
-	Wide           Dialect = writeVersion
-	narrowValkey8  Dialect = sharedVersion
-	narrowRedis    Dialect = arrayVersion
-	narrowValkey   Dialect = valkeyVersion
-)
+// disputedVersions has the version of a disputed payload for each reader. It is chosen so that the reader and Holdfast
+// accept the payload, and as few servers of the other form as possible.
+var disputedVersions = [...]uint16{
+	types.UnknownDialect: 0, // Valkey 9 refuses it
+	types.Wide:           writeVersion,
+	types.NarrowValkey8:  sharedVersion,
+	types.NarrowRedis:    arrayVersion,
+	types.NarrowValkey:   valkeyVersion,
+}
 
 // disputeMark begins the AUX field that follows a disputed key in a snapshot. Loaders skip it.
 const disputeMark = "\xfa\x11holdfast-disputed"
-
-// lastWideValkey has the last patch release of each older Valkey that is known to be wide. A later one may have
-// adopted the narrow form, as 8.0.8 did and 8.0.9 undid.
-var lastWideValkey = map[int]int{702: 13, 800: 9, 801: 7, 900: 4}
-
-// DialectOf returns the dialect of a server with the given versions. Redis has no Valkey version.
-func DialectOf(redis, valkey string) Dialect {
-	var major, minor, patch int
-	_, err := fmt.Sscanf(cmp.Or(valkey, redis), "%d.%d.%d", &major, &minor, &patch)
-	switch series := 100*major + minor; {
-	case err != nil:
-	case valkey == "" && series >= 808:
-		return narrowRedis
-	case series >= 901:
-		return narrowValkey
-	case valkey == "8.0.8":
-		return narrowValkey8
-	case valkey == "" && series <= 806, valkey != "" && patch <= lastWideValkey[series]:
-		return Wide
-	}
-	return UnknownDialect
-}
 
 // Dispute describes a key with a disputed value to the operator.
 func Dispute(db int, key []byte) string {
@@ -58,7 +30,7 @@ func Dispute(db int, key []byte) string {
 }
 
 // For sets the reader's dialect, and returns w. If that is unknown, w calls report with each key's Dispute.
-func (w *Writer) For(reader Dialect, report func(dispute string)) *Writer {
+func (w *Writer) For(reader types.Dialect, report func(dispute string)) *Writer {
 	w.dialect, w.report = reader, report
 	return w
 }
@@ -66,7 +38,7 @@ func (w *Writer) For(reader Dialect, report func(dispute string)) *Writer {
 // listpack writes lp in the reader's dialect.
 func (w *Writer) listpack(lp types.Listpack) {
 	disputed := lp.Disputed()
-	if disputed && w.dialect > Wide {
+	if disputed && w.dialect > types.Wide {
 		lp = lp.Narrow()
 	}
 	w.disputed = w.disputed || disputed
@@ -79,7 +51,7 @@ func (w *Writer) endKey(db int, key []byte, outer bool) {
 		text := fmt.Sprintf("%d %.128q", db, key) // never compressed, and with a length of two bytes
 		w.buf = append(append(append(w.buf, disputeMark...), len14|byte(len(text)>>8), byte(len(text))), text...)
 	}
-	if w.disputed && w.dialect == UnknownDialect && w.report != nil {
+	if w.disputed && w.dialect == types.UnknownDialect && w.report != nil {
 		w.report(Dispute(db, key))
 	}
 	w.disputed = outer

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/types"
 )
 
 // Errors of RESTORE. The texts match Redis.
@@ -23,12 +24,12 @@ const dumpFoot = 10
 // AppendDump appends the reply of DUMP for a value: its type and its encoding as in a snapshot, the
 // version of the format, and a checksum.
 func AppendDump(out []byte, v store.Value) ([]byte, error) {
-	out, _, err := AppendDumpFor(out, v, Wide)
+	out, _, err := AppendDumpFor(out, v, types.Wide)
 	return out, err
 }
 
 // AppendDumpFor is like AppendDump for the given reader. It also reports whether the value is disputed.
-func AppendDumpFor(out []byte, v store.Value, reader Dialect) (_ []byte, disputed bool, err error) {
+func AppendDumpFor(out []byte, v store.Value, reader types.Dialect) (_ []byte, disputed bool, err error) {
 	kind, err := kindOf(&v)
 	if err != nil {
 		return out, false, err
@@ -36,7 +37,7 @@ func AppendDumpFor(out []byte, v store.Value, reader Dialect) (_ []byte, dispute
 	w := Writer{buf: append(out, kind), dialect: reader}
 	w.value(&v)
 	if w.disputed {
-		return seal(w.buf, len(out), uint16(reader)), true, nil
+		return seal(w.buf, len(out), disputedVersions[reader]), true, nil
 	}
 	return seal(w.buf, len(out), dumpVersion(kind)), false, nil
 }
@@ -155,7 +156,7 @@ func (l *loader) dumped(first byte) (item, error) {
 type Undumped struct {
 	item     item
 	Warnings []string // see Info.Warnings
-	Disputed bool     // only some servers can read the payload (see Dialect)
+	Disputed bool     // only some servers can read the payload (see types.Dialect)
 }
 
 // HasExpiringFields reports whether the value is a hash in which a field has an expiry time.

@@ -67,9 +67,9 @@ func (k *Key) AppendDump(out []byte) ([]byte, error) { return AppendDump(out, k.
 
 // AppendDumpFor is like AppendDump for the server with the given INFO. It fails if the payload might crash that server.
 func (k *Key) AppendDumpFor(out []byte, server map[string]string) ([]byte, error) {
-	reader := DialectOf(server["redis_version"], server["valkey_version"])
+	reader := types.DialectOf(server["redis_version"], server["valkey_version"])
 	out, disputed, err := AppendDumpFor(out, k.value, reader)
-	if disputed && reader == UnknownDialect {
+	if disputed && reader == types.UnknownDialect {
 		err = fmt.Errorf("the encoding of key %.128q in database %d depends on the server's version, which Holdfast does not know, "+
 			"and the wrong one crashes the server: restore into a node, and copy that key's elements with ordinary commands", k.Name, k.DB)
 	}

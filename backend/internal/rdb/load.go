@@ -100,7 +100,7 @@ type loader struct {
 	verifying bool // only validate the keys, without storing them
 	strict    bool // reject values with a corrupt listpack instead of preserving their raw bytes
 	damaged   bool // the current value is damaged
-	disputed  bool // a listpack was disputed (see Dialect) since the last visit
+	disputed  bool // a listpack was disputed (see types.Dialect) since the last visit
 	cassette  tape
 }
 

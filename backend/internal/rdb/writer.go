@@ -19,7 +19,7 @@ type Writer struct {
 	most  int    // buffer limit in bytes (see Limit); longer strings are written in parts
 	full  func() // called when the buffer is full (see Limit); may be nil
 
-	dialect  Dialect
+	dialect  types.Dialect
 	report   func(string) // see For; may be nil
 	disputed bool         // the current value depends on the dialect
 
@@ -192,7 +192,7 @@ func (w *Writer) selectDB(db int) {
 
 // kindOf returns the RDB type code under which a value is written. RDB version 10 has only one list
 // type and no listpack type for sets, so every set other than an intset is written member by member.
-// So are disputed hashes and sorted sets (see Dialect), which every server then reads.
+// So are disputed hashes and sorted sets (see types.Dialect), which every server then reads.
 func kindOf(v *store.Value) (kind byte, err error) {
 	switch v.Type {
 	case store.String:

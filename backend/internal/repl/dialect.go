@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/protocol"
 )
 
-// All replicas get the same stream, so the payload of a RESTORE cannot be adapted to each (see rdb.Dialect). Redis and
+// All replicas get the same stream, so the payload of a RESTORE cannot be adapted to each (see types.Dialect). Redis and
 // Valkey therefore never get a RESTORE with a disputed payload. They get the key by a full resync, in their own form.
 
 // refusalPause delays the snapshot for an unknown dialect if the last one failed, because a replica retries at once.
@@ -25,17 +25,17 @@ func (h *Hello) isWayBack() bool { return strings.HasPrefix(h.User, protocol.Way
 func (h *Hello) isServer() bool { return !h.Native && !h.RDBOnly && (!h.Old || h.Port != 0) }
 
 // dialect returns the form of the replica's snapshot.
-func (h *Hello) dialect() rdb.Dialect {
+func (h *Hello) dialect() types.Dialect {
 	switch {
 	case !h.isServer():
 	case h.Valkey != "":
-		return rdb.DialectOf("", h.Valkey)
+		return types.DialectOf("", h.Valkey)
 	case h.isWayBack():
 		return h.PeerDialect
 	case h.Redis8: // 8.6 and 8.8 have the same handshake
-		return rdb.UnknownDialect
+		return types.UnknownDialect
 	}
-	return rdb.Wide
+	return types.Wide
 }
 
 // WithholdCommand keeps the command that is being executed from Redis and Valkey. The engine lock is held.

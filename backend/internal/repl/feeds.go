@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 )
 
 // DefaultTimeout is the default of repl-timeout.
@@ -25,7 +25,7 @@ type Source interface {
 	// lock and calls begin once to get the current replication position. The file holds the data as of
 	// that moment, and has the position in its AUX fields. A write to w blocks for as long as the
 	// slowest replica does. Snapshot stops if w fails, ctx is canceled, or a key could harm an unknown reader.
-	Snapshot(ctx context.Context, part Part, reader rdb.Dialect, begin func() Cut, w io.Writer) error
+	Snapshot(ctx context.Context, part Part, reader types.Dialect, begin func() Cut, w io.Writer) error
 }
 
 // Part is the part of the data that a snapshot contains (REPLCONF rdb-filter-only).

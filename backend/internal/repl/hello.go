@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/dataclock"
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
@@ -25,10 +25,10 @@ type Hello struct {
 	Part    Part   // rdb-filter-only: the part of the data that the replica wants
 	User    string // the ACL user that the replica authenticated as; set by the caller
 
-	Valkey        string      // the version, which Valkey sends from 8.0 on
-	Redis8        bool        // capa rdb-channel-repl, which Redis sends from 8.0 on
-	PeerDialect   rdb.Dialect // of the server that is the way back; set by the caller
-	TooNewForPeer bool        // that server could not load a snapshot of the data; set by the caller
+	Valkey        string        // the version, which Valkey sends from 8.0 on
+	Redis8        bool          // capa rdb-channel-repl, which Redis sends from 8.0 on
+	PeerDialect   types.Dialect // of the server that is the way back; set by the caller
+	TooNewForPeer bool          // that server could not load a snapshot of the data; set by the caller
 
 	MastersGroup string            // ID of this node's group, to be sent to the replica; set by the caller
 	MastersClock dataclock.Reading // the time to be sent to the replica; set by the caller

@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
@@ -191,7 +191,7 @@ func (n *testNode) count(of *int) int {
 	return *of
 }
 
-func (n *testNode) Snapshot(ctx context.Context, part Part, _ rdb.Dialect, begin func() Cut, w io.Writer) error {
+func (n *testNode) Snapshot(ctx context.Context, part Part, _ types.Dialect, begin func() Cut, w io.Writer) error {
 	n.mu.Lock()
 	cut := begin()
 	if part != Whole {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
@@ -113,7 +113,7 @@ func TestRedisIsOurMaster(t *testing.T) {
 // asRedis is a Source whose snapshots a real Redis can load.
 type asRedis struct{ *testNode }
 
-func (a asRedis) Snapshot(_ context.Context, _ Part, _ rdb.Dialect, begin func() Cut, w io.Writer) error {
+func (a asRedis) Snapshot(_ context.Context, _ Part, _ types.Dialect, begin func() Cut, w io.Writer) error {
 	a.mu.Lock()
 	begin()
 	a.snapshots++

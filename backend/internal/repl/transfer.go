@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 )
 
 var errNoReceiver = errors.New("no replica is left to receive the snapshot")
@@ -18,7 +18,7 @@ var errNoReceiver = errors.New("no replica is left to receive the snapshot")
 type transfer struct {
 	m     *Feeds
 	part  Part
-	form  rdb.Dialect
+	form  types.Dialect
 	feeds []*feed // connections of the receiving replicas; guarded by m.mu until the transfer begins
 	cut   Cut
 	mark  string   // random string that ends the snapshot, for replicas that sent "capa eof"
@@ -98,7 +98,7 @@ func (m *Feeds) join(f *feed) {
 // run waits for more replicas to join and for any other snapshot transfer to finish. Then it sends the
 // snapshot.
 func (t *transfer) run() {
-	if t.form == rdb.UnknownDialect && t.m.refused.Swap(false) {
+	if t.form == types.UnknownDialect && t.m.refused.Swap(false) {
 		wait(t.m.ctx, refusalPause)
 	}
 	t.gather()
@@ -112,7 +112,7 @@ func (t *transfer) run() {
 		return
 	}
 	err := t.send()
-	if err != nil && t.form == rdb.UnknownDialect {
+	if err != nil && t.form == types.UnknownDialect {
 		t.m.refused.Store(true)
 	}
 	if t.spool != nil {

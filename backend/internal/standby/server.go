@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
-	"holdfast/backend/internal/rdb"
+	"holdfast/backend/internal/types"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -54,7 +54,7 @@ func (p *poller) pollServer(own protocol.SiteReport) error {
 func (p *poller) noteServer(own protocol.SiteReport, info resp.Info, asked time.Time) {
 	p.found(p.addr)
 	p.ServerFields = peer.ReadsExpiringFields(info)
-	p.ServerDialect = rdb.DialectOf(info["redis_version"], info["valkey_version"])
+	p.ServerDialect = types.DialectOf(info["redis_version"], info["valkey_version"])
 	if next := p.Site; asksSentinels(next) {
 		next.Peer.Nodes = []string{p.addr}
 		p.change(next)

@@ -31,7 +31,7 @@ const bufferPool = "backend/netio/bufpool"
 
 // engineState lists the packages that a node's shared state consists of. None of them is a subsystem.
 var engineState = []string{
-	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency", "backend/internal/rdb",
+	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency", "backend/internal/rdb", "backend/internal/types",
 	"backend/internal/repl", "backend/internal/role", "backend/internal/store", "backend/internal/unit", "backend/protocol", "conf",
 }
 
