@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/aof/disktest"
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
@@ -39,7 +39,7 @@ func TestRecordOfAMasterThatWasAlone(t *testing.T) {
 	}
 	set := func(name string, value any) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, aof.AloneFile), func(text map[string]any, _ member.Mark) { text[name] = value })
+			edit(t, filepath.Join(dir, aof.AloneFile), func(text map[string]any, _ datadir.Mark) { text[name] = value })
 		}
 	}
 	for name, c := range map[string]struct {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/netio/testkit"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"holdfast/backend/client"
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/netio/testkit"
 )
 

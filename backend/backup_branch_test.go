@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/netio/testkit"
 )
 

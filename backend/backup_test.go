@@ -13,7 +13,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )

@@ -9,7 +9,7 @@ import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"

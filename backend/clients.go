@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
+	"holdfast/backend/internal/clients/relay"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/pubsub"
-	"holdfast/backend/internal/relay"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/admission"
 )

@@ -3,8 +3,8 @@ package backend
 import (
 	"time"
 
-	"holdfast/backend/internal/dataclock"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 )

@@ -4,11 +4,11 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/commanddocs"
+	"holdfast/backend/internal/clients/rename"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/commands/commanddocs"
+	"holdfast/backend/internal/group/features"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/rename"
 )
 
 // maxCommands is the size of the handler table. command.Count is not a constant, so New checks at run

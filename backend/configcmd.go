@@ -10,7 +10,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/persist"

@@ -11,9 +11,9 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
-	"holdfast/backend/internal/controlport"
+	"holdfast/backend/internal/datadir"
+	"holdfast/backend/internal/group/controlport"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/script"
@@ -204,7 +204,7 @@ func (s *controlSession) holdfast(args []string) {
 	case name == "hello" || name == "watch" || name == "by":
 		s.fail("ERR wrong number of arguments for 'holdfast|" + name + "' command")
 	default:
-		s.request(args, member.Order{})
+		s.request(args, datadir.Order{})
 	}
 }
 
@@ -221,7 +221,7 @@ func (s *controlSession) declare(knowsProgress bool) {
 }
 
 // holdfastBy implements HOLDFAST BY founding [FORCE] command [argument ...], with which a sentinel sends a command. The
-// node checks the founding by the rules of member.Founding.
+// node checks the founding by the rules of datadir.Founding.
 func (s *controlSession) holdfastBy(args []string) {
 	founding, force, args := protocol.CutFounding(args)
 	name := strings.ToLower(args[0])
@@ -233,7 +233,7 @@ func (s *controlSession) holdfastBy(args []string) {
 	case name == "watch":
 		s.holdfast(args)
 	default:
-		s.request(args, member.Order{Founding: founding, Force: force})
+		s.request(args, datadir.Order{Founding: founding, Force: force})
 	}
 }
 
@@ -241,7 +241,7 @@ func (s *controlSession) holdfastBy(args []string) {
 var advisory = []protocol.Command{protocol.Probe, protocol.Retain, protocol.Nodes, protocol.Resyncs, protocol.Release, protocol.Features}
 
 // request executes a sentinel's request.
-func (s *controlSession) request(args []string, order member.Order) {
+func (s *controlSession) request(args []string, order datadir.Order) {
 	r, err := protocol.ParseRequest(args)
 	if err == nil {
 		r.KnowsProgress, r.KnowsMachines, r.KnowsZones = s.knowsProgress, s.knowsMachines, s.knowsZones
@@ -255,7 +255,7 @@ func (s *controlSession) request(args []string, order member.Order) {
 
 // obey executes a sentinel's request, after checking that the sentinel belongs to this node's group
 // and that the node may accept the request.
-func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
+func (s *controlSession) obey(r *protocol.Request, order datadir.Order) error {
 	n := s.node
 	p := n.SharedRole.Load().Promise
 	if p.Group != "" && p.Group != r.Group {
@@ -286,11 +286,11 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 	case protocol.Sentinels:
 		n.joiner.SetSentinels(r.Group, r.Name, r.Addrs)
 		if n.tokens.Founding() != order.Founding { // these sentinels could not revoke the tokens
-			learnTokens(n, member.TokenList{})
+			learnTokens(n, datadir.TokenList{})
 		}
 		return s.ok(nil)
 	case protocol.Tokens:
-		learnTokens(n, member.TokenList{Founding: order.Founding, Version: r.TokensVersion, IDs: r.Tokens})
+		learnTokens(n, datadir.TokenList{Founding: order.Founding, Version: r.TokensVersion, IDs: r.Tokens})
 		return s.ok(nil)
 	case protocol.Nodes:
 		n.joiner.SetNodes(r.Addrs, s.local)
@@ -303,7 +303,7 @@ func (s *controlSession) obey(r *protocol.Request, order member.Order) error {
 		return s.ok(nil)
 	case protocol.Release:
 		if n.tokens.Founding() == order.Founding {
-			learnTokens(n, member.TokenList{})
+			learnTokens(n, datadir.TokenList{})
 		}
 		return s.ok(n.roles.Release(order.Founding))
 	case protocol.Retain:

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/clients/migrate"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/governor"
-	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/pace"
 	"holdfast/conf"

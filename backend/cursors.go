@@ -2,8 +2,8 @@ package backend
 
 import (
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 )

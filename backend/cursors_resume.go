@@ -3,8 +3,8 @@ package backend
 import (
 	"errors"
 
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/protocol"
 )
 

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/commanddocs"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/debugcmd"
+	"holdfast/backend/internal/commands/commanddocs"
+	"holdfast/backend/internal/commands/debugcmd"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"

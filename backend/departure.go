@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/rolechange"
 )
 
 // Limits on how long a node that shuts down waits for the sentinels.

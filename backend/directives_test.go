@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/netio/testkit"
 )
 

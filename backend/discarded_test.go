@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )

@@ -38,9 +38,9 @@
 //   - Scripting: scriptRunner.
 //   - Memory: internal/governor.
 //   - Persistence: internal/persist.
-//   - Replication: internal/rolechange, ackGate and internal/failovercmd.
-//   - Group membership: internal/identity, internal/join, internal/groupsetup and internal/features.
-//   - A pair of sites: internal/standby and internal/standbyfeed.
+//   - Replication: internal/group/rolechange, ackGate and internal/group/failovercmd.
+//   - Group membership: internal/group/identity, internal/group/join, internal/group/groupsetup and internal/group/features.
+//   - A pair of sites: internal/standby and internal/standby/standbyfeed.
 //   - Self-monitoring: internal/health.
 //
 // Data commands are in internal/commands. Session and server commands are registered in a table of rows in

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/netio/testkit"
 )
 

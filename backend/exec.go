@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
 )

@@ -7,9 +7,9 @@ import (
 	"runtime"
 	"time"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/memory"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/bufpool"
 )
 

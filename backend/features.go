@@ -2,7 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/acl"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 )
 
 // allowFieldExpiry implements commands.Options.FieldExpiry.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/rolechange"
 )
 
 // upstream is the replication link to this node's master, with the state of what arrives over it.

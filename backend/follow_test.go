@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/persist"
 )
 

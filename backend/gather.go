@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/internal/clients/relay"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/relay"
 )
 
 // deadMachineMS is how long a proxy's kernel may leave a question unacknowledged. Without it, a dead machine would delay

@@ -4,19 +4,19 @@ import (
 	"errors"
 	"fmt"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 )
 
 // ResetGroupID erases the group ID from the data directory of a stopped node, so that the node accepts
 // the next sentinels that contact it. The data is kept. found is false if dir does not belong to a
 // member of a group. With dryRun, the function only checks that the node is stopped.
 func ResetGroupID(dir string, dryRun bool) (found bool, err error) {
-	p, found, err := member.ReadPromise(dir)
+	p, found, err := datadir.ReadPromise(dir)
 	if !found || err != nil {
 		return found, err
 	}
-	lock, err := member.LockDir(dir, true, 0)
-	if errors.As(err, new(*member.InUse)) {
+	lock, err := datadir.LockDir(dir, true, 0)
+	if errors.As(err, new(*datadir.InUse)) {
 		return true, fmt.Errorf("a node is running in %s: stop it first", dir)
 	}
 	if err != nil {
@@ -26,5 +26,5 @@ func ResetGroupID(dir string, dryRun bool) (found bool, err error) {
 	if dryRun {
 		return true, nil
 	}
-	return true, member.ResetGroup(dir, p)
+	return true, datadir.ResetGroup(dir, p)
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/netio/testkit"
 )
 
@@ -45,7 +45,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	there := copied(t, dir)
 	for _, name := range []string{"node-id", "incarnation", "alone"} {
-		edit(t, filepath.Join(there, name), func(text map[string]any, own member.Mark) {
+		edit(t, filepath.Join(there, name), func(text map[string]any, own datadir.Mark) {
 			text["inode"], text["born"], text["volume"] = own.Inode, own.Born, own.Volume
 		})
 	}
@@ -53,10 +53,10 @@ func crashed(t *testing.T, dir string) string {
 }
 
 // edit changes a JSON file, if it exists. The file keeps its identity.
-func edit(t *testing.T, file string, change func(text map[string]any, own member.Mark)) {
+func edit(t *testing.T, file string, change func(text map[string]any, own datadir.Mark)) {
 	t.Helper()
 	var text map[string]any
-	own, err := member.Read(file, &text)
+	own, err := datadir.Read(file, &text)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -217,7 +217,7 @@ func TestIncarnationProvenByAnEarlierBuild(t *testing.T) {
 	first := p.incarnation()
 	p.stop()
 	unmarked := func(dir string) string {
-		edit(t, filepath.Join(dir, "incarnation"), func(text map[string]any, _ member.Mark) {
+		edit(t, filepath.Join(dir, "incarnation"), func(text map[string]any, _ datadir.Mark) {
 			delete(text, "inode")
 			delete(text, "born")
 			delete(text, "volume")

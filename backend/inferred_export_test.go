@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/clients/pubsub"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/protocol"
 )
 

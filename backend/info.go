@@ -7,10 +7,10 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/systemd"
 	"holdfast/conf"

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/conf"
 )
 

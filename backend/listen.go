@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/controlport"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/group/controlport"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admin"
 	"holdfast/backend/netio/admission"

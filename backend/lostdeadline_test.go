@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/netio/testkit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 var memoryRows = []row{

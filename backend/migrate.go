@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 
+	"holdfast/backend/internal/clients/migrate"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

@@ -8,31 +8,31 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
-	"holdfast/backend/internal/alone"
 	"holdfast/backend/internal/backup"
+	"holdfast/backend/internal/clients/migrate"
+	"holdfast/backend/internal/clients/rename"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/failovercmd"
-	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/governor"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/failovercmd"
+	"holdfast/backend/internal/group/features"
+	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/group/identity"
+	"holdfast/backend/internal/group/join"
+	"holdfast/backend/internal/group/journal"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/identity"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/join"
-	"holdfast/backend/internal/journal"
-	"holdfast/backend/internal/member"
-	"holdfast/backend/internal/migrate"
 	"holdfast/backend/internal/persist"
-	"holdfast/backend/internal/rename"
+	"holdfast/backend/internal/persist/onlycopy"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/replicareads"
-	"holdfast/backend/internal/rolechange"
-	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/repl/watchproof"
 	"holdfast/backend/internal/standby"
-	"holdfast/backend/internal/standbyfeed"
+	"holdfast/backend/internal/standby/standbyfeed"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/watchproof"
+	"holdfast/backend/internal/store/replicareads"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -64,9 +64,9 @@ type Node struct {
 	ports         ports
 	roles         rolechange.Manager
 	identity      identity.Identity
-	alone         alone.Keeper
+	alone         onlycopy.Keeper
 	joiner        join.Joiner
-	tokens        member.Tokens
+	tokens        datadir.Tokens
 	logins        componentLogins
 	upstream      upstream
 	features      *features.Gate

@@ -4,7 +4,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 )
 
 // This file tells a link's replycache.Keeper about the requests that a master executes. A link has a

@@ -9,8 +9,8 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 )

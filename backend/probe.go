@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 )

@@ -16,7 +16,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/client"
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"

@@ -5,11 +5,11 @@ import (
 	"net"
 	"time"
 
+	"holdfast/backend/internal/clients/deadproxy"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/deadproxy"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/netio/pace"

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/pubsub"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/join"
+	"holdfast/backend/internal/group/join"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )

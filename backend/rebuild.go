@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/snapshot"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
 	"holdfast/conf"
 )

@@ -12,8 +12,8 @@ import (
 	"testing/iotest"
 
 	"holdfast/backend"
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"

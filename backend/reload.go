@@ -6,7 +6,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/acl/userconf"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/conf"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/standby/site"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )

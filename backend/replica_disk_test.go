@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/netio/testkit"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/failovercmd"
+	"holdfast/backend/internal/group/failovercmd"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/resp"
 	"holdfast/conf"

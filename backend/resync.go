@@ -9,11 +9,11 @@ import (
 	"io"
 
 	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/protocol"
 )

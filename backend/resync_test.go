@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )

@@ -12,7 +12,7 @@ import (
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/script"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // debugCopies runs the commands of a script under SCRIPT DEBUG YES, on copies of its keys. Redis runs

@@ -9,7 +9,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/governor"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/script"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/redact"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/redact"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/conf"
 )
 

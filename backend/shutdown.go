@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/member"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
@@ -219,12 +219,12 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	case fit && !n.Loading.Load():
 		err = errors.Join(err, n.aof.EnsureBase())
 	}
-	var saved *member.Proof
+	var saved *datadir.Proof
 	if m.save && fit && !n.Loading.Load() {
 		n.aof.Flush()
 		n.Log.Info("Saving the final RDB snapshot before exiting.")
 		n.Mu.Lock()
-		saved = n.identity.CurrentProof(member.ByEnd)
+		saved = n.identity.CurrentProof(datadir.ByEnd)
 		n.Mu.Unlock()
 		err = errors.Join(err, n.saves.SaveWhenFree())
 	}

@@ -11,7 +11,7 @@ import (
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // snapshotEngine adapts Node to the interface that package snapshot needs.

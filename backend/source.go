@@ -6,7 +6,7 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/internal/standby/sourcelink"
 )
 
 // sourceDeps returns what the master of a standby needs to follow its source.

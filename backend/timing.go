@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/redact"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/redact"
 	"holdfast/conf"
 )
 

@@ -8,7 +8,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/groupca"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 )
@@ -49,7 +49,7 @@ func notForTokens(run func(*session, *commands.Ctx)) func(*session, *commands.Ct
 func isRevoked(n *Node, token string) bool { return token != "" && !n.tokens.Has(token) }
 
 // learnTokens applies rule 1. The sentinel's connection must wait neither for the engine nor for the disk.
-func learnTokens(n *Node, list member.TokenList) {
+func learnTokens(n *Node, list datadir.TokenList) {
 	changed := n.tokens.Learn(list, time.Now())
 	n.Tasks.Go(func() {
 		if err := n.tokens.Save(n.Config().Dir); err != nil && changed { // each repetition of the list tries again

@@ -4,11 +4,11 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
+	"holdfast/backend/internal/clients/tracking"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/pubsub"
-	"holdfast/backend/internal/tracking"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/conf"

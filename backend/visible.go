@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/backend/internal/role"
 )
 

@@ -3,26 +3,26 @@ package backend
 import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
-	"holdfast/backend/internal/alone"
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/backup"
+	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/failovercmd"
-	"holdfast/backend/internal/features"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/governor"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/failovercmd"
+	"holdfast/backend/internal/group/features"
+	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/group/identity"
+	"holdfast/backend/internal/group/join"
+	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/health"
-	"holdfast/backend/internal/identity"
-	"holdfast/backend/internal/join"
 	"holdfast/backend/internal/persist"
-	"holdfast/backend/internal/pubsub"
+	"holdfast/backend/internal/persist/onlycopy"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/rolechange"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/snapshot"
-	"holdfast/backend/internal/sourcelink"
 	"holdfast/backend/internal/standby"
-	"holdfast/backend/internal/standbyfeed"
+	"holdfast/backend/internal/standby/sourcelink"
+	"holdfast/backend/internal/standby/standbyfeed"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
@@ -103,7 +103,7 @@ func (n *Node) wireGroup(state *engine.State) {
 		State: state, Home: n.dirs.Home(), AOF: &n.aof, HeldOffset: n.gate.heldOffset, Renewed: n.gate.ResetReadable,
 		Intact: func() bool { return !n.scripts.dead && !n.Loading.Load() },
 	}
-	n.alone.Deps = alone.Deps{State: state, Home: n.dirs.Home(), AOF: &n.aof}
+	n.alone.Deps = onlycopy.Deps{State: state, Home: n.dirs.Home(), AOF: &n.aof}
 	n.joiner.Deps = join.Deps{
 		State: state, Users: n.users, NodeID: n.identity.NodeID, Dial: n.dialMaster, Rename: n.roles.RenewIdentity,
 		ControlPort: func() int { return n.ports.control.Port() },

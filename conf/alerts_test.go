@@ -21,7 +21,7 @@ func TestChartHasTheAlertingRules(t *testing.T) {
 	}
 }
 
-// The tests of cmd/internal/docpage check that the sections exist.
+// The tests of cmd/internal/testonly/docpage check that the sections exist.
 func TestEveryAlertNamesASectionOfTheManual(t *testing.T) {
 	rules, err := os.ReadFile("prometheus/alerts.yml")
 	if err != nil {

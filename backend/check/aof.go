@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/conf"
 )
 

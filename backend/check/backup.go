@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/encryption"
-	"holdfast/backend/internal/objectstore"
 	"holdfast/conf"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"holdfast/backend/check"
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/testkit"

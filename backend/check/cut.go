@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/conf"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/conf"
 )
 

@@ -3,8 +3,8 @@ package check
 import (
 	"cmp"
 
-	"holdfast/backend/internal/groupsetup"
-	"holdfast/backend/internal/rename"
+	"holdfast/backend/internal/clients/rename"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/conf"
 )
 

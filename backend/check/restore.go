@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Restore reads a snapshot file and calls send with the requests that load it into a server: a SELECT per

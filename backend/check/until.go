@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
+	"holdfast/backend/internal/format/aof"
 )
 
 // remainder describes what a truncation at a time would leave of the files. All of it must be known to be from that
@@ -43,7 +43,7 @@ func (r *remainder) check(until int64) error {
 // of a group, and "" otherwise.
 func memberDir(file string) string {
 	dir := filepath.Join(filepath.Dir(file), "..")
-	if p, _, _ := member.ReadPromise(dir); p.Group == "" {
+	if p, _, _ := datadir.ReadPromise(dir); p.Group == "" {
 		return ""
 	}
 	return dir

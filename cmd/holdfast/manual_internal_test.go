@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/serve"
+	"holdfast/cmd/internal/testonly/docpage"
 	"holdfast/cmd/internal/up"
 	"holdfast/conf"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 func TestCommandLineReference(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"

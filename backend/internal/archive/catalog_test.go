@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/repl"
 )
 

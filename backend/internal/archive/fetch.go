@@ -10,8 +10,8 @@ import (
 	"iter"
 	"sync"
 
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/encryption"
-	"holdfast/backend/internal/objectstore"
 )
 
 const (

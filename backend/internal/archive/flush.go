@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
+	"holdfast/backend/internal/format/aof"
 )
 
 // shortly is the number of seconds before the last flush in which another one is worth a warning.

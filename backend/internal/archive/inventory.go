@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/encryption"
-	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/repl"
 )
 

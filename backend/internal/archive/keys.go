@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 )
 
 // KeyPeriod is a period in which the masters stored their objects for the same public keys.

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/encryption"
+	"holdfast/backend/internal/format/aof"
 )
 
 const (

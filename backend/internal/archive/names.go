@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/repl"
 )
 

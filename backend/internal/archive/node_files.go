@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/encryption"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"

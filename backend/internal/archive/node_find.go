@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 )
 
 const (
@@ -215,7 +215,7 @@ func (p nodePaths) openHistory(ctx context.Context, path string, open func(strin
 	if err := s.scan(ctx); err != nil {
 		return nil, errors.Join(err, files.close())
 	}
-	promise, _, _ := member.ReadPromise(p.dir) // the data is usable without the group's id
+	promise, _, _ := datadir.ReadPromise(p.dir) // the data is usable without the group's id
 	s.dir, s.group = p.dir, cmp.Or(promise.Group, s.lineage, "unknown")
 	return s.nodeHistory, nil
 }

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/resp"
 )

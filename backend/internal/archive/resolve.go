@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
+	"holdfast/backend/internal/format/aof"
 )
 
 // Resolve implements Timeline.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/encryption"
+	"holdfast/backend/internal/format/aof"
 )
 
 // changePrinter prints the commands that change a key.

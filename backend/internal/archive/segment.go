@@ -11,8 +11,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/encryption"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/repl"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/repl"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 )
 
 // probe finds unreadable objects with few requests. It tries the snapshots from the newest on until one can be read,

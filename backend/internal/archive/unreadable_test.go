@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 )
 
 // guardedStore withholds some objects, and refuses to delete others.

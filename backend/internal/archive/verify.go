@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/encryption"
+	"holdfast/backend/internal/format/aof"
 )
 
 // Verify implements Timeline. It also reports a missing object that has left a hole. A gap after which a

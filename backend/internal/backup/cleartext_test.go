@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/objectstore"
 	"holdfast/conf"
 )
 

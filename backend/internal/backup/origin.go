@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/conf"
 )
 
@@ -25,7 +25,7 @@ func (o *origin) load(dir string) error {
 	file := filepath.Join(dir, "backup-copied")
 	if _, err := os.Stat(file); err == nil {
 		o.copyFile = file
-	} else if _, err := member.ReadID(dir); errors.Is(err, member.ErrCopied) {
+	} else if _, err := datadir.ReadID(dir); errors.Is(err, datadir.ErrCopied) {
 		o.copyFile = file
 		return conf.WriteAtomic(file, nil, 0o600)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
 	"holdfast/conf"
 )

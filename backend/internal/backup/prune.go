@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 )
 
 // pruner deletes a term's expired objects (rule 6). The engine lock guards it.

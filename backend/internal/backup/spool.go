@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/snapshot"
 )
 
 // maxReserve limits the disk space that a spool leaves to the node's own files, which is a tenth of the disk.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/archive"
-	"holdfast/backend/internal/objectstore"
+	"holdfast/backend/internal/backup/objectstore"
 )
 
 // survey is a master's part of the storeCheck, on whose goroutine it runs. One listing of the group shows whether

@@ -5,14 +5,14 @@ import (
 	"fmt"
 
 	"holdfast/backend/internal/archive"
+	"holdfast/backend/internal/backup/objectstore"
 	"holdfast/backend/internal/encryption"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/objectstore"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/snapshot"
 )
 
 // Deps is what an Uploader needs from its node. Describe and Confirmed are called with the engine lock held.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // field is the part of a string in which an operation of BITFIELD reads or writes an integer.

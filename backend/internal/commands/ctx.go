@@ -4,7 +4,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/splice"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )

@@ -6,7 +6,7 @@ import (
 
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 var dumpRows = []Row{

@@ -4,8 +4,8 @@ import (
 	"math"
 	"strconv"
 
-	"holdfast/backend/internal/geo"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/commands/geo"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

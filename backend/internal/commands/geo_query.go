@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/geo"
+import "holdfast/backend/internal/commands/geo"
 
 // geoQuery parses a GEOSEARCH or GEORADIUS request into q. It looks up the source key first, because
 // the errors that Redis reports depend on whether the key exists.

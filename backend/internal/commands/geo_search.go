@@ -5,9 +5,9 @@ import (
 	"slices"
 	"unsafe"
 
-	"holdfast/backend/internal/geo"
+	"holdfast/backend/internal/commands/geo"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // geoSyntax describes how the search commands differ: how the centre is specified, and whether the

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // This file parses the hash commands that have a FIELDS clause. They accept the options of both Redis

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // A replica applies its master's writes as if no field had expired. Three rules give it the same data

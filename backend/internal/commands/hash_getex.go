@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 func hgetdel(c *Ctx) {
 	if names, problem := parseFields(c.Args); !c.badFieldRequest(problem) {

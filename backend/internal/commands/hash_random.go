@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // sparseHash is the ratio of stored to unexpired fields above which HRANDFIELD draws from a list of the

@@ -3,7 +3,7 @@ package commands
 import (
 	"strings"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // pfdebug shows the internals of a HyperLogLog, for tests.

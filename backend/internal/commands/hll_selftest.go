@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // pfselftest adds a million elements to a sparse and a dense HyperLogLog, which takes about 0.1 s. It

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 var listRows = []Row{

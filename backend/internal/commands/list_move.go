@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // side parses argument i, LEFT or RIGHT, or replies with a syntax error.

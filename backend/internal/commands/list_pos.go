@@ -3,7 +3,7 @@ package commands
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // seeking holds the arguments of LPOS.

@@ -3,7 +3,7 @@ package commands
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 const errOtherPolicy = " Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."

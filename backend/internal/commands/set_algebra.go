@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // operand is one input of a set operation; a key that does not exist is empty.

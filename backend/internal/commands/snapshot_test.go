@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"

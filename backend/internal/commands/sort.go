@@ -9,7 +9,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 var sortRows = []Row{

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // weigh computes the sort key of each element. It returns false after an error.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/splice"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // A long string in a reply is spliced instead of copied into Ctx.Out: it stays in the store, pinned so

@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // Some commands store a result that another server could compute differently from the same data: a Redis,
 // an earlier release, or a node with another processor or encoding. They replicate the result, in commands

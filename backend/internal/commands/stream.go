@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 var streamRows = []Row{
 	{"xack", xack},

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 const errIdempotentAdd = "ERR the XADD options IDMP and IDMPAUTO are not supported"

@@ -3,7 +3,7 @@ package commands
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // The replies of XDELEX and XACKDEL for one ID.

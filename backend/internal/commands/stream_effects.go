@@ -3,7 +3,7 @@ package commands
 import (
 	"slices"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Keywords of the commands that replicate stream changes.

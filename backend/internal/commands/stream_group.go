@@ -2,7 +2,7 @@ package commands
 
 import (
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // errNoGroup returns the error for commands that require both the key and the group to exist.

@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // namedInt replies with a name and an integer.
 func (c *Ctx) namedInt(name string, n int64) {

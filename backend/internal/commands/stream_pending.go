@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 func xack(c *Ctx) {
 	s, ok, err := c.DB.Stream(c.Args[1])

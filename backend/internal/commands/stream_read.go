@@ -1,6 +1,6 @@
 package commands
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // read implements XREAD and XREADGROUP. The changes made by XREADGROUP are replicated as XCLAIM and
 // XGROUP; the read itself is never replicated.

@@ -3,7 +3,7 @@ package commands
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // reading holds the arguments of XREAD and XREADGROUP.

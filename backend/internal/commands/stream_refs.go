@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // refPolicy says how the removal of a stream entry treats the consumer groups that refer to it.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // ReplayOnly returns the handler of a stream command that clients cannot use, but that may come from a

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

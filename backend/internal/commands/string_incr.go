@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 func incr(c *Ctx) { c.add(1) }

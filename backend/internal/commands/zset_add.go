@@ -3,7 +3,7 @@ package commands
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // adding holds the options of ZADD.

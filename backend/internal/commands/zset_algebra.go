@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // zoperand is one input of ZUNION, ZINTER or ZDIFF: a sorted set, a plain set (whose members all count

@@ -2,7 +2,7 @@ package commands
 
 import (
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // rangeKind selects a range by rank, by score or by lexicographical order.

@@ -14,7 +14,7 @@ import (
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/internal/unit"
 	"holdfast/backend/protocol"
 	"holdfast/conf"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/protocol"
 )
 
@@ -92,8 +92,8 @@ func (f *State) Restore() {
 // Expect records the replication position that the node will have after loading its files. claim holds
 // the position that the node saved on disk before this restart. Expect ignores claim unless it was
 // saved during a clean shutdown.
-func (f *State) Expect(claim *member.Proof) {
-	if claim != nil && claim.By == member.ByEnd {
+func (f *State) Expect(claim *datadir.Proof) {
+	if claim != nil && claim.By == datadir.ByEnd {
 		f.recoverable.Store(&protocol.Position{Epoch: claim.Epoch, Offset: claim.Offset})
 	}
 }

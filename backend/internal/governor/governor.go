@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/script"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Deps is what a Governor needs from its node.

@@ -5,7 +5,7 @@ import (
 
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/memory"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // While maxmemory limits only the data, the headroom covers all uses of memory, so that the kernel does not

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/ackgate"
+	"holdfast/backend/internal/clients/tracking"
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/tracking"
 	"holdfast/conf"
 )
 

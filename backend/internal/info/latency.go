@@ -3,7 +3,7 @@ package info
 import (
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/latency"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // ReplyLatest answers LATENCY LATEST with the newest sample of each kind of event, and the worst.

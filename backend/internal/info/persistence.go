@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/backend/internal/snapshot"
+	"holdfast/backend/internal/format/snapshot"
 )
 
 // Persistence holds the values of the INFO section Persistence.

@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
-	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/conf"
 )
 

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
+	"holdfast/backend/internal/clients/tracking"
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/tracking"
 )
 
 // Counters holds totals since startup or CONFIG RESETSTAT. The node updates them under the engine lock.

@@ -3,8 +3,8 @@ package info
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/backend/netio/admin"
 )
 

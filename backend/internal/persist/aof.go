@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/resp"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )

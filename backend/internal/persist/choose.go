@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 )
 
 // Files decides which of its files a node loads if it has both a snapshot and append-only files.

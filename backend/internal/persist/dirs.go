@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
@@ -22,14 +22,14 @@ const lockTimeout = time.Second
 // Dirs holds the directories that the node uses.
 type Dirs struct {
 	home  string // the "dir" setting at startup; the AOF and the node's identity files stay there after CONFIG SET dir
-	locks member.Locks
+	locks datadir.Locks
 }
 
-// Lock locks the directories that a starting node will use (member.Locks has the rules).
+// Lock locks the directories that a starting node will use (datadir.Locks has the rules).
 func (d *Dirs) Lock(cfg *conf.NodeConfig, log *slog.Logger) error {
 	d.locks.Log = log
 	d.home = cfg.Dir
-	_, err := os.Stat(filepath.Join(cfg.Dir, member.PromiseFile))
+	_, err := os.Stat(filepath.Join(cfg.Dir, datadir.PromiseFile))
 	managed := cfg.Managed == "yes" || cfg.Managed == "auto" && err == nil
 	if err := d.locks.Lock(cfg.Dir, managed, lockTimeout); err != nil {
 		return err

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
 )

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/conf"
 )
 

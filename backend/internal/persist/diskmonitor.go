@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 )
 
 // diskMonitor tracks whether a node can write to its disk. The sentinel leader reads the state from PROBE

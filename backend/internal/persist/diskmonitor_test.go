@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/aof"
-	"holdfast/backend/internal/aof/disktest"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/aof/disktest"
 )
 
 // What the monitor reports, and how often it checks, through a day on which the disk fills,

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"

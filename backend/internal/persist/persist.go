@@ -14,10 +14,10 @@ package persist
 
 import (
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/snapshot"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/conf"
 )
 

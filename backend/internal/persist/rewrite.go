@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/backend/internal/aof"
 	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/conf"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/snapshot"
 	"holdfast/conf"
 )
 

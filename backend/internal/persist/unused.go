@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/aof"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/conf"
 )
 

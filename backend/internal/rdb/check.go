@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Entry describes a key for Check.

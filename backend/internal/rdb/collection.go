@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // collection reads a value that is not a string and builds it in the store's memory. The returned type

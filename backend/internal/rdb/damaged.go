@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // A valid snapshot or DUMP payload may contain a value with a corrupt listpack, if the value was

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // brokenListpack returns a listpack whose frame is whole and whose second element reaches

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // disputedVersions has the version of a disputed payload for each reader. It is chosen so that the reader and Holdfast

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 func TestPayloadHasReadersDialect(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Errors of RESTORE. The texts match Redis.

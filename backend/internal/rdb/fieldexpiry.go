@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // A hash with expiring fields has one of these layouts. Times are Unix milliseconds.

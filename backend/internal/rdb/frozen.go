@@ -2,7 +2,7 @@ package rdb
 
 import (
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/bufpool"
 )
 

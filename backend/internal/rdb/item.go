@@ -2,7 +2,7 @@ package rdb
 
 import (
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // item is a decoded value that is not stored under a key yet. A string is in the field "bytes", which

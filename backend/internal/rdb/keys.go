@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Key is a key of a snapshot with its value. It is valid only until the visit callback of Keys returns.

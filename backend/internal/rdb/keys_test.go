@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 func TestKeysPredictTheirMemory(t *testing.T) {

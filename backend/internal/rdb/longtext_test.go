@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // holders put a text into a key of each type whose elements can be loaded in place.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // encode writes an int or uint64 as a length, an int64 as eight bytes, a string with its length, and

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // The encoders of what Redis no longer writes, for tests only.

@@ -18,7 +18,7 @@ import (
 	"github.com/hdt3213/rdb/model"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // farAway is an expiry that does not come during a test, Unix ms.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // distinct reports whether the value is free of duplicate members or fields. It checks only listpacks,

@@ -3,7 +3,7 @@ package rdb
 import (
 	"encoding/binary"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // stream writes a stream in the format of RDB version 10. That format lacks the active-time of

@@ -2,7 +2,7 @@ package rdb
 
 import (
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // stream reads a stream in any of its forms. An empty stream is a valid value.

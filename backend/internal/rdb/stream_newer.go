@@ -1,6 +1,6 @@
 package rdb
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // released reads the pending entries of a group that XNACK has taken from their consumers, and returns
 // their number. In Holdfast every pending entry has a consumer, so they get the one with the empty

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // fillStream makes a stream of n entries, of which some were deleted, with groups and

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Redis 8.10 lets hashes share their field names in a template. The loader makes ordinary hashes of them. A snapshot

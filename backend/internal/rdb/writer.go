@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Writer encodes a snapshot into a buffer, which the caller drains with Take.

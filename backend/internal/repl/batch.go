@@ -1,6 +1,6 @@
 package repl
 
-import "holdfast/backend/internal/dataclock"
+import "holdfast/backend/internal/repl/dataclock"
 
 // Command is one command of a Batch. Args point into the batch's buffer.
 type Command struct {

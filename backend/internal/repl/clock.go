@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl/dataclock"
 )
 
 // capClock is the capability of a replica that judges expiries by its master's clock. It gets a reading in the

@@ -33,7 +33,7 @@ const leased = 1 << 63
 //     earlier period as master never count.
 //  3. While a new quorum is replacing the old one, an offset is confirmed only if both have confirmed
 //     it. If the new one is empty, later writes wait for its Commit: the master has synced its file only up to the
-//     change, and must lose nothing that replicas confirmed (package alone).
+//     change, and must lose nothing that replicas confirmed (package onlycopy).
 //  4. The new quorum is ready when it has confirmed the offset at which the change began. Only then can
 //     Commit make it replace the old quorum.
 //  5. A newly promoted master has no old quorum, and nothing is confirmed before its first Commit. This

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // DefaultTimeout is the default of repl-timeout.

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl/dataclock"
 )
 
 // ResumePoint is the replication position of a node's data, from which it asks to continue.

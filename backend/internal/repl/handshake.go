@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )

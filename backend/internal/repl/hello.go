@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/backend/internal/dataclock"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/repl/dataclock"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"

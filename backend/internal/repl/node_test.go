@@ -17,7 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )

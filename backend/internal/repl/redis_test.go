@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 )

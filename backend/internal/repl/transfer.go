@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 var errNoReceiver = errors.New("no replica is left to receive the snapshot")

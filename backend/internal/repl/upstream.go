@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/backend/internal/dataclock"
+	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/resp"

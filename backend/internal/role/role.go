@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"holdfast/backend/internal/member"
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/protocol"
 )
 
@@ -33,7 +33,7 @@ type State struct {
 	Draining   bool   // the node is a master that has stopped appending to the replication stream
 	ActedEpoch uint64 // epoch of the last PROMOTE or FOLLOW command executed for a sentinel
 	Master     string // host:port that a replica follows
-	member.Promise
+	datadir.Promise
 }
 
 // GroupID returns the ID of the group that decides the node's role, or "" if none does.

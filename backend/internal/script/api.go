@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // Errors that redis.call reports without running the command. The texts are from Redis's script.c and

@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/bits"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // openBit adds LuaJIT's "bit" library, which operates on 32-bit integers.

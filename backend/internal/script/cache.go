@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // maxEvaluated is the maximum number of cached scripts that were sent only with EVAL, as in Redis 7.4.

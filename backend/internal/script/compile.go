@@ -3,7 +3,7 @@ package script
 import (
 	"errors"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // Chunk names of scripts and libraries in error messages.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // Console is the client that debugs a script.

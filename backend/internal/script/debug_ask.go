@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/backend/internal/lua"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/script/lua"
+	"holdfast/backend/internal/store/types"
 )
 
 // asked handles debugger commands while the script is stopped.

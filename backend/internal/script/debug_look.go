@@ -1,7 +1,7 @@
 package script
 
 import (
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // locals calls visit for each local variable of the Lua function at the given level of the call stack,

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // Limits on how much of a value the debugger prints.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

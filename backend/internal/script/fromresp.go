@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // parser converts a reply of the node to a Lua value (script_lua.c, redisProtocolToLuaType). The

@@ -3,10 +3,10 @@ package script
 import (
 	"time"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // EngineName is the name of the only scripting engine that function libraries may declare.

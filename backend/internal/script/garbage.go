@@ -3,7 +3,7 @@ package script
 import (
 	"runtime/metrics"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // collectGarbage implements Lua's collectgarbage. It returns plausible results but collects nothing,

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // jsonConfig holds the settings of cjson that a script can change. Each script begins with the

@@ -1,7 +1,7 @@
 package script
 
 import (
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // jsonDecoder implements cjson.decode.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // jsonEncoder implements cjson.encode.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // jsonKind is the kind of a JSON token: the punctuation character itself, or one of the constants

@@ -9,7 +9,7 @@ import (
 
 	"holdfast/backend/resp"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // library holds the functions of one FUNCTION LOAD.

@@ -3,7 +3,7 @@ package script
 import (
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // LibraryGate is implemented by a Host that may replicate libraries to nodes of earlier releases.

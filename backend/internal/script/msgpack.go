@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // maxPackDepth is the depth at which nested tables become nil, so that packing a cyclic table

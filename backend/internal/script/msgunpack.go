@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // unpacker reads MessagePack values.

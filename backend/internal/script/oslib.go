@@ -3,7 +3,7 @@ package script
 import (
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // openOS adds the library os, whose only function is clock. Scripts subtract two of its results to time

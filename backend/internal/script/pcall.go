@@ -1,6 +1,6 @@
 package script
 
-import "holdfast/backend/internal/lua"
+import "holdfast/backend/internal/script/lua"
 
 // pcall replaces Lua's pcall, as in Redis. If the called function raises a table whose "err" field is
 // a string or a number, pcall returns false and that field. For any other table it returns false, the

@@ -3,7 +3,7 @@ package script
 import (
 	"strconv"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // mostHandled limits the nesting of errors raised while handling an error.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/lua/luatest"
+	"holdfast/backend/internal/script/lua/luatest"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 )

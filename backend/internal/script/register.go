@@ -3,7 +3,7 @@ package script
 import (
 	"strings"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 const errLoadTime = "FUNCTION LOAD timeout"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 	"holdfast/backend/resp"
 )
 

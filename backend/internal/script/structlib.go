@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // openStruct adds Roberto Ierusalimschy's library for binary structures.

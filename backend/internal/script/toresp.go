@@ -4,8 +4,8 @@ import (
 	"math"
 	"strings"
 
-	"holdfast/backend/internal/lua"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/script/lua"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/resp"
 )
 

@@ -1,6 +1,6 @@
 package script
 
-import "holdfast/backend/internal/lua"
+import "holdfast/backend/internal/script/lua"
 
 // SetVersion changes the Redis version that scripts and functions see.
 func (e *Engine) SetVersion(version string) {

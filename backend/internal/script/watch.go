@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 // watchSteps is the average number of loop iterations and calls that a script executes between two

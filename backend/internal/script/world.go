@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"holdfast/backend/internal/lua"
+	"holdfast/backend/internal/script/lua"
 )
 
 const errNoGlobal = "Script attempted to access nonexistent global variable '%s'"

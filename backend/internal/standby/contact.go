@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/standby/site"
 	"holdfast/backend/protocol"
 )
 

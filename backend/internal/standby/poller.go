@@ -6,7 +6,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/standby/site"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 )

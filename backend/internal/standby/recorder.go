@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/standby/site"
 	"holdfast/backend/protocol"
 )
 

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/site"
+	"holdfast/backend/internal/standby/site"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 )

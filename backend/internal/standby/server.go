@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/acl"
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/role"
-	"holdfast/backend/internal/site"
-	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/internal/standby/site"
+	"holdfast/backend/internal/standby/sourcelink"
 	"holdfast/backend/protocol"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/site"
-	"holdfast/backend/internal/sourcelink"
+	"holdfast/backend/internal/standby/site"
+	"holdfast/backend/internal/standby/sourcelink"
 	"holdfast/backend/peer"
 	"holdfast/backend/protocol"
 )

@@ -3,7 +3,7 @@ package store
 import (
 	"math/rand/v2"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Each key has a 24-bit access clock for eviction, as in Redis's evict.c. With LRU it holds the time

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // CompactStats counts the work of Compact.

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // between is a FrozenReader that calls itself wherever a snapshot lets commands run.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 	"holdfast/backend/netio/testkit"
 )
 

@@ -7,7 +7,7 @@ import (
 	"hash"
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // DigestSize is the length of a digest in bytes.

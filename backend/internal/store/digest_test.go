@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // The sums are what redis-server 7.0 replied to DEBUG DIGEST and DEBUG

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // edit is embedded in HashEdit, ListEdit and the other Edit types. It remembers the key's entry, in
 // which Done stores the modified collection.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Order is the criterion by which Evict chooses a key.

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // ExpireOf returns key's expiry in Unix ms, or NoExpire. ok is false if there is no such key.
 func (db *DB) ExpireOf(key []byte) (ms int64, ok bool) {

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // Hash fields expire by these rules:
 //

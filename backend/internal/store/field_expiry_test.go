@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 type modelField struct {

@@ -3,7 +3,7 @@ package store
 import (
 	"math"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Flush empties the database. The memory of a large database is freed later, by Store.Tidy.

@@ -3,7 +3,7 @@ package store
 import (
 	"bytes"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // A snapshot encodes a value incrementally if it exceeds largeBytes or largeElements. Smaller values

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // heap is the memory of a set of databases. It has an arena for keys and values, and a table for the Go objects of
 // large collections, which entries refer to by index. FLUSHALL starts a new heap and releases the old heap as a whole.

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // Delete deletes key and reports whether it existed. A large value is freed later, by Store.Tidy, so
 // DEL costs no more than UNLINK.

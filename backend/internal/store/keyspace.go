@@ -3,7 +3,7 @@ package store
 import (
 	"encoding/binary"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Layout of the 32-bit metadata of a key's entry (Dict.Meta): 24 bits of LRU or LFU data, then the

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // largeTable holds the Go objects of large collections. Entries are outside the Go heap, so they refer
 // to these objects by index. The table is divided into pages. Compaction moves objects from partly

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // find returns the entry of key, or 0 if the key does not exist or has expired. On a master it deletes
 // an expired key. All lookups go through find.

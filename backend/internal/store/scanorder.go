@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"strconv"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // ScanOrder holds the hash seed that determines the order in which SCAN and related commands visit

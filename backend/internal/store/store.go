@@ -3,7 +3,7 @@ package store
 import (
 	"errors"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // Errors of the store, formatted as Redis error replies.

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // Values of the expire parameter of Set. Any other value is the expiry in Unix ms.
 const (

@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // StringEdit is a string that is open for modification in place, such as a HyperLogLog. The caller
 // must call Done before it looks up or edits the same key again, even if Resize fails.

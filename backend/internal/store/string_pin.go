@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // GetPinned is like Get, but lets the caller send a long string without copying it. If pin is not nil,
 // value stays valid and unchanged, whatever happens to the key or the store, until the caller releases

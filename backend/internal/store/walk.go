@@ -1,6 +1,6 @@
 package store
 
-import "holdfast/backend/internal/types"
+import "holdfast/backend/internal/store/types"
 
 // Sink is the callback that receives each key of a snapshot. Its arguments are valid only during the
 // call, and it must not use the store. Returning an error aborts the snapshot.

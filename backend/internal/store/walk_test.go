@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/backend/internal/types"
+	"holdfast/backend/internal/store/types"
 )
 
 // image is a store's content in a form that can be compared.

@@ -6,9 +6,9 @@ package unit
 import (
 	"bytes"
 
-	"holdfast/backend/internal/ackgate"
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/ackgate"
+	"holdfast/backend/internal/repl/replycache"
 )
 
 // Writer collects the changes of one request, transaction or script into a unit, and appends the unit to the

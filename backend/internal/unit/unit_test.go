@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/repl"
-	"holdfast/backend/internal/replycache"
+	"holdfast/backend/internal/repl/replycache"
 )
 
 // writer returns a Writer of a master, and a function that returns what has come into the stream

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 	"holdfast/conf"
 )
 

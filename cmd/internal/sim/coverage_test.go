@@ -14,7 +14,7 @@ var coverage = flag.String("coverage", "", "record the statements that the seeds
 
 // coveredPackages keep the promise through a failover. Go writes no counters unless the main package is among them.
 var coveredPackages = []string{
-	"./backend/internal/repl", "./backend/internal/replycache", "./election/internal/failover", "./proxy/internal/engine", "./cmd/internal/sim/day",
+	"./backend/internal/repl", "./backend/internal/repl/replycache", "./election/internal/failover", "./proxy/internal/engine", "./cmd/internal/sim/day",
 }
 
 // copyModule moves the overlay's changes to this module into a copy of it, and returns the copy's root. Go's cover tool

@@ -14,7 +14,7 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // stage is what the rows of one event share.

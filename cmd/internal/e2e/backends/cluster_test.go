@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"holdfast/backend/netio/clustertest"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // homeTag is a hash tag of the highest slot, whose master also serves the channels and the requests without keys.

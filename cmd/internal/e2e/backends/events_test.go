@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // event is something that happens to a back end or its proxies.

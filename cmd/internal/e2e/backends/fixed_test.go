@@ -9,7 +9,7 @@ import (
 
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // pair is a plain master and its replica. It is the common part of fixed and watched.

@@ -10,7 +10,7 @@ import (
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )

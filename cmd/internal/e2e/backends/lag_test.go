@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // lateProxy is the index of the proxy that reaches a spread group through relays.

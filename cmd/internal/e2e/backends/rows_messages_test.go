@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // subscription is a way to subscribe, and to cause messages for the subscriber.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 const endless = "while true do end"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // watched is a pair behind one Redis Sentinel.

@@ -13,7 +13,7 @@ import (
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // The full run: go test ./cmd/internal/e2e/backends -v -timeout 1h -run TestSessions -sessions.events 100

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/redistest"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // The columns of the table "Back ends".

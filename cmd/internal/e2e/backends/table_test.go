@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 var allEvents = flag.Bool("backends.all", false, "cause every event, each with shared subscribers, and repeat the rows without an event after each")

@@ -17,8 +17,8 @@ import (
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 	"holdfast/cmd/internal/up"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // chores are what an operator does according to the manual.

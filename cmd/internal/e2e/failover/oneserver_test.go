@@ -10,7 +10,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // peer is a client whose requests are lines of words, and whose replies are compared as sessions.Format prints them.

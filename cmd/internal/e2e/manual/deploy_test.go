@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 func TestGettingStarted(t *testing.T) {

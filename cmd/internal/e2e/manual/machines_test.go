@@ -16,8 +16,8 @@ import (
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 const nodeDir = "/var/lib/holdfast/data/node"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // startRedis starts a Redis server that other machines can reach, and waits until it listens. The arguments begin with

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // pasteCommands runs the commands that `holdfast follow` has printed.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"holdfast/backend/client"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 var topFull = flag.Bool("top.full", false, "run holdfast top for its default time, and under full load")

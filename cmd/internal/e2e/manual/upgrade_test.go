@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // localProxy is the flags for the proxy on the machine that runs the command.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // The group takes writes and keeps them while each of the three is cut off in turn: both machines as the master, and

@@ -12,8 +12,8 @@ import (
 
 	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the

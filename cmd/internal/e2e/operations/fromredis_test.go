@@ -10,9 +10,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // Three machines with Redis and Redis Sentinel move to Holdfast and back by the commands of migration.md, under a client

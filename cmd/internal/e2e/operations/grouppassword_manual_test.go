@@ -11,8 +11,8 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 const passwordLine = "password = \"SECRET\"\n"

@@ -19,9 +19,9 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/cmd/internal/child"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/reload"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // site is the machines of the manual, with separate units. Each is an address of the loopback network, and a directory in

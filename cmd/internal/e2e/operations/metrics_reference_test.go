@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/cmd/internal/docpage"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 var (

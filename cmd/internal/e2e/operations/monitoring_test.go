@@ -17,9 +17,9 @@ import (
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/exporter"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // monitoringDir has the files for Prometheus and Grafana.

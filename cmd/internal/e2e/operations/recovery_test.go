@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // begin starts the group of separate-units.md.

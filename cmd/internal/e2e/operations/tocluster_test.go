@@ -11,8 +11,8 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/testkit"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // A group moves to a cluster by the commands of cluster.md, while one client connection stays open.

@@ -16,8 +16,8 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // born starts a node of a group, which has no role yet.

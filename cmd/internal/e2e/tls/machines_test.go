@@ -21,9 +21,9 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/testonly/docpage"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/internal/docpage"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/docpage"
 )
 
 // application returns Go's default configuration, which verifies the name, with the machine's ca.crt.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // client is one thread of an application, with at most one connection.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/sessions"
+	"holdfast/cmd/internal/testonly/sessions"
 )
 
 // connect makes one attempt to connect, and pauses after a failure.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/backend/internal/groupsetup"
+	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
 	"holdfast/conf"
 )

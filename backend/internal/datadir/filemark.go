@@ -1,0 +1,58 @@
+package datadir
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"holdfast/conf"
+)
+
+// Mark is a conf.FileMark as a node's files store it. A file stores its own Mark, so a mismatch reveals a
+// copy. The zero Mark means that the file has stored none.
+type Mark struct {
+	Inode  uint64 `json:"inode,omitempty"`
+	Born   string `json:"born,omitempty"` // in RFC 3339 format
+	Volume string `json:"volume,omitempty"`
+}
+
+func markOf(file string) (Mark, error) {
+	own, err := conf.MarkOf(file)
+	m := Mark{Inode: own.Inode, Volume: own.Volume}
+	if !own.Born.IsZero() {
+		m.Born = own.Born.Format(time.RFC3339Nano)
+	}
+	return m, err
+}
+
+// Proves reports whether m has enough metadata to tell the original file from a copy. That requires
+// the file's creation time, because another file system may give a copy the same inode number.
+func (m Mark) Proves() bool { return m.Born != "" }
+
+// Read decodes a JSON file into v and returns the file's current Mark (inode, creation time and file
+// system ID). To detect a copied file, the caller compares the result with the Mark stored in the
+// JSON.
+func Read(file string, v any) (Mark, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return Mark{}, err
+	}
+	if err := json.NewDecoder(strings.NewReader(conf.DecodeText(data))).Decode(v); err != nil {
+		return Mark{}, fmt.Errorf("reading %s: %w", file, err)
+	}
+	return markOf(file)
+}
+
+// Write replaces a file durably. It passes the new file's identifying metadata to the callback
+// "content", and writes the callback's result to the file as JSON.
+func Write(file string, content func(Mark) any) error {
+	return conf.ReplaceFile(file, 0o600, func(temp *os.File) error {
+		m, err := markOf(temp.Name())
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(temp).Encode(content(m))
+	})
+}

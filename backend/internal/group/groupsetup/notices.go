@@ -1,0 +1,223 @@
+package groupsetup
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/group/groupsetup/listing"
+	"holdfast/backend/protocol"
+	"holdfast/conf"
+)
+
+// userNotices holds what an operator must know about the users. No remedy in them may bring a deleted user back, so
+// none names ACL LOAD or ACL SAVE.
+type userNotices struct {
+	outdated bool                // a user or a listing has changed since ofUsers was computed
+	ofUsers  protocol.Conditions // the costly part of all
+	unknown  []string            // the latest result of unknownNodes
+	asked    atomic.Bool         // CheckSoon's goroutine waits for the engine lock
+	all      atomic.Value        // of protocol.Conditions
+}
+
+// replacedKey is the setting that holds the group's userconf.Replaced.
+var replacedKey = Key{Setting, "group.replaced-passwords"}
+
+// NoteRules remembers if these rules of a command try to replace the group's password, which no command can.
+func (g *Setup) NoteRules(user string, rules ...string) {
+	c := Change{Key: replacedKey, Text: string(userconf.ReplacedBy(user, rules, g.Config().Passwords))}
+	if c.Text != "" && g.values.Put(c) && g.Leads() {
+		g.Announce(c)
+	}
+}
+
+// finishReplacement takes a command's new password from the default user's rules once it has replaced the old one in
+// the master's password file. Otherwise it would outlast the next change of that file.
+func (g *Setup) finishReplacement() {
+	replaced, v := g.values[replacedKey], g.userValue(acl.DefaultName)
+	if replaced == nil || v == nil || !g.Leads() {
+		return
+	}
+	if rules := userconf.Replaced(replaced.text).Finish(v.text, g.Config().Passwords); rules != v.text {
+		g.announceAny(g.setUser(acl.DefaultName, rules, v.origin))
+	}
+}
+
+// Notices returns what CheckUsers last found. It does not need the engine lock.
+func (g *Setup) Notices() protocol.Conditions {
+	all, _ := g.notices.all.Load().(protocol.Conditions)
+	return all
+}
+
+// CheckUsers reviews the files, updates the notices, and logs the new ones.
+func (g *Setup) CheckUsers() {
+	n := &g.notices
+	if unknown := g.unknownNodes(); !slices.Equal(unknown, n.unknown) {
+		n.unknown, n.outdated = unknown, true
+	}
+	g.finishReplacement()
+	if g.ReviewFiles(); n.outdated && g.Role.Managed {
+		n.ofUsers, n.outdated = g.findNotices(), false
+	}
+	var all protocol.Conditions
+	if v := g.values[replacedKey]; v != nil {
+		all = userconf.Replaced(v.text).Notices(g.Users, g.Config().Passwords)
+	}
+	if g.Role.Managed {
+		all = append(all, n.ofUsers...)
+	}
+	for _, c := range all {
+		if !slices.Contains(g.Notices(), c) {
+			g.Log.Warn(c.Text)
+		}
+	}
+	n.all.Store(all)
+}
+
+// CheckSoon makes another goroutine call CheckUsers. It neither blocks nor needs the engine lock.
+func (g *Setup) CheckSoon() {
+	if g.notices.asked.Swap(true) {
+		return
+	}
+	g.Tasks.Go(func() {
+		g.Mu.Lock()
+		defer g.Mu.Unlock()
+		if g.notices.asked.Store(false); !g.Stopped {
+			g.CheckUsers()
+			g.Publish()
+		}
+	})
+}
+
+// findNotices returns one notice for all users with the same finding. All nodes word it alike, so status prints it once.
+func (g *Setup) findNotices() (all protocol.Conditions) {
+	files := g.files.nodes()
+	slices.SortFunc(files, func(a, b listing.Listing) int { return cmp.Compare(a.Addr, b.Addr) })
+	users := map[protocol.Condition][]string{}
+	for _, name := range g.userNames() {
+		var c protocol.Condition
+		if c.Kind, c.Text = g.finding(name, files); c.Kind == "" {
+			continue
+		}
+		if users[c] = append(users[c], strings.Trim(strconv.Quote(name), `"`)); len(users[c]) == 1 {
+			all = append(all, c)
+		}
+	}
+	const shown = 10
+	for i, c := range all {
+		names := users[c]
+		if len(names) > shown {
+			names = append(names[:shown], "and "+strconv.Itoa(len(names)-shown)+" more")
+		}
+		all[i].Text = "user " + strings.Join(names, ", ") + " " + c.Text
+	}
+	if unknown := g.unknownNodes(); unknown != nil && slices.ContainsFunc(files, func(l listing.Listing) bool { return !l.Empty() }) {
+		all.Noticef("users-unknown", "the users in the files of %s are unknown, so a failover can change who logs in: start these nodes with 0.4.0 or later",
+			strings.Join(slices.Sorted(slices.Values(unknown)), ", "))
+	}
+	return all
+}
+
+// finding returns the kind and the text of a user's notice, or nothing.
+func (g *Setup) finding(name string, files listing.Files) (kind, text string) {
+	const notInForce, kept = "not-in-force", "user-kept"
+	v, rules := g.userValue(name), g.dueRules(name)
+	overridden := places(files, func(l listing.Listing) bool { return l.Has(name) && l.Users[name] != rules })
+	switch {
+	case g.localUsers[name]:
+		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: set or delete the user at the endpoint"
+	case v != nil && strings.Contains(overridden, "CONFIG REWRITE"):
+		return notInForce, "has an outdated line in " + overridden + ": repeat CONFIG REWRITE"
+	case files.Have(name) && rules == "":
+		return notInForce, "was deleted, but still has a line in " + overridden + ", by which a sentinel may admit it: delete the line, and reload"
+	case files.Have(name) && (v == nil || v.origin.IsFile()) && files.Count(name, files[0].Users[name]) < len(files):
+		return "users-differ", "differs between the files (" + versions(name, files) + "). Each of its passwords logs in, with the permissions of a node's own line, until no file has it: " +
+			"make the files agree and reload them, or remove a machine that will not return"
+	case v != nil && !v.origin.IsFile() && overridden != "":
+		return notInForce, "in the file is overridden (" + overridden + "; origin: " + g.originOf(name, files) + "), though a sentinel or proxy with that line still accepts its password: " +
+			"correct the line, and reload. Only if the line and its password are to count again, run holdfast config reset user:NAME"
+	case files.Have(name) || rules == "":
+	case g.files.stored[ofSource].Has(name) && v == nil:
+		return kept, "is in no file here, but stays (origin: file of the source): add its line here, or delete it at the source"
+	case g.files.stored[ofSource].Has(name) && rules != g.files.stored[ofSource].Users[name] && v.origin != FromSource:
+		return notInForce, "in the source's files is overridden here: apply them with holdfast config reset user:NAME"
+	case name == acl.DefaultName:
+		if v != nil && v.origin == FromUnknown && strings.Contains(rules, " #") {
+			return kept, "has a password that is in no file (origin: unknown): keep it with ACL SETUSER default, or end it with ACL SETUSER default resetpass"
+		}
+	case v == nil || v.origin == FromUnknown || v.origin.isUnlisted():
+		return kept, "is in no file, but stays (origin: " + g.originOf(name, files) + "): remove it with ACL DELUSER NAME, or keep it with ACL SETUSER NAME"
+	}
+	return "", ""
+}
+
+// places names the files that match.
+func places(files listing.Files, match func(listing.Listing) bool) string {
+	var all []string
+	for _, l := range files {
+		if match(l) {
+			all = append(all, l.Place())
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// versions says which files agree on a user.
+func versions(name string, files listing.Files) string {
+	var all []string
+	label := "defined in "
+	for i, first := range files {
+		if rules := first.Users[name]; first.Has(name) && files[:i].Count(name, rules) == 0 {
+			all = append(all, label+places(files, func(l listing.Listing) bool { return l.Users[name] == rules }))
+			label = "differently in "
+		}
+	}
+	if lacking := places(files, func(l listing.Listing) bool { return !l.Has(name) }); lacking != "" {
+		all = append(all, "not in "+lacking)
+	}
+	return strings.Join(all, "; ")
+}
+
+// originOf says why a user has its rules.
+func (g *Setup) originOf(name string, files listing.Files) string {
+	switch v := g.userValue(name); {
+	case g.localUsers[name]:
+		return "command at this node"
+	case v != nil:
+		return cmp.Or(string(v.origin), "unknown")
+	case files.Have(name):
+		return string(FromFile)
+	case g.files.stored[ofComponents].Has(name):
+		return "login of a component"
+	case g.files.stored[ofSource].Has(name):
+		return "file of the source"
+	}
+	return string(conf.FromDefault)
+}
+
+// ExplainUsers lists the users with their origins, for HOLDFAST CONFIG. Of the rules it has only "on" or "off".
+func (g *Setup) ExplainUsers() (all []conf.Value) {
+	files := g.files.nodes()
+	for _, u := range g.Users.All() {
+		all = append(all, conf.Value{Name: protocol.UserPrefix + u.Name(), Value: u.Flags()[0], Source: conf.Source(g.originOf(u.Name(), files))})
+	}
+	return all
+}
+
+// userNames returns the sorted names of the users that have a line, a value or a local change.
+func (g *Setup) userNames() []string {
+	names := slices.Collect(maps.Keys(g.files.merged))
+	for k := range g.values {
+		if k.Kind == User {
+			names = append(names, k.Name)
+		}
+	}
+	names = slices.AppendSeq(names, maps.Keys(g.localUsers))
+	slices.Sort(names)
+	return slices.Compact(names)
+}

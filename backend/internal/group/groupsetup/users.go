@@ -1,0 +1,230 @@
+package groupsetup
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"holdfast/backend/acl"
+	"holdfast/backend/acl/userconf"
+	"holdfast/backend/internal/group/groupsetup/listing"
+	"holdfast/backend/internal/role"
+)
+
+// A user has the group's value if there is one, and otherwise what the files define (fileusers.go). A value without
+// rules is a tombstone: it hides the lines of a deleted user.
+
+// Origin says why the group has a value for a user.
+type Origin string
+
+// The origins of a user's value.
+const (
+	FromUnknown Origin = ""        // 0.3.0 has replicated it, after a command or a reload
+	FromCommand Origin = "command" // it lasts until another command
+	FromSource  Origin = "source"  // a standby has it from its source
+	FromFile    Origin = "file"    // after ACL LOAD, the master's file overrides the others, until all agree or none has these rules
+
+	fromReload Origin = "file, for 0.3.0" // takes a reload of the master to nodes that know no listings
+	unlisted   Origin = ", in no file"    // is appended when the files cease to define a user that stays
+	forgotten  Origin = "forgotten"       // marks a deletion that needs no tombstone
+)
+
+// IsFile reports whether the value only stands in for a line of a file.
+func (o Origin) IsFile() bool { return o == FromFile || o == fromReload }
+
+func (o Origin) isSource() bool   { return strings.HasPrefix(string(o), string(FromSource)) }
+func (o Origin) isUnlisted() bool { return strings.HasSuffix(string(o), string(unlisted)) }
+
+func (g *Setup) userValue(name string) *value { return g.values[Key{User, name}] }
+
+// dueRules returns the rules that a user must have, or "" if it must not exist.
+func (g *Setup) dueRules(name string) string {
+	if v := g.userValue(name); v != nil && g.Role.Managed {
+		return v.text
+	}
+	return g.files.merged[name]
+}
+
+// settleUser gives a user its due rules.
+func (g *Setup) settleUser(name string) {
+	delete(g.localUsers, name)
+	g.put(Change{Key: Key{User, name}, Text: g.dueRules(name)})
+	g.notices.outdated = true
+}
+
+// setUser gives the group a value for a user at the master, and returns the changes for the replicas.
+func (g *Setup) setUser(name, rules string, from Origin) []Change {
+	c, existed := Change{Key{User, name}, rules, from}, g.dueRules(name) != ""
+	if rules == "" && g.files.merged[name] == "" && (existed || g.userValue(name) == nil) {
+		c.Origin = forgotten
+	}
+	changed := g.values.Put(c)
+	switch g.settleUser(name); {
+	case rules == "" && existed:
+		return []Change{c, g.deletions.next(name)}
+	case changed || from == FromCommand: // a command also ends the replicas' local changes
+		return []Change{c}
+	}
+	return nil
+}
+
+// ShareUsers replicates the users that a command has changed. At other nodes than the master, the change is local.
+func (g *Setup) ShareUsers(names ...string) {
+	var changes []Change
+	for _, name := range names {
+		switch rules := g.currentText(Key{User, name}); {
+		case g.Leads():
+			changes = append(changes, g.setUser(name, rules, FromCommand)...)
+		case rules == g.dueRules(name):
+			g.settleUser(name)
+		default:
+			g.localUsers[name], g.notices.outdated = true, true
+		}
+	}
+	g.announceAny(changes)
+	if len(g.files.stored) == 0 && len(g.deletions.kept) > 0 { // the first deletion begins the listings
+		g.ReviewFiles()
+	}
+}
+
+// Loaded is called after ACL LOAD. At the master, the file takes effect at once, whatever the other files say.
+func (g *Setup) Loaded() {
+	loaded := listing.Of(g.Users)
+	names := slices.AppendSeq(g.userNames(), maps.Keys(loaded))
+	files, allKnown := g.files.nodes(), g.unknownNodes() == nil
+	var changes []Change
+	for _, name := range names {
+		v, agreed := g.userValue(name), allKnown && files.Count(name, loaded[name]) == len(files)
+		if g.Leads() && (v == nil && !agreed || v != nil && (v.text != loaded[name] || v.origin == FromUnknown || v.origin == fromReload)) {
+			changes = append(changes, g.setUser(name, loaded[name], FromFile)...)
+		}
+	}
+	g.setOwnUsers(loaded, false)
+	for _, name := range names { // at a replica, the command has also dropped the users of the group
+		g.settleUser(name)
+	}
+	g.announceAny(changes)
+	g.ShareSave(SavedUsers, loaded.File())
+}
+
+// Reloaded applies the changes that a reload has found in the node's files, which now have this requirepass.
+func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
+	own, names := usersOf(g.files.own.Users), found.Names()
+	if g.localUsers[acl.DefaultName] && !g.Role.Managed && !slices.Contains(names, acl.DefaultName) {
+		defer g.ShareUsers(acl.DefaultName) // requirepass changes no permissions
+		defer g.put(Change{Key: Key{User, acl.DefaultName}, Text: g.Users.Default().Rules()})
+	}
+	if requirePass != g.files.requirePass {
+		if g.Role.Managed && g.hasDefaultLine() { // as at a restart
+			g.Log.Warn("requirepass has no effect, because a line defines the default user: change that line")
+		} else {
+			own.SetPassword(requirePass)
+		}
+		g.files.requirePass, names = requirePass, append(names, acl.DefaultName)
+	}
+	if _, err := found.Apply(own); err != nil {
+		return err
+	}
+	g.Users.SetFileText(own.FileText())
+	g.Users.SetPeerUser(g.Config().MasterUser)
+	g.setOwnUsers(listing.Of(own), false)
+	g.ReviewFiles()
+	for _, name := range names {
+		g.saves.unwritten = nil
+		if rules := g.files.own.Users[name]; g.Leads() && rules != "" && g.needsValue(name) {
+			from := fromReload
+			if v := g.userValue(name); v != nil && v.origin == FromFile { // what ACL LOAD has ended must not return
+				from = FromFile
+			}
+			g.announceAny(g.setUser(name, rules, from))
+		}
+		g.settleUser(name)
+	}
+	if g.Role.Managed && !g.localUsers[acl.DefaultName] { // the reload may have ended a CONFIG SET of requirepass
+		g.settleUser(acl.DefaultName)
+	}
+	g.ReviewFiles()
+	return nil
+}
+
+// hasDefaultLine reports whether a user line or the ACL file gives the default user other rules than it has anyway.
+func (g *Setup) hasDefaultLine() bool {
+	source := UsersIn(g.Config())
+	source.RequirePass = ""
+	users, err := source.AsLoaded(g.Users.FileText())
+	return err == nil && listing.Listing{Users: listing.Of(users)}.Has(acl.DefaultName)
+}
+
+// needsValue reports whether a changed line at the master must become the group's value until all listings are known:
+// to replace a value that may have come from a file, or to reach nodes of 0.3.0.
+func (g *Setup) needsValue(name string) bool {
+	if v := g.userValue(name); v != nil {
+		return v.text != "" && (v.origin == FromUnknown || v.origin.IsFile())
+	}
+	return g.unknownNodes() != nil
+}
+
+// ResetUser undoes the commands that have changed a user, so that the files count again.
+func (g *Setup) ResetUser(name string) error {
+	if !g.Leads() || g.userValue(name) == nil {
+		g.settleUser(name)
+		return nil
+	}
+	defer g.AnnounceIfDue()
+	return g.dropValue(name)
+}
+
+// dropValue gives a user back to the files. The replicas learn that from the next whole setup.
+func (g *Setup) dropValue(name string) error {
+	rules := g.files.merged[name]
+	if rules == "" {
+		return errors.New("no file defines the user " + name + ": add its line and reload, or remove it with ACL DELUSER")
+	}
+	if err := g.LocksOut(replacing(name, rules)); err != nil {
+		return err
+	}
+	delete(g.values, Key{User, name})
+	g.due = true
+	g.settleUser(name)
+	return nil
+}
+
+// usersToSave returns the node's own lines with the changes of commands. It leaves out what only other files define,
+// which an operator may be removing, and a replica's local changes, which would reach the group through its file.
+func (g *Setup) usersToSave() listing.Users {
+	if !g.Role.Managed {
+		return listing.Of(g.Users)
+	}
+	users := maps.Clone(g.files.own.Users)
+	for _, name := range g.userNames() {
+		if g.localUsers[name] && g.Role.Kind != role.Replica {
+			users[name] = g.currentText(Key{User, name})
+		} else if v := g.userValue(name); v != nil {
+			users[name] = v.text
+		}
+	}
+	maps.DeleteFunc(users, func(_, rules string) bool { return rules == "" })
+	return users
+}
+
+// usersOf returns a new set with the given users.
+func usersOf(all listing.Users) *acl.Users {
+	users := acl.NewUsers()
+	for name, rules := range all {
+		_, _ = users.Set(name, RuleWords(rules)) // cannot fail, because these are the rules of existing users
+	}
+	return users
+}
+
+// replacing returns a change that gives a user these rules, or deletes the user if there are none.
+func replacing(name, rules string) func(*acl.Users) error {
+	return func(users *acl.Users) (err error) {
+		if rules == "" {
+			users.Delete(name)
+		} else {
+			_, err = users.Set(name, RuleWords(rules))
+		}
+		return err
+	}
+}

@@ -1,0 +1,144 @@
+// Package onlycopy protects the writes of a master that has no holders, and so acknowledges writes alone. Its
+// append-only file is then the only copy that outlives the process. The rules:
+//
+//  1. From the moment at which such holders are proposed, a reply waits until its write is in the file.
+//  2. The master syncs the file, and then names its epoch and these holders in a record (dir/alone). The
+//     sentinels commit the holders after that. A power failure thus loses nothing that replicas confirmed.
+//  3. A process that has loaded the same file reports the record in its reply to SEAL. The sentinels can then
+//     choose it without waiting for the other nodes.
+//  4. A master removes its record when the file is turned off or has lost writes.
+//
+// The record is only evidence. Without it a failover waits for more nodes, so a master whose disk is slow or
+// full serves anyway. The holders do wait for a file that still lacks its base, which a crash would leave unusable.
+package onlycopy
+
+import (
+	"errors"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/persist"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
+)
+
+// patience limits how long the holders wait for the record, and is the pause after a failed attempt.
+const patience = time.Second
+
+// Deps is what a Keeper needs from its node.
+type Deps struct {
+	*engine.State
+	Home string // the directory that stores the record
+	AOF  *persist.AOF
+}
+
+// Keeper applies the rules of this package to one node.
+type Keeper struct {
+	Deps
+
+	inherited atomic.Pointer[protocol.Alone]
+	last      atomic.Pointer[attempt] // nil if this process has stored no record; changed under the engine lock
+	file      sync.Mutex              // held while the record is written or removed; acquired after the engine lock
+}
+
+// attempt is one attempt to store a record.
+type attempt struct {
+	record
+	began          time.Time
+	lacksBase      bool // the file cannot be loaded before its first rewrite ends, as after a full resync
+	stored, failed atomic.Bool
+}
+
+func (a *attempt) overdue() bool { return time.Since(a.began) > patience }
+
+// Inherit checks the record of an earlier process against the data that the node has just loaded, and removes
+// it unless it applies. The caller does not hold the engine lock.
+func (k *Keeper) Inherit() {
+	r, err := readRecord(k.Home)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	k.Mu.Lock()
+	defer k.Mu.Unlock()
+	if err != nil || !k.AOF.JustLoaded() || k.Stream.Position().Before(protocol.Position{Epoch: r.Epoch, Offset: r.Offset}) {
+		k.withdraw()
+		return
+	}
+	complete := r.Cache != "" && r.Cache == cacheOf(k.Home)
+	k.inherited.Store(&protocol.Alone{Epoch: r.Epoch, HoldersVersion: r.HoldersVersion, Complete: complete})
+}
+
+// Inherited returns what Inherit has found, for the reply to SEAL.
+func (k *Keeper) Inherited() protocol.Alone {
+	if a := k.inherited.Load(); a != nil {
+		return *a
+	}
+	return protocol.Alone{}
+}
+
+// Update applies rules 1, 2 and 4. The node calls it when holders are proposed, when its configuration changes,
+// and periodically. The engine lock is held.
+func (k *Keeper) Update() {
+	version, last := k.Confirm.AloneVersion(), k.last.Load()
+	k.AOF.AwaitWrites(version > 0)
+	if last != nil && !last.failed.Load() && !k.AOF.Complete() {
+		k.withdraw()
+		last = nil
+	}
+	if version == 0 || k.Role.Kind != role.Master {
+		return
+	}
+	isNew := last == nil || last.Epoch != k.Role.ActedEpoch || last.HoldersVersion != version
+	if isNew || last.failed.Load() && last.overdue() || last.lacksBase && !k.AOF.WritesBase() {
+		k.store(version)
+	}
+}
+
+// store syncs the append-only file and writes the record, in the background.
+func (k *Keeper) store(version uint64) {
+	k.Stream.Publish()
+	a := &attempt{record: record{Epoch: k.Role.ActedEpoch, HoldersVersion: version, Offset: k.Stream.Offset()}, began: time.Now()}
+	a.lacksBase = k.AOF.WritesBase()
+	k.last.Store(a)
+	if !k.AOF.Complete() || k.AOF.Err() != nil {
+		a.failed.Store(true)
+		return
+	}
+	synced := k.AOF.Writer().Flush(a.Offset)
+	k.Tasks.Go(func() {
+		select {
+		case err := <-synced:
+			stored := err == nil && k.write(a)
+			a.stored.Store(stored)
+			a.failed.Store(!stored)
+		case <-k.Tasks.Context().Done():
+		}
+	})
+}
+
+// write writes the record of a, unless that was withdrawn or superseded. The node reports a failing disk itself.
+func (k *Keeper) write(a *attempt) bool {
+	k.file.Lock()
+	defer k.file.Unlock()
+	return k.last.Load() == a && a.write(k.Home) == nil
+}
+
+// Ready reports whether the sentinels may commit the proposed holders of this version.
+func (k *Keeper) Ready(version uint64) bool {
+	a := k.last.Load()
+	settled := a != nil && a.HoldersVersion == version && !a.lacksBase && (a.stored.Load() || a.failed.Load() || a.overdue())
+	return settled || k.Confirm.AloneVersion() != version
+}
+
+// withdraw durably removes the record. The engine lock is held.
+func (k *Keeper) withdraw() {
+	k.last.Store(nil)
+	k.file.Lock()
+	defer k.file.Unlock()
+	if err := removeRecord(k.Home); err != nil {
+		k.Log.Warn("Cannot remove the file that marks the append-only file as complete: delete it before this node starts again", "err", err)
+	}
+}

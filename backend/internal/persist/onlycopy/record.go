@@ -1,0 +1,62 @@
+package onlycopy
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/backend/internal/datadir"
+	"holdfast/backend/internal/format/aof"
+	"holdfast/conf"
+)
+
+// record states that the append-only file was synced up to Offset, and that the master of Epoch wrote every
+// later write there before it acknowledged it under these holders.
+type record struct {
+	Epoch          uint64 `json:"epoch"`
+	HoldersVersion uint64 `json:"holders_version"`
+	Offset         uint64 `json:"offset"`
+	Cache          string `json:"cache"` // see cacheOf
+	datadir.Mark
+}
+
+// readRecord rejects a record that was copied, because the original may have acknowledged more writes since.
+func readRecord(dir string) (r record, err error) {
+	own, err := datadir.Read(filepath.Join(dir, aof.AloneFile), &r)
+	if err == nil && own != r.Mark {
+		err = datadir.ErrCopied
+	}
+	return r, err
+}
+
+func (r record) write(dir string) error {
+	return datadir.Write(filepath.Join(dir, aof.AloneFile), func(m datadir.Mark) any {
+		r.Cache, r.Mark = cacheOf(dir), m
+		return r
+	})
+}
+
+func removeRecord(dir string) error {
+	err := os.Remove(filepath.Join(dir, aof.AloneFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, conf.SyncDir(dir))
+}
+
+// cacheOf names the page cache that holds the unsynced writes in dir: this boot of the machine, and this mount
+// of the file system. While the name is the same, they are not lost. It returns "" if it cannot tell.
+func cacheOf(dir string) string {
+	var s unix.Statx_t
+	const mountID = unix.STATX_MNT_ID | unix.STATX_MNT_ID_UNIQUE // kernels before 6.8 have only the first, which they reuse
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil || unix.Statx(unix.AT_FDCWD, dir, 0, mountID, &s) != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s/%d", strings.TrimSpace(string(boot)), s.Mnt_id)
+}
