@@ -23,18 +23,24 @@ func New[C Config](flags ...string) (*Settings[C], error) { return load[C]("", f
 // Preview returns the configuration that Load would find in file after Rewrite had made the changes. A missing
 // file counts as empty. Preview writes nothing, and so works on a full disk.
 func Preview[C Config](file string, changes ...Change) (*C, error) {
+	cfg, _, err := PreviewWithWarnings[C](file, changes...)
+	return cfg, err
+}
+
+// PreviewWithWarnings is like Preview, and also returns what Settings.Warnings would.
+func PreviewWithWarnings[C Config](file string, changes ...Change) (*C, []Warning, error) {
 	text, err := ReadText(file)
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		text, err = edit(file, text, partOf[C](), changes)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	s, err := loadBy[C](reader{part: partOf[C](), edited: map[string]string{file: text}}, file, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return s.Config(), nil
+	return s.Config(), s.Warnings(), nil
 }
 
 func load[C Config](file string, flags []string, stdin io.Reader) (*Settings[C], error) {

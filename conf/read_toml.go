@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,4 +128,25 @@ func (t *tomlReader) monitors(value any) {
 			t.value(path+"."+key, monitorPrefix+key, name, value)
 		}
 	}
+}
+
+// plainLine matches a key and a value without quotes, also as in redis.conf or YAML.
+var plainLine = regexp.MustCompile(`^\s*([\w.-]+)(?:\s*[=:]\s*|\s+)([^"'#=\s][^"'#]*?)\s*(?:#.*)?$`)
+
+// syntaxAdvice says how to write a line that is invalid for lack of quotes or of an equals sign. It returns "" for others.
+func syntaxAdvice(line string) string {
+	m := plainLine.FindStringSubmatch(line)
+	if _, err := toml.Decode(line, new(any)); m == nil || err == nil || m[2] == "[" {
+		return ""
+	}
+	value := strings.NewReplacer("“", "", "”", "").Replace(withoutSecret(m[2]))
+	if strings.Contains(m[1], "credentials") && !strings.HasPrefix(value, "/") { // it may be the keys themselves
+		value = "…"
+	}
+	if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+		value = regexp.MustCompile(`[^][,\s][^][,]*`).ReplaceAllString(value, `"$0"`)
+	} else {
+		value = strconv.Quote(value)
+	}
+	return fmt.Sprintf("; text needs quotes, after an equals sign: write %s = %s", m[1], value)
 }

@@ -44,7 +44,8 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
   --metrics yes         serve the metrics of all components at port 9120, without a password
   --backup-url URL      continuous backup to s3://bucket/prefix, or to file:///directory
                         if all machines share it; the same on every machine
-  --check               only check the settings and the files that they name
+  --check               only check the settings, and the files and ports that they name;
+                        as root, with the user and sandbox of the systemd unit
 
 Any other directive is passed to every component that supports it. Use --node.KEY,
 --sentinel.KEY or --proxy.KEY to pass it to one only. FILE has the same keys in TOML.
@@ -65,11 +66,7 @@ this machine's roles to the others and stops it.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if slices.Contains(args, "--check") { // before --help, with which the systemd unit passes under 0.2.0
-				warnings, err := serve.Check(cmd.Context(), slices.DeleteFunc(args, func(arg string) bool { return arg == "--check" || arg == "--help" }))
-				for _, w := range warnings {
-					warn(w)
-				}
-				return err
+				return checkServe(cmd.Context(), slices.DeleteFunc(args, func(arg string) bool { return arg == "--check" || arg == "--help" }))
 			}
 			if wantsHelp(args) {
 				return cmd.Help()

@@ -28,7 +28,8 @@ import (
 // descriptor 3 is the socket from Listen.
 const Command = "address-agent"
 
-var errNoCapabilities = errors.New("holdfast serve needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW: under systemd, copy " +
+// ErrNoCapabilities tells the operator how to let the agent hold the address.
+var ErrNoCapabilities = errors.New("holdfast serve needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW: under systemd, copy " +
 	"/usr/share/holdfast/systemd/floating-address.conf to /etc/systemd/system/holdfast.service.d/, run systemctl daemon-reload, and restart it")
 
 type agent struct {
@@ -135,7 +136,7 @@ func (a *agent) serve(conn net.Conn) {
 // place returns where the address belongs, or why this machine cannot hold it.
 func (a *agent) place() (place, error) {
 	if !child.CanManageNetwork() {
-		return place{}, errNoCapabilities
+		return place{}, ErrNoCapabilities
 	}
 	return locate(a.addr, a.hook.path != "")
 }

@@ -21,7 +21,8 @@ type configs struct {
 	proxy    *conf.ProxyConfig
 	access   view.Access // the proxy's credentials, with which the supervisor queries the group
 	logins   supervise.Logins
-	metrics  string // the address of the machine's metrics, or ""
+	metrics  string   // the address of the machine's metrics, or ""
+	warnings []string // what the components will log about their settings
 }
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +
@@ -40,7 +41,7 @@ func (c *configs) checkExposure() error {
 		}
 	}
 	if len(c.proxy.Passwords) == 0 && c.proxy.FloatingAddress != "" {
-		return errNoPassword
+		return fmt.Errorf("%s: %w", floatingKey, errNoPassword)
 	}
 	if len(c.sentinel.Passwords) == 0 && !isLoopback(hostOf(c.sentinel.Raft.Listen)) {
 		return errNoPassword

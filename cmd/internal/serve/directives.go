@@ -5,23 +5,23 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 )
 
-var errWholeMachine = errors.New("applies to the whole machine: write it above the first table, without a prefix")
-
 // takeDirective checks the value of a directive, and records it for the components that it applies to.
 func (o *options) takeDirective(e conf.Entry) error {
 	targets, err := supervise.Route(e.Key, checkAllowed)
-	if err != nil && !errors.Is(err, supervise.ErrDerived) && isMisplaced(e.Key) {
-		return errWholeMachine
+	if right := rightKey(e.Key); err != nil && right != "" {
+		return fmt.Errorf("has the wrong table or prefix: %s", moveAdvice(e.Place, right))
 	}
 	if errors.Is(err, supervise.ErrUnknown) {
 		return fmt.Errorf("%w; see holdfast serve --help", err)
+	} else if err != nil {
+		return err
 	}
+	o.lines = append(o.lines, line{e, targets})
 	for _, t := range targets {
 		text, err := e.Text(t.Directive)
 		if err == nil && text != "" && (slices.Contains(supervise.Paths, t.Name) || t.Name == hookKey) {
@@ -37,14 +37,7 @@ func (o *options) takeDirective(e conf.Entry) error {
 		o.users.Note(t, text)
 		o.add(t.Kind, t.Directive, text, e.Place == conf.Place{})
 	}
-	return err
-}
-
-// isMisplaced reports whether key is one of the machine's own keys with the prefix of a component.
-func isMisplaced(key string) bool {
-	prefix, key, _ := strings.Cut(key, ".")
-	_, own := ownTypes[key]
-	return own && slices.ContainsFunc(kinds, func(kind conf.Part) bool { return kind.String() == prefix })
+	return nil
 }
 
 // add records a value. The values of a repeatable flag, such as --user, accumulate.
@@ -87,7 +80,7 @@ func checkAllowed(t supervise.Target) error {
 	case (name == "port" || name == "tls-port") && t.Kind != conf.Proxy:
 		return fmt.Errorf("use proxy.%s for the endpoint, or port-offset to move all ports", name)
 	case !t.Shared && (name == "tls-group-ca" || name == "tls-group-optional"):
-		return errWholeMachine
+		return errors.New("applies to the whole machine")
 	case t.Shared && slices.Contains(exclusive, name):
 		return fmt.Errorf("the components cannot share it: prefix the key with node., sentinel. or proxy., as in node.%s", name)
 	}

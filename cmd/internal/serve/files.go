@@ -146,16 +146,20 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, errNode := conf.Preview[conf.NodeConfig](File(p.dir, conf.Node), p.changes(conf.Node, before, membership)...)
-	sentinel, errSentinel := conf.Preview[conf.SentinelConfig](File(p.dir, conf.Sentinel), p.changes(conf.Sentinel, before, membership)...)
-	proxy, errProxy := conf.Preview[conf.ProxyConfig](File(p.dir, conf.Proxy), p.changes(conf.Proxy, before, membership)...)
+	c := &configs{}
+	node, errNode := preview[conf.NodeConfig](p, c, conf.Node, p.changes(conf.Node, before, membership))
+	sentinel, errSentinel := preview[conf.SentinelConfig](p, c, conf.Sentinel, p.changes(conf.Sentinel, before, membership))
+	proxy, errProxy := preview[conf.ProxyConfig](p, c, conf.Proxy, p.changes(conf.Proxy, before, membership))
 	if err := cmp.Or(errNode, errSentinel, errProxy); err != nil {
 		if e, ok := errors.AsType[*conf.Error](err); ok { // the line in the edited text would mean nothing to the user
+			if e.Key == "tls-port" && e.File != File(p.dir, conf.Proxy) { // see plan.listener
+				e.Key = "tls-replication"
+			}
 			return nil, fmt.Errorf("the configuration of the %s: %s: %w", filepath.Base(filepath.Dir(e.File)), e.Key, e.Err)
 		}
 		return nil, err
 	}
-	c := &configs{node: node, sentinel: sentinel, proxy: proxy}
+	c.node, c.sentinel, c.proxy = node, sentinel, proxy
 	if c.metrics, err = p.metricsAddr(c); err != nil {
 		return nil, err
 	}
@@ -163,6 +167,17 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	c.logins, errLogins = supervise.ReadLogins(node, sentinel, proxy)
 	c.access, err = view.ProxyAccess(c.proxy)
 	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), errLogins, check.BackupSettings(c.node))
+}
+
+// preview returns a component's configuration after the changes, and adds its warnings to c.
+func preview[C conf.Config](p plan, c *configs, kind conf.Part, changes []conf.Change) (*C, error) {
+	cfg, warnings, err := conf.PreviewWithWarnings[C](File(p.dir, kind), changes...)
+	for _, w := range warnings {
+		if text := p.relocate(kind, w); text != "" && !slices.Contains(c.warnings, text) {
+			c.warnings = append(c.warnings, text)
+		}
+	}
+	return cfg, err
 }
 
 // header begins a generated file. Package conf recognizes its first sentence.

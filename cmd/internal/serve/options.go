@@ -23,6 +23,7 @@ type options struct {
 	group      string
 	portOffset int
 	metrics    bool // serve the metrics of all components at one port
+	lines      []line
 	settings   supervise.Settings
 	overridden supervise.Settings // values that a flag has replaced
 	flags      supervise.Settings // the settings that flags have given
@@ -58,7 +59,7 @@ func parse(args []string) (*options, error) {
 		return nil, errors.New("no machines are named: list all machines of the group with --peers, or a running one with --join (peers or join in a file)")
 	}
 	o.users.Limit(o.settings)
-	o.warnings = append(o.warnings, o.users.Warnings...)
+	o.warnings = slices.Concat(o.warnings, o.users.Warnings, o.misplaced())
 	o.dir, err = filepath.Abs(o.dir)
 	return o, err
 }

@@ -82,7 +82,7 @@ func runOnce(ctx context.Context, args []string, program string, sink *os.File, 
 	if ctx.Err() != nil {
 		return nil // a stop during the startup is not an error
 	}
-	return err
+	return advised(err)
 }
 
 func (m *machine) run(ctx context.Context) (err error) {
@@ -91,6 +91,11 @@ func (m *machine) run(ctx context.Context) (err error) {
 	}
 	for _, warning := range m.plan.warnings {
 		m.log.Warn(warning)
+	}
+	if fatal, err := m.plan.checkDir(); fatal {
+		return err
+	} else if err != nil {
+		m.log.Warn(advised(err).Error())
 	}
 	dirLock, err := supervise.LockDir(ctx, m.plan.dir)
 	if err != nil {

@@ -32,17 +32,21 @@ const signalWait = time.Second
 // LockDir creates the directory and makes sure that no other supervisor runs in it. The caller closes
 // the file before it stops its components.
 func LockDir(ctx context.Context, dir string) (*os.File, error) {
-	name := filepath.Join(dir, supervisorLock)
-	if _, err := conf.PrepareDir(dir); err != nil {
-		if _, missing := os.Stat(name); missing != nil || !conf.Unwritable(err) { // a group that has run here starts on a read-only disk
-			return nil, err
-		}
+	if _, err := conf.PrepareDir(dir); err != nil && !StartsDespite(err, dir) {
+		return nil, err
 	}
-	f, err := lock(ctx, name, signalWait)
+	f, err := lock(ctx, filepath.Join(dir, supervisorLock), signalWait)
 	if errors.Is(err, errLocked) {
 		return nil, fmt.Errorf("another group runs in %s; stop it or choose another --dir", dir)
 	}
 	return f, err
+}
+
+// StartsDespite reports whether a supervisor starts although writing to dir fails with err. One that has run there
+// starts on a read-only disk.
+func StartsDespite(err error, dir string) bool {
+	_, missing := os.Stat(filepath.Join(dir, supervisorLock))
+	return missing == nil && conf.Unwritable(err)
 }
 
 // Runs reports whether a supervisor runs in dir.

@@ -71,6 +71,9 @@ func (all Listeners) firstTaken() (Listener, error) {
 			if errors.Is(err, syscall.EADDRNOTAVAIL) {
 				return l, fmt.Errorf("%s cannot listen on port %s: %w; %s %s", l.Owner, port, err, host, NotOwn)
 			}
+			if errors.Is(err, syscall.EACCES) {
+				return l, fmt.Errorf("%s cannot listen on port %s: %w; choose one from 1024, or grant CAP_NET_BIND_SERVICE", l.Owner, port, err)
+			}
 			return l, fmt.Errorf("%s cannot listen on port %s: %w; stop what uses the port, %s", l.Owner, port, err, l.Advice)
 		}
 		ln.Close()

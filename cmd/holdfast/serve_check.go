@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/cmd/internal/sandbox"
+	"holdfast/cmd/internal/serve"
+	"holdfast/conf"
+)
+
+// checkServe runs holdfast serve --check. Root leaves the check to the unit's sandbox, if a unit has this file.
+func checkServe(ctx context.Context, args []string) error {
+	file, flags := conf.SplitFlags(args)
+	if unit := sandbox.UnitOf(ctx, file); unit != nil {
+		switch status, err := unit.Run(ctx, append(flags, "--check")...); {
+		case err != nil:
+			warn(err.Error())
+		case status != 0:
+			return exitStatus(status)
+		default:
+			return nil
+		}
+	}
+	warnings, err := serve.Check(ctx, args, sandbox.InService())
+	for _, w := range warnings {
+		warn(w)
+	}
+	if err != nil {
+		return err
+	}
+	// The owner is only a guess at the service's user, so these findings do not fail the check.
+	path, output := sandbox.AsOwner(ctx, []string{serve.Dir(args), file}, slices.Concat([]string{"serve"}, args, []string{"--check"})...)
+	for line := range strings.Lines(output) {
+		if _, text, _ := strings.Cut(strings.TrimSpace(line), ": "); !slices.Contains(warnings, text) {
+			warn(fmt.Sprintf("for the owner of %s: %s", path, text))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package operations
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+)
+
+// A read-only mount stands for the unit's sandbox, and user 65534 for the service's.
+func TestCheckWithTheRightsOfTheService(t *testing.T) {
+	t.Parallel()
+	testkit.Require(t, "mount", exec.Command("unshare", "-mn", "true").Run())
+	const prepare = `set -e; exec 3<"$0"; ip link set lo up; mount -t tmpfs none /mnt; cd /mnt; mkdir -p data/node ro; cat <&3 >holdfast; chmod 755 holdfast
+		echo 'peers = ["127.0.0.1"]' >file; echo word >secret; chmod 600 secret; chown -R 65534 data file
+		protect() { mount --bind $1 $1; mount -o remount,bind,ro $1; }; protect ro
+		check="./holdfast serve file --check" service="setpriv --reuid 65534 --regid 65534 --clear-groups"
+		`
+	for _, c := range []struct {
+		script, says string
+		fails        bool
+	}{
+		{"$check", "", false},
+		{"$check --password-file secret", "for the owner of /mnt/data: ", false},
+		{"$service $check --password-file secret", "chown", true},
+		{"$service $check --source-password-file secret", "cannot read /mnt/secret", false},
+		{"touch data/up.lock; $service $check", "up.lock: permission denied", true},
+		{"chown 0 data/node; $service $check", "data/node: permission denied", false},
+		{"$check --dir ro/new", "ReadWritePaths=/mnt/ro/new ", true},
+		{"timeout 20 ./holdfast serve file --dir ro", "ReadWritePaths=/mnt/ro ", true},
+		{"touch data/up.lock; protect data; $check", "ReadWritePaths=/mnt/data ", false},
+		{"$check --logfile ro/log", "ReadWritePaths=/mnt/ro ", false},
+		{"$check --node.pidfile ro/pid", "ReadWritePaths=/mnt/ro ", false},
+		{"$check --backup-url file:///mnt/ro", "ReadWritePaths=/mnt/ro ", false},
+		{"$check --proxy.unixsocket ro/socket", "ReadWritePaths=/mnt/ro ", true},
+		{"mkdir systemd-private-1; mount --bind systemd-private-1 data; $check", "systemd deletes", false},
+		{"$service $check --proxy.port 443", "CAP_NET_BIND_SERVICE", true},
+		{"$service $check --password word --floating-address 192.0.2.1", "floating-address.conf", false},
+	} {
+		out, err := exec.Command("unshare", "-mn", "sh", "-c", prepare+c.script, harness.Program()).CombinedOutput()
+		if (err != nil) != c.fails || !strings.Contains(string(out), c.says) || c.says == "" && len(out) > 0 {
+			t.Errorf("%s: %v: %s", c.script, err, out)
+		}
+	}
+}

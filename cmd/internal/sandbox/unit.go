@@ -1,0 +1,85 @@
+package sandbox
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const unitName = "holdfast.service"
+
+// Unit has the settings of holdfast.service, with its drop-ins.
+type Unit struct {
+	command    []string // the words of ExecStart
+	properties []string // the lines that decide what the command can access
+}
+
+var accessProperty = regexp.MustCompile(`^(User|Group|SupplementaryGroups|Environment(File)?|\w+Directory(Mode)?|\w+Paths|` +
+	`TemporaryFileSystem|(Protect|Private|Restrict|LoadCredential)\w*|AmbientCapabilities|CapabilityBoundingSet|NoNewPrivileges)$`)
+
+// UnitOf returns holdfast.service if systemd runs, and that unit starts this program with the given file. Otherwise it returns nil.
+func UnitOf(ctx context.Context, file string) *Unit {
+	if _, err := os.Stat("/run/systemd/system"); err != nil || !needed() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	text, _ := exec.CommandContext(ctx, "systemctl", "cat", unitName).Output() // it fails if there is no such unit
+	if u := parseUnit(string(text)); len(u.command) > 2 && sameFile(u.command[0], "/proc/self/exe") && sameFile(u.command[2], file) {
+		return u
+	}
+	return nil
+}
+
+func sameFile(a, b string) bool {
+	infoA, _ := os.Stat(a)
+	infoB, _ := os.Stat(b)
+	return os.SameFile(infoA, infoB)
+}
+
+func parseUnit(text string) *Unit {
+	u, section := &Unit{}, ""
+	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
+		key, value, _ := strings.Cut(line, "=")
+		switch key, value = strings.TrimSpace(key), strings.TrimSpace(value); {
+		case strings.HasPrefix(key, "["):
+			section = key
+		case strings.HasPrefix(key, "# /") && strings.HasSuffix(key, ".conf"): // systemctl cat begins the next file
+			section = ""
+		case section != "[Service]":
+		case key == "ExecStart":
+			u.command = strings.Fields(value)
+		case accessProperty.MatchString(key):
+			u.properties = append(u.properties, "--property="+key+"="+value)
+		}
+	}
+	return u
+}
+
+// Run runs the unit's command with more arguments in a transient unit, and returns its exit status. The command writes
+// to this process's standard error.
+func (u *Unit) Run(ctx context.Context, more ...string) (status int, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	// systemd-run reports its own failures by the same statuses as those of its command, so try one that cannot fail.
+	if out, err := u.transient(ctx, u.command[0], "version").CombinedOutput(); err != nil {
+		return 0, fmt.Errorf("systemd-run cannot set up the sandbox of %s, whose user and ReadWritePaths must exist: %w %s", unitName, err, bytes.TrimSpace(out))
+	}
+	cmd := u.transient(ctx, slices.Concat(u.command, more)...)
+	cmd.Stderr = os.Stderr
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() < 0 {
+		return 0, fmt.Errorf("systemd-run: %w", err)
+	}
+	return cmd.ProcessState.ExitCode(), nil
+}
+
+func (u *Unit) transient(ctx context.Context, command ...string) *exec.Cmd {
+	// Without RuntimeDirectoryPreserve, systemd would afterwards delete the sockets of the running service.
+	flags := []string{"--quiet", "--pipe", "--collect", "--property=RuntimeDirectoryPreserve=yes", "--setenv=" + mark + "=1", "--"}
+	return exec.CommandContext(ctx, "systemd-run", slices.Concat(u.properties, flags, command)...)
+}

@@ -1,0 +1,160 @@
+package serve
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/cmd/internal/supervise"
+	"holdfast/conf"
+)
+
+// pathWait limits the look at one path. A network file system that hangs, such as the backup's, must not prevent a start.
+const pathWait = 2 * time.Second
+
+// checkPaths tries each file and directory that a line names. A component starts without most of them, so only a socket
+// gives an error here. plan.check fails for the others that are indispensable.
+func (o *options) checkPaths() (warnings []string, _ error) {
+	for _, l := range o.lines {
+		t := l.targets[0]
+		tried := make(chan error, 1)
+		go func() { tried <- o.tryPath(t.Name, o.settings.Value(t.Kind, t.Name)) }() // if it hangs, it ends with the check's process
+		select {
+		case <-time.After(pathWait):
+			warnings = append(warnings, fmt.Sprintf("%s: %s: its file system does not answer", l.Place, l.Key))
+		case err := <-tried:
+			if err == nil {
+				continue
+			}
+			err = &conf.Error{Place: l.Place, Key: l.Key, Err: err}
+			if t.Name == "unixsocket" && mayCreateIn(o.dir, o.dir) == nil { // on a failed disk, the other components should run
+				return warnings, err
+			}
+			warnings = append(warnings, advised(err).Error())
+		}
+	}
+	return warnings, nil
+}
+
+// tryPath returns an error if the directive names a path that its component could not use.
+func (o *options) tryPath(directive, value string) error {
+	switch {
+	case value == "":
+	case directive == "tls-ca-cert-dir":
+		_, err := os.ReadDir(value)
+		return err
+	case slices.Contains(supervise.Paths, directive):
+		return mayUse("read", value, unix.R_OK)
+	case directive == hookKey || strings.HasSuffix(directive, "-script"):
+		return mayUse("execute", value, unix.X_OK)
+	case directive == "logfile" || directive == "pidfile":
+		if exists(value) {
+			return mayUse("write to", value, unix.W_OK)
+		}
+		return o.mayCreateFile(value)
+	case directive == "unixsocket":
+		if value[0] == '@' { // an abstract socket has no file
+			return nil
+		}
+		if info, err := os.Lstat(value); err == nil && info.Mode()&fs.ModeSocket == 0 || len(value) >= len(unix.RawSockaddrUnix{}.Path) {
+			return fmt.Errorf("%s is another file, or too long for a socket: choose another path", value)
+		}
+		return o.mayCreateFile(value)
+	case directive == "backup-url":
+		if at, _ := conf.ParseBackupURL(value); at.Dir != "" {
+			return cmp.Or(mayCreateIn(at.Dir, at.Dir), checkLasting(at.Dir))
+		}
+	}
+	return nil
+}
+
+func (o *options) mayCreateFile(name string) (err error) {
+	for _, kind := range kinds {
+		if err = mayCreateIn(filepath.Dir(name), componentDir(o.dir, kind)); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// checkDir returns what keeps the components from storing their data, and whether the start would fail for it.
+func (o *options) checkDir() (fatal bool, _ error) {
+	err := mayCreateIn(o.dir, o.dir)
+	fatal = err != nil && !supervise.StartsDespite(err, o.dir)
+	for _, pattern := range []string{"*.lock", "node", "sentinel", "proxy", "node/*", "sentinel/*.db", "node/*/*.aof"} { // after a copy or a run as root
+		names, _ := fs.Glob(os.DirFS(o.dir), pattern)
+		for _, name := range names {
+			if denied := mayUse("write to", filepath.Join(o.dir, name), unix.R_OK|unix.W_OK); err == nil && errors.Is(denied, fs.ErrPermission) {
+				fatal, err = pattern == "*.lock", denied
+			}
+		}
+	}
+	if err = cmp.Or(err, checkLasting(o.dir)); err != nil {
+		return fatal, fmt.Errorf("dir: %w", err)
+	}
+	return false, nil
+}
+
+// checkLasting returns an error for a directory that the unit's PrivateTmp makes temporary.
+func checkLasting(dir string) error {
+	mounts, _ := os.ReadFile("/proc/self/mountinfo")
+	for _, m := range regexp.MustCompile(`/systemd-private-\S+ (\S+)`).FindAllStringSubmatch(string(mounts), -1) {
+		if strings.HasPrefix(dir+"/", m[1]+"/") {
+			return fmt.Errorf("systemd deletes what the service keeps in %s at every stop: choose another directory", m[1])
+		}
+	}
+	return nil
+}
+
+// mayCreateIn returns an error unless files can be created in dir, once a start has created the directory made.
+func mayCreateIn(dir, made string) error {
+	dir, _ = filepath.Abs(dir)
+	err := unix.Access(dir+"/.", unix.W_OK)
+	if rel, _ := filepath.Rel(dir, made); errors.Is(err, fs.ErrNotExist) && filepath.IsLocal(rel) {
+		if err = errors.Unwrap(mayCreateIn(filepath.Dir(dir), made)); err != nil {
+			return &fs.PathError{Op: "cannot create", Path: dir, Err: err}
+		}
+	} else if err != nil {
+		return &fs.PathError{Op: "cannot write to", Path: dir, Err: err}
+	}
+	return nil
+}
+
+// mayUse returns an error unless path allows the access. What is only read or executed must be a file.
+func mayUse(verb, path string, mode uint32) error {
+	err := unix.Access(path, mode)
+	if info, _ := os.Stat(path); err == nil && info != nil && info.IsDir() && mode&unix.W_OK == 0 {
+		err = unix.EISDIR
+	}
+	if err != nil {
+		return &fs.PathError{Op: "cannot " + verb, Path: path, Err: err}
+	}
+	return nil
+}
+
+// hiddenPath matches the paths for which the unit's ProtectHome and PrivateTmp show the service something else.
+var hiddenPath = regexp.MustCompile(`^/(home|root|tmp|var/tmp)/`)
+
+// advised adds what to do to an error about a path that the service's user or sandbox may have caused.
+func advised(err error) error {
+	e, ok := errors.AsType[*fs.PathError](err)
+	switch {
+	case !ok:
+	case hiddenPath.MatchString(e.Path) && os.Getenv("STATE_DIRECTORY") != "" && e.Err != unix.EROFS:
+		return fmt.Errorf("%w; the systemd unit hides /home, /root, /tmp and /var/tmp: choose another place", err)
+	case e.Err == unix.EROFS:
+		return fmt.Errorf("%w; under systemd, create it for the service's user, run systemctl edit holdfast, and add ReadWritePaths=%s under [Service]", err, e.Path)
+	case e.Err == unix.EACCES:
+		return fmt.Errorf("%w; give the service's user (uid %d) access to it, for example with chown -R", err, os.Getuid())
+	}
+	return err
+}
