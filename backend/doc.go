@@ -37,15 +37,18 @@
 //   - Clients: clientTable, blocking, pause, broker (Pub/Sub) and tracker (client-side caching).
 //   - Scripting: scriptRunner.
 //   - Memory: internal/governor.
-//   - Persistence: internal/persist.
-//   - Replication: internal/group/rolechange, ackGate and internal/group/failovercmd.
-//   - Group membership: internal/group/identity, internal/group/join, internal/group/groupsetup and internal/group/features.
-//   - A pair of sites: internal/standby and internal/standby/standbyfeed.
+//   - Persistence: internal/persist, and internal/persist/onlycopy for a master without holders.
+//   - The continuous backup: internal/backup.
+//   - Replication: internal/repl, ackGate, internal/group/rolechange and internal/group/failovercmd.
+//   - Group membership: identity, join, groupsetup and features in internal/group.
+//   - A pair of sites: internal/standby and the packages below it.
 //   - Self-monitoring: internal/health.
+//
+// docs/internals/architecture.md#packages shows all folders, and which may import which.
 //
 // Data commands are in internal/commands. Session and server commands are registered in a table of rows in
 // the file for their topic. docs/compatibility.md lists the differences from Redis, and
-// docs/operations.md the INFO fields specific to Holdfast.
+// docs/internals/failure-detection.md the INFO fields specific to Holdfast.
 //
 // # Terms
 //

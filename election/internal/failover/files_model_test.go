@@ -22,7 +22,7 @@ const (
 	hidesPowerCuts       fault = "a restarted master takes its file for complete after a power cut"
 )
 
-// modelStore is a node's files, and its side of package alone.
+// modelStore is a node's files, and its side of package onlycopy.
 type modelStore struct {
 	written, synced []record       // what outlives the process, and a power cut
 	record          protocol.Alone // Complete until the next power cut

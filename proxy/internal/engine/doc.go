@@ -22,17 +22,24 @@
 // and its own clients (infoclients.go). CONFIG SET also changes the limits that every proxy applies to
 // its clients (settings.go).
 //
+// # Refusals
+//
+// A Holdfast node that is not serving refuses a request with a push frame, and executes nothing more from that
+// connection. That request and all later ones are sent again on a new connection (queueConn.refused in
+// pushframes.go). A plain Redis refuses requests one by one, with errors such as READONLY, and may execute later ones
+// (refusal.go, resend.go).
+//
 // # State
 //
 // connection.go lists all that happens when a connection is lost and when the next one opens. It tells these owners,
 // each of which alone changes its state:
 //
 //	link.Link, link.Lost   the numbers of the requests, and the outcome of each after a loss
-//	resend                 the requests that a node has refused one by one; pushframes.go has the refusal of all at once
+//	resend                 the requests that a node has refused one by one
 //	multi.Watch, Exec      a client's WATCH, and a transaction in flight
 //	subscriber.Restorer    the states of a subscriber's connection
 //	mirror, tracking       what a node keeps for one client: subscriptions, CLIENT TRACKING and the like
-//	login.Status           whether the node accepts the user; deletedusers.go says what its clients see otherwise
+//	login.Status           whether the node accepts the user
 //	attempts               dialling, and the backoff for a master; a replica's is in node
 //
 // The comment of session says where a client's settings go, so that they survive a failover and a reload.
@@ -58,10 +65,19 @@
 // ACLs. Before the proxy answers a request itself, it checks the permission with the master (access.go).
 // docs/compatibility.md describes the rules and the differences from a single server.
 //
+// A changed password shows only when a new connection logs in, as after a failover. queueConn.loginFailed in
+// handshake.go then answers the waiting requests with the master's error, and closes the clients that have logged in
+// with the old password. If a replica refuses the login, its requests go to the master. The clients of a deleted user
+// are closed by the rules in deletedusers.go.
+//
 // # Reload
 //
 // Offer passes each client with its state to the next process, where Adopt takes it (handover*.go).
 // docs/internals/machines.md#what-clients-keep lists what is preserved.
+//
+// Some clients cannot move: those with TLS, those with state that the next process does not understand, and those
+// that at the handover's timeout still wait for the reply to a non-blocking command, or have too much buffered
+// (client.canCarry). They are closed after their last reply, as in a shutdown (drain.go). Package reload has the rules.
 //
 // # Terms
 //
