@@ -131,7 +131,7 @@ func (t *tomlReader) monitors(value any) {
 }
 
 // plainLine matches a key and a value without quotes, also as in redis.conf or YAML.
-var plainLine = regexp.MustCompile(`^\s*([\w.-]+)(?:\s*[=:]\s*|\s+)([^"'#=\s][^"'#]*?)\s*(?:#.*)?$`)
+var plainLine = regexp.MustCompile(`^\s*([\w.-]+)(?:\s*=\s*|:?\s+)([^"'#=\s][^"'#]*?)\s*(?:#.*)?$`)
 
 // syntaxAdvice says how to write a line that is invalid for lack of quotes or of an equals sign. It returns "" for others.
 func syntaxAdvice(line string) string {

@@ -52,7 +52,7 @@ func (o *options) tryPath(directive, value string) error {
 	case directive == "tls-ca-cert-dir":
 		_, err := os.ReadDir(value)
 		return err
-	case slices.Contains(supervise.Paths, directive):
+	case slices.Contains(supervise.Paths, directive), directive == "backup-credentials" && value != "instance" && o.settings.Value(conf.Node, "backup-url") != "":
 		return mayUse("read", value, unix.R_OK)
 	case directive == hookKey || strings.HasSuffix(directive, "-script"):
 		return mayUse("execute", value, unix.X_OK)
