@@ -51,7 +51,8 @@ func (s *site) startStore() {
 func (s *site) deploy() (a, b, c *machine) {
 	s.t.Helper()
 	a, b, c = s.newMachine(1), s.newMachine(2), s.newMachine(3)
-	wants(s.t, s.do(docpage.Procedure(s.t, "deploy.md", "Three machines")), "whole: yes", "\nOK\n")
+	s.do(docpage.Procedure(s.t, "deploy.md", "Three machines"))
+	wants(s.t, s.do(docpage.Procedure(s.t, "deploy.md", "Start the group")), "whole: yes", "\nOK\n")
 	a.await("holdfast status", "backup: ok")
 	c.expect("hahahahah", "get abc")
 	return a, b, c

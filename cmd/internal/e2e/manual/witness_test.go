@@ -15,8 +15,9 @@ func TestTwoMachinesAndAWitness(t *testing.T) {
 		s.members = []int{1, 2}
 		a, b := s.newMachine(1), s.newMachine(2)
 		s.do(docpage.Procedure(t, "deploy.md", "Three machines").With(`, "10.0.0.3"`, "", " 10.0.0.3;", ";"))
+		s.do(docpage.Procedure(t, "deploy.md", "Start the group"))
 		witness := s.newMachine(3)
-		wants(t, s.do(docpage.Procedure(t, "deploy.md", "Two machines and a witness")), "10.0.0.3:26379", "whole: yes")
+		wants(t, s.do(docpage.Procedure(t, "internals/machines.md", "Add a witness")), "10.0.0.3:26379", "whole: yes")
 
 		if s.master() == b {
 			a, b = b, a
