@@ -148,5 +148,5 @@ func syntaxAdvice(line string) string {
 	} else {
 		value = strconv.Quote(value)
 	}
-	return fmt.Sprintf("; text needs quotes, after an equals sign: write %s = %s", m[1], value)
+	return fmt.Sprintf("in TOML, text needs quotes, and follows an equals sign: write %s = %s", m[1], value)
 }

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -71,7 +72,7 @@ func syntaxMessage(message, key, data string, line int) string {
 	if lines := strings.Split(data, "\n"); 0 < line && line <= len(lines) {
 		name, _, _ := strings.Cut(lines[line-1], "=")
 		key += " " + name
-		message += syntaxAdvice(lines[line-1])
+		message = cmp.Or(syntaxAdvice(lines[line-1]), message)
 	}
 	if namesSecret(key) && !strings.Contains(message, "already been defined") {
 		return `invalid syntax (the line may hold a password, and is not shown): write key = "value", or key = 'value' if the value has a backslash`

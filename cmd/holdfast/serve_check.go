@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ func checkServe(ctx context.Context, args []string) error {
 	file, flags := conf.SplitFlags(args)
 	if unit := sandbox.UnitOf(ctx, file); unit != nil {
 		switch status, err := unit.Run(ctx, append(flags, "--check")...); {
+		case errors.Is(err, sandbox.ErrSetup):
+			return err
 		case err != nil:
 			warn(err.Error())
 		case status != 0:

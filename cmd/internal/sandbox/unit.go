@@ -3,6 +3,7 @@ package sandbox
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,7 +12,14 @@ import (
 	"strings"
 )
 
-const unitName = "holdfast.service"
+const (
+	unitName = "holdfast.service"
+	// firstSetupStatus is the lowest exit status by which systemd reports that it could not prepare a process.
+	firstSetupStatus = 200
+)
+
+// ErrSetup means that the unit itself is at fault, so that it would not start with any settings.
+var ErrSetup = errors.New("systemd cannot set up the sandbox of " + unitName)
 
 // Unit has the settings of holdfast.service, with its drop-ins.
 type Unit struct {
@@ -67,8 +75,11 @@ func (u *Unit) Run(ctx context.Context, more ...string) (status int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// systemd-run reports its own failures by the same statuses as those of its command, so try one that cannot fail.
-	if out, err := u.transient(ctx, u.command[0], "version").CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("systemd-run cannot set up the sandbox of %s, whose user and ReadWritePaths must exist: %w %s", unitName, err, bytes.TrimSpace(out))
+	trial := u.transient(ctx, u.command[0], "version")
+	if out, err := trial.CombinedOutput(); trial.ProcessState.ExitCode() >= firstSetupStatus {
+		return 0, fmt.Errorf("%w (%w): its User and all its ReadWritePaths must exist; journalctl -e has the reason", ErrSetup, err)
+	} else if err != nil {
+		return 0, fmt.Errorf("cannot check in the sandbox of %s: systemd-run: %w: %s", unitName, err, bytes.TrimSpace(out))
 	}
 	cmd := u.transient(ctx, slices.Concat(u.command, more)...)
 	cmd.Stderr = os.Stderr

@@ -58,6 +58,8 @@ func readRecord(dir string) (r record, _ error) {
 	text, err := conf.ReadText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
+	} else if errors.Is(err, fs.ErrPermission) {
+		return r, fmt.Errorf("dir: %w", err)
 	}
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &r)

@@ -94,7 +94,7 @@ func (o *options) checkDir() (fatal bool, _ error) {
 		names, _ := fs.Glob(os.DirFS(o.dir), pattern)
 		for _, name := range names {
 			if denied := mayUse("write to", filepath.Join(o.dir, name), unix.R_OK|unix.W_OK); err == nil && errors.Is(denied, fs.ErrPermission) {
-				fatal, err = pattern == "*.lock", denied
+				fatal, err = pattern == "*.lock", fmt.Errorf("%v; run chown -R %d %s", denied, os.Getuid(), o.dir)
 			}
 		}
 	}
@@ -104,13 +104,15 @@ func (o *options) checkDir() (fatal bool, _ error) {
 	return false, nil
 }
 
-// checkLasting returns an error for a directory that the unit's PrivateTmp makes temporary.
+// checkLasting returns an error for a directory that the unit's PrivateTmp or RuntimeDirectory makes temporary.
 func checkLasting(dir string) error {
+	temporary := filepath.SplitList(os.Getenv("RUNTIME_DIRECTORY"))
 	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	for _, m := range regexp.MustCompile(`/systemd-private-\S+ (\S+)`).FindAllStringSubmatch(string(mounts), -1) {
-		if strings.HasPrefix(dir+"/", m[1]+"/") {
-			return fmt.Errorf("systemd deletes what the service keeps in %s at every stop: choose another directory", m[1])
-		}
+	for _, m := range regexp.MustCompile(`/systemd-private-\S+ (/\S+)`).FindAllStringSubmatch(string(mounts), -1) {
+		temporary = append(temporary, m[1])
+	}
+	if i := slices.IndexFunc(temporary, func(top string) bool { return strings.HasPrefix(dir+"/", top+"/") }); i >= 0 {
+		return fmt.Errorf("systemd deletes what the service keeps in %s at every stop: choose another directory", temporary[i])
 	}
 	return nil
 }
@@ -154,7 +156,7 @@ func advised(err error) error {
 	case e.Err == unix.EROFS:
 		return fmt.Errorf("%w; under systemd, create it for the service's user, run systemctl edit holdfast, and add ReadWritePaths=%s under [Service]", err, e.Path)
 	case e.Err == unix.EACCES:
-		return fmt.Errorf("%w; give the service's user (uid %d) access to it, for example with chown -R", err, os.Getuid())
+		return fmt.Errorf("%w; the service runs as uid %d: give that user a file or directory of its own", err, os.Getuid())
 	}
 	return err
 }

@@ -81,7 +81,7 @@ func moveAdvice(at conf.Place, key string) string {
 	if at.File == "" {
 		return "write --" + key
 	}
-	return fmt.Sprintf("write it as %s, above the first table", key)
+	return fmt.Sprintf("write %s = … above the first table", key)
 }
 
 // relocate words a component's warning, which is about a generated file, with the place of the user's line. It returns

@@ -24,7 +24,7 @@ func TestCheckWithTheRightsOfTheService(t *testing.T) {
 	}{
 		{"$check", "", false},
 		{"$check --password-file secret", "for the owner of /mnt/data: ", false},
-		{"$service $check --password-file secret", "chown", true},
+		{"$service $check --password-file secret", "uid 65534", true},
 		{"$service $check --source-password-file secret", "cannot read /mnt/secret", false},
 		{"touch data/up.lock; $service $check", "up.lock: permission denied", true},
 		{"chown 0 data/node; $service $check", "data/node: permission denied", false},
