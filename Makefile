@@ -1,9 +1,26 @@
 # Shortcuts for common tasks. See docs/internals/development.md.
 
-.PHONY: build test-short test test-long lint drills chart releases simulation ci clean
+PREFIX ?= /usr/local
+IMAGE ?= holdfast
 
-build:
-	go build -o holdfast ./cmd/holdfast
+.PHONY: build install packages image test-short test test-long lint drills chart releases simulation ci clean
+
+# The target holdfast needs Go only if a source is newer than the program, so "sudo make install" works after "make".
+build holdfast: go.mod go.sum $(shell find backend cmd conf election proxy ! -path '*[!a-zA-Z0-9_./-]*')
+	CGO_ENABLED=0 go build -trimpath -o holdfast ./cmd/holdfast
+
+# Installs only the program. The packages also have the systemd units, the sample files and the manual.
+install: holdfast
+	install -D -m 0755 holdfast "$(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))/bin/holdfast"
+
+# The checksums also cover an archive of the image, if dist has one.
+packages:
+	conf/packages/build.sh dist
+	cd dist && sha256sum holdfast*.deb holdfast*.rpm holdfast*.tar.gz >SHA256SUMS
+
+# BUILDER replaces the image that has the Go toolchain: see Dockerfile.
+image:
+	docker build -t "$(IMAGE)" --build-arg COMMIT="$$(git rev-parse HEAD)" $(if $(BUILDER),--build-arg BUILDER="$(BUILDER)") .
 
 # Skips the end-to-end tests and other slow tests.
 test-short:
@@ -40,4 +57,4 @@ ci:
 	.ci/run
 
 clean:
-	rm -f holdfast
+	rm -rf holdfast dist
