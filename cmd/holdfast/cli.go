@@ -108,9 +108,9 @@ func (f *cliFlags) runMode(ctx context.Context, flags *pflag.FlagSet, server rea
 	case f.stat:
 		return c.Stat(ctx, interval)
 	case f.latency:
-		return c.Latency(ctx, 0)
+		return f.runLatency(ctx, c, 0)
 	case f.latencyHistory:
-		return c.Latency(ctx, f.every(15*time.Second))
+		return f.runLatency(ctx, c, f.every(15*time.Second))
 	case f.rdb != "":
 		return c.Backup(ctx, f.rdb, false)
 	case f.restore != "":
@@ -127,6 +127,17 @@ func (f *cliFlags) runMode(ctx context.Context, flags *pflag.FlagSet, server rea
 		return c.Prompt(ctx)
 	}
 	return c.Script(ctx, os.Stdin)
+}
+
+// runLatency implements --latency and --latency-history, which repaint a line unless the output is for a program.
+func (f *cliFlags) runLatency(ctx context.Context, c *cli.Client, window time.Duration) error {
+	if f.output() != cli.ForPeople || !isTerminal(os.Stdout) {
+		return c.Latency(ctx, window)
+	}
+	ctx, stop := untilQuit(ctx)
+	defer stop()
+	defer fmt.Println() // ends the repainted line
+	return c.Latency(ctx, window)
 }
 
 // fill implements -x and -X, which take an argument from standard input. With -x, the reader's

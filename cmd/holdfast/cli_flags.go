@@ -69,7 +69,7 @@ func (f *cliFlags) registerModes(s *pflag.FlagSet) {
 	s.StringVar(&f.kind, "type", "", "with --scan: only keys of this type")
 	s.IntVar(&f.count, "count", 0, "COUNT hint for SCAN")
 	s.BoolVar(&f.stat, "stat", false, "print server statistics every second")
-	s.BoolVar(&f.latency, "latency", false, "measure the latency of PING")
+	s.BoolVar(&f.latency, "latency", false, "measure the latency of PING; in a terminal, until q or Ctrl-C")
 	s.BoolVar(&f.latencyHistory, "latency-history", false, "like --latency, with a new line every 15 seconds")
 	s.StringVar(&f.rdb, "rdb", "", "write a snapshot of the server's data to this file; -: to standard output")
 	s.StringVar(&f.restore, "restore", "", "load this snapshot file, which may be compressed, into the running server; -: from standard input")

@@ -19,10 +19,10 @@ func topCommand() *cobra.Command {
 		Use:   "top [ADDR]",
 		Short: "Show the busiest users, clients and keys, and the largest replies",
 		Long: `Top measures the load at all proxies of a group; with another back end, at one proxy.
-In a terminal it repeats that until Ctrl-C. Otherwise, and with --json, it prints one
-measurement, and exits 1 if a proxy is missing from it.
+In a terminal it repeats that until you type q or Ctrl-C. Otherwise, and with --json, it
+prints one measurement, and exits 1 if a proxy is missing from it.
 
-It connects as "holdfast cli" does. The user needs the right to run SLOWLOG GET.`,
+The user needs the right to run SLOWLOG GET.`,
 		Example: `  holdfast top
   holdfast top --bytes --interval 1s
   holdfast top --json`,
@@ -35,12 +35,16 @@ It connects as "holdfast cli" does. The user needs the right to run SLOWLOG GET.
 			if err != nil {
 				return err
 			}
+			ctx := cmd.Context()
 			if fd := int(os.Stdout.Fd()); term.IsTerminal(fd) && !o.JSON {
 				o.Screen = func() (int, int, error) { return term.GetSize(fd) }
+				var stop func()
+				ctx, stop = untilQuit(ctx)
+				defer stop()
 			}
 			c := cli.New(clientOptions(server), os.Stdout, os.Stderr)
 			defer c.Close()
-			return server.Explain(cmd.Context(), c.Top(cmd.Context(), o))
+			return server.Explain(ctx, c.Top(ctx, o))
 		},
 	}
 	f := cmd.Flags()

@@ -28,7 +28,7 @@ const topTimeout = 15 * time.Second
 // Top shows who causes the load. After its first measurement, the live view survives errors.
 func (c *Client) Top(ctx context.Context, o TopOptions) error {
 	if o.Screen != nil {
-		fmt.Fprintf(c.out, "Measuring for %v …\n", o.Interval)
+		fmt.Fprintf(c.out, "Measuring for %v … Type q to quit.\n", o.Interval)
 	}
 	t, err := c.measure(ctx, o)
 	switch {

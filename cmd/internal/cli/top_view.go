@@ -9,7 +9,7 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// topScreen returns what replaces the terminal's contents. It changes no mode of the terminal, so the last view stays
+// topScreen returns what replaces the terminal's contents. It does not use the alternate screen, so the last view stays
 // there to be copied from, however the program ends.
 func topScreen(t protocol.Top, err error, width, height int) string {
 	const erase = "\x1b[H\x1b[J"
