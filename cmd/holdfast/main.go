@@ -89,6 +89,12 @@ of a group in production.`,
 		SilenceErrors: true,
 	}
 	addSubcommands(root)
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		connection := foldConnectionFlags(cmd)
+		help(cmd, args)
+		fmt.Fprint(cmd.OutOrStdout(), connection)
+	})
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if missing, is := errors.AsType[*pflag.ValueRequiredError](err); is && missing.GetSpecifiedName() == "h" {
 			return pflag.ErrHelp // -h without a host
@@ -160,6 +166,6 @@ func addSubcommands(root *cobra.Command) {
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())
 	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand(), addressAgentCommand())
 	const about = "About this program"
-	add(about, versionCommand(), manCommand())
+	add(about, versionCommand(), manCommand(), connectionTopic())
 	root.SetHelpCommandGroupID(about)
 }

@@ -32,11 +32,11 @@ func manCommand() *cobra.Command {
 	}
 }
 
-// listedCommands are the subcommands that the help of cmd lists.
+// listedCommands are the subcommands and topics that the help of cmd lists.
 func listedCommands(cmd *cobra.Command) []*cobra.Command {
 	var all []*cobra.Command
 	for _, c := range cmd.Commands() {
-		if c.IsAvailableCommand() && c.Name() != "help" {
+		if c.IsAvailableCommand() && c.Name() != "help" || c.IsAdditionalHelpTopicCommand() {
 			all = append(all, c)
 		}
 	}
@@ -77,9 +77,10 @@ func manPage(cmd *cobra.Command) []byte {
 			p.item(c.Name(), c.Short)
 		}
 	}
-	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
+	connection := foldConnectionFlags(cmd)
+	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() || connection != "" {
 		p.section("OPTIONS")
-		p.text(strings.TrimRight(flags.FlagUsagesWrapped(76), "\n"))
+		p.text(strings.Trim(flags.FlagUsagesWrapped(76)+connection, "\n"))
 	}
 	p.directives(cmd.Name())
 	if cmd.Example != "" {
@@ -87,7 +88,7 @@ func manPage(cmd *cobra.Command) []byte {
 		p.text(cmd.Example)
 	}
 	p.section("SEE ALSO")
-	p.text("holdfast(1), holdfast-node(1), holdfast-sentinel(1), holdfast-proxy(1)")
+	p.text("holdfast(1), holdfast-connection(1), holdfast-node(1), holdfast-sentinel(1), holdfast-proxy(1)")
 	return p.Bytes()
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"holdfast/conf"
 )
 
@@ -26,7 +28,7 @@ func runRoot(t *testing.T, args ...string) string {
 func TestEachCommandHasAManualPage(t *testing.T) {
 	dir := t.TempDir()
 	runRoot(t, "man", dir)
-	for _, name := range []string{"", "-node", "-sentinel", "-proxy", "-up", "-status", "-drill", "-cli", "-bench", "-check-rdb", "-check-aof", "-health", "-version"} {
+	for _, name := range []string{"", "-node", "-sentinel", "-proxy", "-up", "-status", "-drill", "-cli", "-bench", "-check-rdb", "-check-aof", "-health", "-version", "-connection"} {
 		b, err := os.ReadFile(filepath.Join(dir, "holdfast"+name+".1"))
 		if err != nil {
 			t.Error(err)
@@ -60,6 +62,28 @@ func TestEachCommandIsListedUnderATask(t *testing.T) {
 	}
 }
 
+func TestConnectionFlagsAreDescribedOnce(t *testing.T) {
+	topic := runRoot(t, "help", "connection")
+	for _, cmd := range withSubcommands(newRoot()) {
+		if cmd.Flag("cacert") == nil {
+			continue
+		}
+		help := runRoot(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			_, usage := pflag.UnquoteUsage(f)
+			if !f.Hidden && strings.Contains(help, usage) == strings.Contains(strings.Join(strings.Fields(topic), " "), usage) {
+				t.Errorf("%s: --%s must be described either in its help or in the topic", cmd.CommandPath(), f.Name)
+			}
+		})
+		pointer := "(default port " + cmd.Flag("port").DefValue + `): see "holdfast help connection"`
+		for _, text := range []string{help, string(manPage(cmd))} {
+			if !strings.Contains(text, pointer) || strings.Contains(text, "cacertdir") {
+				t.Errorf("%s: want %s in place of the flags:\n%s", cmd.CommandPath(), pointer, text)
+			}
+		}
+	}
+}
+
 func TestCompletion(t *testing.T) {
 	for _, c := range []struct {
 		typed string // the last word is the one to complete
@@ -75,6 +99,8 @@ func TestCompletion(t *testing.T) {
 		{"proxy --read-policy ", "nearest\n"},
 		{"up --no", "--node-port\n"},
 		{"drill kill-m", "kill-master\t"},
+		{"status --cac", "--cacert\t"},
+		{"drill switchover --sentinel-u", "--sentinel-user\t"},
 		{"bench --pipe", "--pipeline\t"},
 	} {
 		if got := runRoot(t, append([]string{"__complete"}, strings.Split(c.typed, " ")...)...); !strings.Contains("\n"+got, "\n"+c.want) {

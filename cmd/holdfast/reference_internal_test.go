@@ -42,14 +42,15 @@ func describeCommand(page *strings.Builder, cmd *cobra.Command) {
 			page.WriteString(docpage.Row("`"+sub.Name()+"`", sub.Short))
 		}
 	}
-	if cmd.HasAvailableLocalFlags() {
-		page.WriteString("\n| flag | default | description |\n|---|---|---|\n")
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && f.Name != "help" {
-				page.WriteString(flagRow(f))
-			}
-		})
-	}
+	connection := foldConnectionFlags(cmd)
+	header := "\n| flag | default | description |\n|---|---|---|\n"
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" {
+			page.WriteString(header + flagRow(f))
+			header = ""
+		}
+	})
+	page.WriteString(strings.Replace(connection, `"holdfast help connection"`, "[holdfast help connection](#holdfast-connection)", 1))
 	if cmd.Example != "" {
 		fmt.Fprintf(page, "\n```sh\n# example%s\n```\n", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
 	}
