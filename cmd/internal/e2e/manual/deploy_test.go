@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +64,7 @@ func (m *machine) password() string { return strings.TrimSpace(m.run("cat /etc/h
 func TestApplicationAndMachines(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
 		testkit.RequireProgram(t, "haproxy")
-		testkit.Require(t, "python-redis", exec.Command(debianPython, "-c", "import redis").Run())
+		pythonRecipe.require(t)
 		s.startStore()
 		_, b, _ := s.deploy()
 		s.do(docpage.Procedure(t, "connect.md", "The floating address").With("/usr/share/holdfast/systemd", "$UNITS"))
@@ -79,15 +78,14 @@ func TestApplicationAndMachines(t *testing.T) {
 		app.await("holdfast cli "+local+"get abc", "hahahahah")
 
 		lost := loseHolder(app)
-		app.expect("written", local+"get afterwards")
+		app.expect("written", local+"get "+pythonRecipe.key())
 		app.run("systemctl reload holdfast-proxy")
 
 		other := s.machines[lost.number%3+1]
-		const dropIn = "install -D -m 644 -t /etc/systemd/system/holdfast.service.d $UNITS/floating-address.conf"
 		successor := s.newMachine(lost.number)
 		successor.run(dropIn)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Replace a machine").With("10.0.0.3", lost.ip, "10.0.0.1", other.ip)), "whole: yes")
-		successor.expect("written", "-p 6379 get afterwards")
+		successor.expect("written", "-p 6379 get "+pythonRecipe.key())
 
 		s.machines[1].await("holdfast token list", "10.0.0.9")
 		wants(t, s.do(docpage.Procedure(t, "security.md", "Tokens")), "revoked web-1")
@@ -96,7 +94,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		added := s.newMachine(4)
 		added.run(dropIn)
 		wants(t, s.do(docpage.Procedure(t, "maintenance.md", "Add a machine")), "10.0.0.4:6379", "whole: yes")
-		added.expect("written", "-p 6379 get afterwards")
+		added.expect("written", "-p 6379 get "+pythonRecipe.key())
 
 		s.do(docpage.Procedure(t, "maintenance.md", "Remove a machine"))
 		s.machines[3].await("systemctl is-active holdfast || echo stopped", "stopped")
@@ -110,23 +108,7 @@ func TestApplicationAndMachines(t *testing.T) {
 	})
 }
 
-const debianPython = "/usr/bin/python3"
-
-// continuation follows the manual's Python program. It waits for longer than the read timeout of ordinary requests,
-// and writes again when it gets a line.
-const continuation = `
-import threading
-news = waiting.pubsub(ignore_subscribe_messages=True)
-news.subscribe("news")
-threading.Thread(target=lambda: r.publish("news", repr(waiting.blpop("empty", 4)))).start()
-assert next(news.listen())["data"] == b"None"
-print("proxy", r.client_info()["laddr"], flush=True)
-input()
-r.set("afterwards", "written")
-print("read", r.get("abc"))
-`
-
-// loseHolder runs the manual's HAProxy and its Python program, and kills the machine that has the floating address.
+// loseHolder runs the manual's HAProxy and its Python client, and kills the machine that has the floating address.
 func loseHolder(app *machine) (lost *machine) {
 	t := app.t
 	app.write("haproxy.cfg", docpage.Section(t, "connect.md", "Behind a load balancer")[0].Text)
@@ -134,22 +116,15 @@ func loseHolder(app *machine) (lost *machine) {
 	const throughBalancer = "holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD "
 	app.await(throughBalancer+"ping", "PONG")
 
-	app.write("app.py", docpage.Section(t, "connect.md", "Client timeouts")[0].Text+continuation)
-	python := app.shell(t.Context(), debianPython+" app.py")
-	input, err := python.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, said := app.start(python)
-	harness.Await(t, 20*time.Second, "the program has connected", func() error { return lacks(said.String(), "proxy 10.0.0.100:6381") })
-	_, holder, _ := strings.Cut(app.site.whole(), "floating address: 10.0.0.100, held by")
-	lost = app.site.machineIn(holder)
+	pythonRecipe.install(app)
+	client := pythonRecipe.start(app, "client")
+	client.set("connected")
+	client.await("connected")
+	lost = app.site.holder()
 	lost.lose()
-	if _, err := input.Write([]byte("\n")); err != nil {
-		t.Fatal(err)
-	}
-	harness.Await(t, 20*time.Second, "the program continues", func() error { return lacks(said.String(), "read b'hahahahah'") })
-	app.await(throughBalancer+"get afterwards", "written")
+	client.set("written")
+	client.await("written")
+	app.await(throughBalancer+"get "+pythonRecipe.key(), "written")
 	return lost
 }
 
