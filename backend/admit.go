@@ -6,7 +6,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/governor"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
@@ -44,7 +44,7 @@ func (n *Node) admit(s *session, x *commands.Ctx, h *handler, args [][]byte) boo
 			text = n.impaired(c)
 		}
 		if text == "" && s.multi != nil && s.linkID == "" && !endsQueue(c) && n.memory.Short && n.memory.StaysShort() {
-			text = governor.ShortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
+			text = maxmemory.ShortText // queuing a command in MULTI takes memory too; a proxy is exempt because it sends EXEC right after the commands
 		}
 		if text != "" {
 			n.fail(s, x, text)
@@ -222,7 +222,7 @@ func (n *Node) goodReplicas(maxLag time.Duration) (good int) {
 func (n *Node) outOfMemory() string {
 	switch {
 	case n.memory.Short && n.memory.StaysShort():
-		return governor.ShortText
+		return maxmemory.ShortText
 	case n.memory.Full:
 		return oomText
 	}

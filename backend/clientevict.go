@@ -6,7 +6,7 @@ import (
 	"time"
 	"unsafe"
 
-	"holdfast/backend/internal/governor"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -78,7 +78,7 @@ func (t *clientTable) evict(c *session) (size int64) {
 func (t *clientTable) evictReaders(bytes int64) {
 	var slow []*session
 	for _, c := range t.all {
-		if c.unsent.Load() > governor.LargeBuffer && !c.closing {
+		if c.unsent.Load() > maxmemory.LargeBuffer && !c.closing {
 			slow = append(slow, c)
 		}
 	}
@@ -144,7 +144,7 @@ func (s *session) countMemory() {
 	}
 	if was := s.memory.Load(); size != was && s.memory.CompareAndSwap(was, size) {
 		s.node.ClientMemory.Add(size - was)
-		if was-size > governor.LargeBuffer {
+		if was-size > maxmemory.LargeBuffer {
 			s.node.memory.Guard.Dropped()
 		}
 	}

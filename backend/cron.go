@@ -6,7 +6,7 @@ import (
 
 	"holdfast/backend/internal/clients/migrate"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/governor"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/pace"
 	"holdfast/conf"
@@ -198,9 +198,9 @@ const tidyTime = 200 * time.Microsecond
 // tidy does one step of lazy freeing and rehashing. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
 	for began := time.Now(); ; {
-		more = n.Store.Tidy(governor.TidySlice)
+		more = n.Store.Tidy(maxmemory.TidySlice)
 		if n.Config().ActiveRehashing {
-			more = n.Store.Rehash(governor.TidySlice) || more
+			more = n.Store.Rehash(maxmemory.TidySlice) || more
 		}
 		if !more || time.Since(began) >= tidyTime {
 			return more

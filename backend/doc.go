@@ -36,7 +36,7 @@
 //
 //   - Clients: clientTable, blocking, pause, broker (Pub/Sub) and tracker (client-side caching).
 //   - Scripting: scriptRunner.
-//   - Memory: internal/governor.
+//   - Memory: internal/maxmemory.
 //   - Persistence: internal/persist, and internal/persist/onlycopy for a master without holders.
 //   - The continuous backup: internal/backup.
 //   - Replication: internal/repl, ackGate, internal/group/rolechange and internal/group/failovercmd.

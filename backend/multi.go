@@ -3,7 +3,7 @@ package backend
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/governor"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio/bufpool"
 )
@@ -153,7 +153,7 @@ func (s *session) refusesQueued(q queued) string {
 		return text
 	}
 	if n.memory.Short && q.facts.Has(command.DenyOOM) {
-		return governor.ShortText
+		return maxmemory.ShortText
 	}
 	return n.refusesPart(q.facts, q.args)
 }

@@ -15,7 +15,6 @@ import (
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/snapshot"
-	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/group/failovercmd"
 	"holdfast/backend/internal/group/features"
 	"holdfast/backend/internal/group/groupsetup"
@@ -25,6 +24,7 @@ import (
 	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/info"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/persist/onlycopy"
 	"holdfast/backend/internal/repl"
@@ -97,7 +97,7 @@ type Node struct {
 	scripts    scriptRunner
 	fastPath   bool // the node is a serving master with no reason to refuse commands, so most checks can be skipped
 	restricted bool // commands must be checked against a memory limit or min-replicas-to-write
-	memory     governor.Governor
+	memory     maxmemory.Governor
 
 	clock    dataClock // sets DataNow
 	ctx      contexts

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/format/aof"
-	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/conf"
@@ -146,7 +146,7 @@ func (r *rebuilder) makeRoom(size int) error {
 // tidy does the part of a node's periodic work that concerns memory.
 func (r *rebuilder) tidy() {
 	n := r.n
-	for n.Store.Tidy(governor.TidySlice) {
+	for n.Store.Tidy(maxmemory.TidySlice) {
 	}
 	if n.tick(); n.Began.Sub(r.checked) >= time.Second {
 		r.checked = n.Began

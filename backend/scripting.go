@@ -8,8 +8,8 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/script"
 )
 
@@ -155,7 +155,7 @@ func (h *scriptHost) Refuses(c *command.Command, args [][]byte, readOnly bool) s
 		return text
 	}
 	text := n.unavailable(c)
-	if text == governor.ShortText || text != "" && !h.wrote && !(text == oomText && h.free) {
+	if text == maxmemory.ShortText || text != "" && !h.wrote && !(text == oomText && h.free) {
 		return text
 	}
 	return ""

@@ -8,7 +8,6 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/format/snapshot"
-	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/group/failovercmd"
 	"holdfast/backend/internal/group/features"
 	"holdfast/backend/internal/group/groupsetup"
@@ -16,6 +15,7 @@ import (
 	"holdfast/backend/internal/group/join"
 	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/health"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/persist/onlycopy"
 	"holdfast/backend/internal/repl"
@@ -53,7 +53,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.journal.State, n.journal.Users, n.users.OnChange = state, n.users, n.journal.UserChanged
 	n.wireClients(state)
 	n.wireScripting(state) // creates the script engine, which the following steps use
-	n.memory.Init(governor.Deps{State: state, Scripts: n.scripts.Engine, EvictReaders: n.clients.evictReaders})
+	n.memory.Init(maxmemory.Deps{State: state, Scripts: n.scripts.Engine, EvictReaders: n.clients.evictReaders})
 	n.wirePersistence(state)
 	n.wireGroup(state)
 	n.wireReplication(state) // must come last, because it uses n.aof and n.setup

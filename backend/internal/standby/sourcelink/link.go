@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/governor"
 	"holdfast/backend/internal/group/groupsetup"
+	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store/types"
@@ -30,7 +30,7 @@ import (
 type Deps struct {
 	*engine.State
 	Setup  *groupsetup.Setup
-	Memory *governor.Governor
+	Memory *maxmemory.Governor
 	Disk   *persist.Disk
 	AOF    *persist.AOF
 	Limits types.Limits

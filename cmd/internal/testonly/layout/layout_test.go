@@ -64,7 +64,7 @@ var directions = []struct {
 	{"backend/internal/store", []string{"backend/internal/store/types"}},
 	// Subsystems of a node, which do not depend on the node itself.
 	{"backend/internal/engine", engineState},
-	{"backend/internal/governor", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/store/types")},
+	{"backend/internal/maxmemory", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/store/types")},
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/format/aof/...", "backend/internal/datadir", "backend/internal/rdb", "backend/internal/format/snapshot", "backend/resp")},
 	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/datadir", "backend/internal/backup/objectstore", "backend/internal/rdb", "backend/internal/format/snapshot")},
@@ -72,7 +72,7 @@ var directions = []struct {
 	{"backend/internal/group/groupsetup", subsystem("backend/acl/...", "backend/internal/group/groupsetup/listing", "backend/internal/datadir", "backend/internal/rdb", "backend/internal/script", "backend/resp")},
 	{"backend/internal/standby/site", []string{"backend/protocol"}},
 	{"backend/internal/standby", subsystem("backend/acl", "backend/client", "backend/internal/group/groupsetup", "backend/internal/standby/site", "backend/internal/standby/sourcelink", "backend/peer", "backend/resp")},
-	{"backend/internal/standby/sourcelink", subsystem("backend/internal/governor", "backend/internal/group/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/standby/site", "backend/internal/format/snapshot", "backend/internal/store/types", "backend/resp")},
+	{"backend/internal/standby/sourcelink", subsystem("backend/internal/maxmemory", "backend/internal/group/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/standby/site", "backend/internal/format/snapshot", "backend/internal/store/types", "backend/resp")},
 	{"backend/internal/standby/standbyfeed", subsystem("backend/internal/format/aof", "backend/internal/group/groupsetup", "backend/internal/persist", "backend/internal/rdb", "backend/internal/standby/site", "backend/internal/format/snapshot")},
 	{"backend/internal/persist/onlycopy", subsystem("backend/internal/format/aof", "backend/internal/datadir", "backend/internal/persist")},
 	{"backend/internal/group/journal", subsystem("backend/acl")},

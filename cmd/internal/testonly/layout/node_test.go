@@ -13,7 +13,7 @@ var nodeRows = [][]string{
 	{"group"},
 	{"backup"},
 	{"persist"},
-	{"governor", "health"},
+	{"maxmemory", "health"},
 	{"engine"},
 	{"info"},
 	{"commands"},

@@ -1,4 +1,4 @@
-// Package governor keeps a node's memory within two limits: maxmemory, and what the machine leaves to the process.
+// Package maxmemory keeps a node's memory within two limits: maxmemory, and what the machine leaves to the process.
 //
 //   - evict.go enforces maxmemory before a command, as Redis does (BeforeCommand, MakeRoom).
 //   - headroom.go measures the machine's free memory, and reserves it for large requests (Remeasure, Grant).
@@ -10,4 +10,4 @@
 // added or freed, and not with the garbage collector.
 //
 // Small allocations are not checked one by one, so the kernel can still kill the process.
-package governor
+package maxmemory

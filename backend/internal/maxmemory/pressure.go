@@ -1,4 +1,4 @@
-package governor
+package maxmemory
 
 import (
 	"bytes"
