@@ -23,7 +23,7 @@ Make sure that no other machine of the group serves: both would acknowledge writ
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dirs := []string{dir}
 			if !cmd.Flags().Changed("dir") {
-				dirs = append(dirs, reach.UnitDir)
+				dirs = append(dirs, reach.UnitDir())
 			}
 			return serve.Confirm(cmd.Context(), dirs, cmd.OutOrStdout())
 		},

@@ -61,7 +61,7 @@ With -h, -p or -u the load goes to that endpoint of the group only.`,
 				if err := connectDrill(cmd.Context(), o, named); err != nil {
 					return err
 				}
-				if o.Fault = fault.Name; o.Dir == reach.UnitDir && o.Fault != "switchover" && !f.Changed("dir") {
+				if o.Fault = fault.Name; o.Dir == reach.UnitDir() && o.Fault != "switchover" && !f.Changed("dir") {
 					return fmt.Errorf("this would strike the group of the systemd unit: confirm that with --dir %s", o.Dir)
 				}
 				return runDrill(cmd, o, asJSON)

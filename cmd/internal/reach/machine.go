@@ -21,9 +21,6 @@ import (
 	"holdfast/conf"
 )
 
-// UnitDir is the directory of holdfast serve under the packaged systemd unit.
-const UnitDir = "/var/lib/holdfast/data"
-
 // machine is what the files of a running holdfast serve or up say about its group. All machines have the same ports.
 type machine struct {
 	command    string // serve or up
@@ -54,7 +51,10 @@ func (f *Flags) machine() (*machine, error) {
 			return nil, nil
 		}
 	}
-	for _, dir := range []string{f.Dir, UnitDir} {
+	if _, err := conf.ReadText(unitFile); errors.Is(err, fs.ErrPermission) && !supervise.Runs(f.Dir) && !supervise.Runs(UnitDir()) {
+		f.denied = ExplainUnit(err)
+	}
+	for _, dir := range []string{f.Dir, UnitDir()} {
 		m, err := readMachine(dir)
 		if errors.Is(err, fs.ErrPermission) {
 			f.denied = err

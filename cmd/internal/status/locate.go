@@ -8,10 +8,8 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"time"
 
 	"holdfast/cmd/internal/reach"
-	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -32,21 +30,17 @@ type target struct {
 	required bool   // ownProxy must run: `holdfast serve` starts it, whereas a package installs its file everywhere
 }
 
-// startWait is the time limit for a supervisor that was just started to mark its directory.
-const startWait = time.Second
-
-// awaitTarget is like locate, but waits up to o.Wait for this machine to enter its group.
+// awaitTarget is like locate, but waits up to o.Wait for a group that is starting, and may have no files yet.
 func (o *Options) awaitTarget(ctx context.Context) (target, error) {
-	began := time.Now()
 	t, err := o.locate()
 	if err == nil {
 		return t, nil
 	}
 	await(ctx, o.Wait, func() error {
-		if t, err = o.locate(); errors.Is(err, serve.ErrNoGroup) || time.Since(began) < startWait {
-			return err
+		if t, err = o.locate(); errors.Is(err, fs.ErrPermission) || errors.Is(err, errInContainer) || o.FileGiven && !errors.Is(err, fs.ErrNotExist) {
+			return nil // waiting does not help
 		}
-		return nil
+		return err
 	})
 	return t, err
 }
@@ -72,11 +66,15 @@ func (o *Options) locate() (target, error) {
 	case o.DirGiven && err != nil:
 		return target{}, err
 	case o.FileGiven || !errors.Is(missing, fs.ErrNotExist):
-		return o.readProxy(o.File, nil)
+		t, err := o.readProxy(o.File, nil)
+		if err != nil && !o.FileGiven { // the packages install an incomplete sample there
+			err = reach.ExplainUnit(err)
+		}
+		return t, err
 	case len(o.Proxies) > 0:
 		return fromFlags, nil
 	}
-	return o.locateInContainer(firstProcess(), err)
+	return o.locateInContainer(firstProcess(), reach.ExplainUnit(err))
 }
 
 // readProxy takes the components, credentials and TLS settings from a proxy's configuration.

@@ -19,7 +19,7 @@ import (
 func (o *Options) MachineDir() string {
 	dirs := []string{o.Dir}
 	if !o.DirGiven {
-		dirs = append(dirs, reach.UnitDir)
+		dirs = append(dirs, reach.UnitDir())
 	}
 	for _, dir := range dirs {
 		if serve.Waiting(dir) != nil { // first, because the wait ends after the files are written
