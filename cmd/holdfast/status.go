@@ -2,10 +2,12 @@ package main
 
 import (
 	"errors"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
@@ -67,6 +69,7 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 		case history:
 			return status.History(cmd.Context(), o, cmd.OutOrStdout())
 		}
+		o.Terminal = term.IsTerminal(int(os.Stdout.Fd()))
 		return status.Run(cmd.Context(), o, cmd.OutOrStdout())
 	})
 	return cmd

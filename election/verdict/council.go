@@ -34,6 +34,7 @@ type voter struct {
 	zone     string   // empty if it has none, or did not answer
 	hosts    []string // of its raft address, and of the addresses at which it answered
 	unusable string   // why it takes no part in a failover; "" if it does
+	down     bool     // neither the caller nor raft hears it
 
 	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel
 }
@@ -56,6 +57,17 @@ func (s *Sentinel) condition(kind, group string) string {
 		}
 	}
 	return ""
+}
+
+// floating returns the group's floating address. A sentinel must hear the holder, because the topology keeps
+// naming one that is down, or has given up the setting.
+func (g *group) floating() Floating {
+	for _, s := range g.Sentinels {
+		if f := s.lineOf("holdfast_floating", g.Group); f["holder"] != "" && f["holder"] == g.Topology.Floating.Holder {
+			return Floating{f["address"], f["holder"]}
+		}
+	}
+	return Floating{}
 }
 
 // lineOf returns the sentinel's numbered line of INFO about a group, or nil.
@@ -140,11 +152,11 @@ func readVoters(from *Sentinel, f Facts) (all []voter) {
 }
 
 func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
-	v := voter{id: id, hosts: hosts, unusable: "does not answer"}
+	v := voter{id: id, hosts: hosts, unusable: "does not answer", down: !heard}
 	for _, s := range f.Sentinels {
 		if s.id() == id {
 			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
-			v.zone = s.Info["availability_zone"]
+			v.zone, v.down = s.Info["availability_zone"], false
 			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
 			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
 		}

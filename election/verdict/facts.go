@@ -1,6 +1,8 @@
 package verdict
 
 import (
+	"time"
+
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
@@ -9,6 +11,7 @@ import (
 // Facts holds the replies of a group's components.
 type Facts struct {
 	Group     string
+	Now       time.Time          // when the replies arrived, in the time zone for display
 	Version   string             // the caller's own version of Holdfast
 	Topology  *topology.Topology // nil if no sentinel has reported one
 	Nodes     []Node             // a node of Topology that is not listed counts as silent

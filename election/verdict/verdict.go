@@ -32,14 +32,16 @@ func (a Answer) because(format string, args ...any) Verdict {
 
 // Verdicts is the result of Judge. The status page depends on the JSON names.
 type Verdicts struct {
-	Serving  Verdict `json:"serving"`  // a write through each of the proxies succeeds; at a standby, a read
-	Quorum   Verdict `json:"quorum"`   // the sentinels have a leader, and enough of them can vote
-	Failover Verdict `json:"failover"` // the group would serve again if the master's machine were lost now
-	Whole    Verdict `json:"whole"`    // nothing is missing, so any one machine may be restarted
-	Backup   Backup  `json:"backup"`
-	Upgrade  Upgrade `json:"upgrade"`
-	Site     Site    `json:"site,omitzero"`
-	Reads    Reads   `json:"reads"`
+	Serving  Verdict  `json:"serving"`  // a write through each of the proxies succeeds; at a standby, a read
+	Quorum   Verdict  `json:"quorum"`   // the sentinels have a leader, and enough of them can vote
+	Failover Verdict  `json:"failover"` // the group would serve again if the master's machine were lost now
+	Whole    Verdict  `json:"whole"`    // nothing is missing, so any one machine may be restarted
+	Backup   Backup   `json:"backup"`
+	Upgrade  Upgrade  `json:"upgrade"`
+	Site     Site     `json:"site,omitzero"`
+	Reads    Reads    `json:"reads"`
+	Floating Floating `json:"floating,omitzero"`
+	Outage   Outage   `json:"outage,omitzero"`
 
 	// Healthy is set if the group needs no attention: it has no problem, and is whole or else serves and would survive
 	// the loss of its master's machine.
@@ -50,6 +52,12 @@ type Verdicts struct {
 	Absent error `json:"-"`
 	// Findings lists what the components report about the group, and the problems that follow from their state.
 	Findings []Finding `json:"-"`
+}
+
+// Floating is the floating address and its holder. It is zero while no machine holds one.
+type Floating struct {
+	Address string `json:"address"`
+	Holder  string `json:"holder"`
 }
 
 // Finding is a problem or a notice.
@@ -64,6 +72,7 @@ func Judge(f Facts) Verdicts {
 	v := g.judge()
 	v.Upgrade, v.Reads = g.upgrade(), g.reads()
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
+	v.Floating, v.Outage = g.floating(), g.outage(&v)
 	return v
 }
 

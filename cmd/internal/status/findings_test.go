@@ -38,7 +38,29 @@ func TestSummaryOfAGroup(t *testing.T) {
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `
 	var out strings.Builder
-	if printGroup(&out, p); !strings.HasPrefix(out.String(), want) {
+	if printGroup(&out, p, false); !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	}
+}
+
+// A reader gets the outage first, and a script the master. Neither gets a paragraph twice.
+func TestOutageIsPrintedOnce(t *testing.T) {
+	long := strings.Repeat("x", paragraphLength+1)
+	p := &groupStatus{
+		Group: view.Group{Topology: &topology.Topology{Group: "g"}},
+		verdicts: verdict.Verdicts{
+			Leaderless: long, Quorum: verdict.Verdict{Answer: verdict.No, Reason: long},
+			Outage:   verdict.Outage{Summary: "b is down.", Advice: "Start it.", Notices: []string{"symptom"}},
+			Findings: []verdict.Finding{{Condition: protocol.Condition{Text: "symptom"}}},
+		},
+	}
+	for terminal, first := range map[bool]string{true: "b is down.\nStart it.\n\ngroup g:", false: "group g:"} {
+		var out strings.Builder
+		printGroup(&out, p, terminal)
+		for text, want := range map[string]int{"^" + first: 1, "b is down.": 1, long: 1, `  quorum: no (see "waits")`: 1, "symptom": 0} {
+			if got := strings.Count("^"+out.String(), text); got != want {
+				t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, &out)
+			}
+		}
 	}
 }

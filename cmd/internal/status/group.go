@@ -100,31 +100,42 @@ func (p *groupStatus) isSilent(addr string) bool {
 	return slices.ContainsFunc(p.Nodes, func(n view.Node) bool { return n.Addr == addr && n.Err != nil && !isRefused(n.Err) })
 }
 
-// printGroup prints the summary, the verdicts and the findings.
-func printGroup(w io.Writer, p *groupStatus) {
+// printGroup prints the summary, the verdicts and the findings. An outage comes first only on a terminal, because
+// scripts take the master from the first line.
+func printGroup(w io.Writer, p *groupStatus, terminal bool) {
+	v := &p.verdicts
+	if v.Outage.Summary != "" && terminal {
+		printWrapped(w, v.Outage.Summary)
+		printWrapped(w, v.Outage.Advice+"\n")
+	}
+	var printed paragraphs
 	if p.Err != nil {
 		printNoTopology(w, p)
 	} else {
-		printSummary(w, p)
+		printSummary(w, p, &printed)
 	}
-	v := &p.verdicts
+	if v.Outage.Summary != "" && !terminal {
+		fmt.Fprintf(w, "  %s\n  %s\n", v.Outage.Summary, v.Outage.Advice)
+	}
 	if v.Site.Summary != "" {
 		fmt.Fprintf(w, "  %s\n", v.Site.Summary)
 	}
-	printVerdict(w, "serving", v.Serving)
-	printVerdict(w, "quorum", v.Quorum)
-	printVerdict(w, "failover possible", v.Failover)
-	printVerdict(w, "whole", v.Whole)
+	found := slices.DeleteFunc(p.findings(), func(f finding) bool { return slices.Contains(v.Outage.Notices, f.Text) })
+	for i, f := range found {
+		found[i].Text = printed.once(f.Kind, f.Text)
+	}
+	printVerdict := func(name string, v verdict.Verdict) { // one line, for scripts too
+		fmt.Fprintf(w, "  %s: %s (%s)\n", name, v.Answer, strings.Join(strings.Fields(printed.once(name, v.Reason)), " "))
+	}
+	printVerdict("serving", v.Serving)
+	printVerdict("quorum", v.Quorum)
+	printVerdict("failover possible", v.Failover)
+	printVerdict("whole", v.Whole)
 	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
 	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
 	fmt.Fprintf(w, "  reads: %s\n", v.Reads.Summary)
-	p.findings().print(w)
+	found.print(w)
 	printLastFailover(w, p, time.Now())
-}
-
-// printVerdict prints one line, for scripts too.
-func printVerdict(w io.Writer, name string, v verdict.Verdict) {
-	fmt.Fprintf(w, "  %s: %s (%s)\n", name, v.Answer, strings.Join(strings.Fields(v.Reason), " "))
 }
 
 func printNoTopology(w io.Writer, p *groupStatus) {
@@ -137,7 +148,7 @@ func printNoTopology(w io.Writer, p *groupStatus) {
 	}
 }
 
-func printSummary(w io.Writer, p *groupStatus) {
+func printSummary(w io.Writer, p *groupStatus, printed *paragraphs) {
 	t := p.Topology
 	master := "no master"
 	if t.Master.Addr != "" {
@@ -153,12 +164,9 @@ func printSummary(w io.Writer, p *groupStatus) {
 	state, waits := p.summary()
 	fmt.Fprintf(w, "group %s: %s, epoch %d, %s, write-acks %d%s\n", t.Group, state, t.Epoch, master, t.WriteAcks, degraded)
 	if waits != "" {
-		fmt.Fprintf(w, "  waits: %s\n", waits)
+		fmt.Fprintf(w, "  waits: %s\n", printed.once("waits", waits))
 	}
-	for _, s := range p.Sentinels {
-		if addr, holder := s.FloatingAddress(p.Name); holder != "" && holder == t.Floating.Holder {
-			fmt.Fprintf(w, "  floating address: %s, held by %s\n", addr, holder)
-			break
-		}
+	if f := p.verdicts.Floating; f.Holder != "" {
+		fmt.Fprintf(w, "  floating address: %s, held by %s\n", f.Address, f.Holder)
 	}
 }

@@ -38,6 +38,7 @@ type Options struct {
 	OnlyProxies bool          // leave out whatever runs on this machine
 	Wait        time.Duration // how long to wait for the group to be whole
 	JSON        bool          // print only the verdicts, as in the status page's live.json
+	Terminal    bool          // the output goes to a terminal
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
 	// the settings found in the proxy's configuration file, if that file was read.
@@ -78,7 +79,8 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
 	}
 	if !o.JSON {
-		report(w, p, t.state)
+		printGroup(w, p, o.Terminal)
+		printComponents(w, p, t.state)
 	} else if err := json.NewEncoder(w).Encode(p.verdicts); err != nil {
 		return err
 	}
@@ -135,9 +137,8 @@ func await(ctx context.Context, timeout time.Duration, check func() error) (miss
 	return missing
 }
 
-// report prints the state of a group.
-func report(w io.Writer, p *groupStatus, state *up.State) {
-	printGroup(w, p)
+// printComponents prints the state of each component.
+func printComponents(w io.Writer, p *groupStatus, state *up.State) {
 	printVersions(w, p)
 	printDisks(w, p)
 	printRefusals(w, &p.Group)

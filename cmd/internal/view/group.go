@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
@@ -108,7 +109,7 @@ func (g *Group) isStranger(addr string) bool {
 
 // Judge returns the verdicts on the group.
 func (g *Group) Judge() verdict.Verdicts {
-	f := verdict.Facts{Group: g.Name, Version: conf.Version, Topology: g.Topology}
+	f := verdict.Facts{Group: g.Name, Now: time.Now(), Version: conf.Version, Topology: g.Topology}
 	for _, n := range g.Nodes {
 		f.Nodes = append(f.Nodes, verdict.Node{Addr: n.Addr, Err: n.Err, Info: n.info})
 	}

@@ -189,12 +189,6 @@ func (s Sentinel) NodeZones(group string) map[string]string {
 	return zones
 }
 
-// FloatingAddress returns a group's floating address and the machine that holds it, or "" if the sentinel hears none.
-func (s Sentinel) FloatingAddress(group string) (addr, holder string) {
-	f := s.info.Sub("holdfast_floating" + strconv.Itoa(slices.Index(s.Groups, group)))
-	return f["address"], f["holder"]
-}
-
 func outside(i int) string { return "holdfast_outside" + strconv.Itoa(i) }
 
 // AskProxy sends PING to the proxy at addr and measures the round-trip time.

@@ -42,6 +42,7 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	})
 	facts := verdict.Facts{Group: s.Group, Version: s.Version, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
 	asking.Wait()
+	facts.Now = time.Now()
 	for i, a := range answers {
 		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
 		if info, err := infoOf(a); err == nil { // a silent address may be a former member's; the leader lists the current ones

@@ -44,8 +44,9 @@ function service(s) {
 }
 
 function summary(s) {
+  const once = note => reports(s).some(f => note.includes(f.text.slice(1))) ? "See the reports below" : note;
   const tile = (label, tone, value, note) =>
-    html("div", html("h2.label", label), html(tone ? `p.value.state.${tone}` : "p.value", value), html("p.note", note));
+    html("div", html("h2.label", label), html(tone ? `p.value.state.${tone}` : "p.value", value), html("p.note", once(note)));
   const u = s.usage, limit = u?.maxMemory ? `${whole(100 * u.memory / u.maxMemory)}% of ${bytes(u.maxMemory)}` : "No maxmemory";
   return [
     tile("Endpoint", ...service(s)),
@@ -59,10 +60,16 @@ function summary(s) {
   ];
 }
 
+// reports returns the problems and notices, without those that the outage replaces.
+function reports(s) {
+  const all = (s.findings ?? []).filter(f => !s.verdicts?.outage?.notices?.includes(f.text));
+  if (s.waits && !all.some(f => f.text.includes(s.waits))) all.unshift({ problem: false, from: "sentinels", text: s.waits });
+  return all;
+}
+
 // findings lists the problems before the notices, and each text once with all who report it.
 function findings(s) {
-  const all = [...s.findings ?? []];
-  if (s.waits && !all.some(f => f.text.includes(s.waits))) all.unshift({ problem: false, from: "sentinels", text: s.waits });
+  const all = reports(s);
   return all.filter(f => f === all.find(x => x.text === f.text)).sort((a, b) => b.problem - a.problem).map(f => html("li",
     f.problem ? html("b.state.bad", "Problem") : html("b.state.warn", "Notice"),
     html("p", sentence(f.text)),
@@ -91,6 +98,9 @@ function show(s, past) {
   byId("group").textContent = group;
   byId("facts").textContent = dotted(s.backend === "holdfast" ? `Epoch ${s.epoch}` : backEnds[s.backend], `Updated ${second(s.at)}`);
   byId("version").textContent = dotted(`Version ${s.version}`, `Proxy up ${s.uptime}`);
+  const { floating, outage } = s.verdicts ?? {}, tone = service(s)[0] === "bad" ? "bad" : "warn";
+  fill(byId("floating"), floating ? [html("span", "Floating address ", html("b", floating.address), `, held by ${floating.holder}`)] : []);
+  fill(byId("outage"), outage ? [html(`b.state.${tone}`, outage.summary), html("p", outage.advice)] : []);
   fill(byId("summary"), summary(s));
   fill(byId("findings"), findings(s));
   fill(byId("picture"), picture(s));

@@ -1,0 +1,148 @@
+package verdict
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Outage says which machines, nodes and sentinels are down. It is zero if none is known to be.
+//
+//  1. A node or sentinel is down if neither the caller nor the best informed sentinel hears it. So the caller's own
+//     firewall or password does not look like an outage.
+//  2. A machine is down if it has a sentinel, and all its components are down.
+//  3. Without a leader, the caller may be the one that is cut off, and the summary says so.
+type Outage struct {
+	Summary string   `json:"summary"`           // what is down, and what that means for the group
+	Advice  string   `json:"advice"`            // what to do
+	Notices []string `json:"notices,omitempty"` // the texts of the notices that Summary replaces
+}
+
+func (g *group) outage(v *Verdicts) (o Outage) {
+	hosts, others := g.down()
+	names := slices.Concat(hosts, others)
+	if len(names) == 0 {
+		return o
+	}
+	subject, is, has, it, state := names[0], " is ", " has been ", "it", "down"
+	if last := len(names) - 1; last > 0 {
+		subject, is, has, it = strings.Join(names[:last], ", ")+" and "+names[last], " are ", " have been ", "them"
+	}
+	o.Advice = "Start " + it + ", or repair the network. If the loss is permanent, see docs/recovery.md#"
+	switch {
+	case len(hosts) == 0:
+		subject, o.Advice = "T"+subject[1:], "Look for the cause in the log, and restart "+it+"."
+	case len(g.voters)-len(hosts) < g.majority():
+		o.Advice += "most-machines-are-lost."
+	default:
+		o.Advice += "one-machine-is-lost."
+	}
+	if g.leaderless != "" {
+		state = "down or cut off from here"
+	}
+	if since := g.downSince(hosts, v.Findings); since != "" && len(others) == 0 {
+		is, state = has, state+" since "+since
+	}
+	o.Summary = subject + is + state + ". " + g.consequence(v)
+	for _, f := range v.Findings {
+		if followsFrom(f, hosts) && !slices.Contains(o.Notices, f.Text) {
+			o.Notices = append(o.Notices, f.Text)
+		}
+	}
+	return o
+}
+
+// down returns the hosts of the machines that are down, and the names of the components that are down elsewhere.
+func (g *group) down() (hosts, others []string) {
+	for _, v := range g.voters {
+		if v.down && g.placementKnown() && !g.showsLife(machine{host: v.hosts[0]}) {
+			hosts = append(hosts, v.hosts[0])
+		} else if v.down {
+			others = append(others, "the sentinel "+v.id)
+		}
+	}
+	for _, n := range g.nodes() {
+		if g.isDown(&n) && !slices.Contains(hosts, hostOf(n.Addr)) {
+			others = append(others, "the node "+n.Addr)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts), others
+}
+
+func (g *group) isDown(n *node) bool {
+	return n.Err != nil && slices.Contains(strings.Fields(g.state["unreached"]), n.Addr)
+}
+
+// showsLife reports whether any component on a machine may be running.
+func (g *group) showsLife(m machine) bool {
+	return slices.ContainsFunc(g.voters, func(v voter) bool { return m.runs(v) && !v.down }) ||
+		slices.ContainsFunc(g.nodes(), func(n node) bool { return m.has(&n) && !g.isDown(&n) }) ||
+		slices.ContainsFunc(g.Proxies, func(p Proxy) bool { return p.Err == nil && hostOf(p.Addr) == m.host })
+}
+
+// consequence says whether the group serves, and whether it would after the loss of any one more machine.
+func (g *group) consequence(v *Verdicts) string {
+	voters, replicas := g.usable(nowhere), g.countReplicas(func(n *node) bool { return g.notReplicating(n) == "" })
+	switch {
+	case v.Serving.Answer == No:
+		return "The group does not serve here."
+	case !v.Serving.Holds():
+		return "The group may not be serving."
+	case v.Healthy && voters > g.majority() && g.indispensable() == "":
+		return "The group serves, and would survive another loss."
+	case v.Failover.Answer == No && voters == g.majority() && voters == replicas+1 && replicas == g.Topology.WriteAcks:
+		return "The group serves; another loss would stop it." // it needs every replica, and nobody could lower write-acks
+	}
+	return "The group serves; another loss could stop it."
+}
+
+// downSince returns the time of the last sign of life from any of the hosts, or "" if that is unknown.
+func (g *group) downSince(hosts []string, findings []Finding) string {
+	var signs []time.Time
+	for _, s := range g.Sentinels {
+		for _, member := range s.reply(membersReply).Elems {
+			m := member.Pairs()
+			ms, _ := strconv.ParseInt(m["last-contact"].Text, 10, 64)
+			// Followers do not hear each other, so a leader that has restarted may have forgotten a later contact.
+			restarted := func(x Sentinel) bool { return x.Err == nil && x.Info.Int("uptime_in_seconds") < ms/1000 }
+			if ms > 0 && slices.Contains(hosts, hostOf(m["address"].Text)) && !slices.ContainsFunc(g.Sentinels, restarted) {
+				signs = append(signs, g.Now.Add(-time.Duration(ms)*time.Millisecond))
+			}
+		}
+	}
+	for _, f := range findings {
+		for _, m := range goneProxy.FindAllStringSubmatch(f.Text, -1) {
+			if at, err := time.Parse(time.DateTime, m[2]); err == nil && slices.Contains(hosts, hostOf(m[1])) {
+				signs = append(signs, at.In(g.Now.Location()))
+			}
+		}
+	}
+	if len(signs) == 0 {
+		return ""
+	}
+	return strings.TrimPrefix(slices.MaxFunc(signs, time.Time.Compare).Format("2006-01-02 15:04 MST"), g.Now.Format("2006-01-02 "))
+}
+
+var goneProxy = regexp.MustCompile(`proxy (\S+)(?: in zone "[^"]*")? \(gone since (.{19}) UTC\)`)
+
+// symptoms has the kinds of notices that a lost machine causes. A notice names its subjects only in its text, where
+// the pattern finds their addresses or hosts.
+var symptoms = map[string]*regexp.Regexp{
+	"proxy-gone":           goneProxy,
+	"floating-address":     regexp.MustCompile(`^the machine (\S+) cannot take`),
+	"sentinel-unreachable": regexp.MustCompile(`from sentinel (\S+): `),
+	"replica-unreachable":  regexp.MustCompile(`the replica (\S+), `),
+}
+
+// followsFrom reports whether f is a notice that says no more than that some of the hosts are down.
+func followsFrom(f Finding, hosts []string) bool {
+	if f.Problem || symptoms[f.Kind] == nil {
+		return false
+	}
+	subjects := symptoms[f.Kind].FindAllStringSubmatch(f.Text, -1)
+	elsewhere := func(m []string) bool { return !slices.Contains(hosts, m[1]) && !slices.Contains(hosts, hostOf(m[1])) }
+	return len(subjects) > 0 && !slices.ContainsFunc(subjects, elsewhere)
+}
