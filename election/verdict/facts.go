@@ -17,6 +17,7 @@ type Facts struct {
 	Nodes     []Node             // a node of Topology that is not listed counts as silent
 	Sentinels []Sentinel         // one may be listed under several addresses
 	Proxies   []Proxy
+	IPs       map[string][]string // of the host names that the caller has resolved
 }
 
 // Node is the reply of a node to INFO.

@@ -12,7 +12,7 @@ import (
 //
 //  1. A node or sentinel is down if neither the caller nor the best informed sentinel hears it. So the caller's own
 //     firewall or password does not look like an outage.
-//  2. A machine is down if it has a sentinel, and all its components are down.
+//  2. A machine is down if its sentinel and its nodes are, unless the caller has an answer from its proxy.
 //  3. Without a leader, the caller may be the one that is cut off, and the summary says so.
 type Outage struct {
 	Summary string   `json:"summary"`           // what is down, and what that means for the group
@@ -30,19 +30,22 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	if last := len(names) - 1; last > 0 {
 		subject, is, has, it = strings.Join(names[:last], ", ")+" and "+names[last], " are ", " have been ", "them"
 	}
-	o.Advice = "Start " + it + ", or repair the network. If the loss is permanent, see docs/recovery.md#"
+	o.Advice = "Start " + it + ", or repair the network. If the loss is permanent, see "
 	switch {
 	case len(hosts) == 0:
 		subject, o.Advice = "T"+subject[1:], "Look for the cause in the log, and restart "+it+"."
 	case len(g.voters)-len(hosts) < g.majority():
-		o.Advice += "most-machines-are-lost."
+		o.Advice += "docs/recovery.md#most-machines-are-lost."
 	default:
-		o.Advice += "one-machine-is-lost."
+		o.Advice += "docs/recovery.md#one-machine-is-lost."
 	}
 	if g.leaderless != "" {
 		state = "down or cut off from here"
 	}
-	if since := g.downSince(hosts, v.Findings); since != "" && len(others) == 0 {
+	for _, host := range hosts { // the sentinels know a proxy by its IP address
+		hosts = append(hosts, g.IPs[host]...)
+	}
+	if since := g.downSince(len(names), hosts, v.Findings); since != "" && len(others) == 0 {
 		is, state = has, state+" since "+since
 	}
 	o.Summary = subject + is + state + ". " + g.consequence(v)
@@ -99,20 +102,10 @@ func (g *group) consequence(v *Verdicts) string {
 	return "The group serves; another loss could stop it."
 }
 
-// downSince returns the time of the last sign of life from any of the hosts, or "" if that is unknown.
-func (g *group) downSince(hosts []string, findings []Finding) string {
+// downSince returns the time of the last sign of life from any of the hosts, or "" if that is unknown. It needs
+// the record of each machine's proxy, because a sentinel's last raft contact may date from an election long ago.
+func (g *group) downSince(machines int, hosts []string, findings []Finding) string {
 	var signs []time.Time
-	for _, s := range g.Sentinels {
-		for _, member := range s.reply(membersReply).Elems {
-			m := member.Pairs()
-			ms, _ := strconv.ParseInt(m["last-contact"].Text, 10, 64)
-			// Followers do not hear each other, so a leader that has restarted may have forgotten a later contact.
-			restarted := func(x Sentinel) bool { return x.Err == nil && x.Info.Int("uptime_in_seconds") < ms/1000 }
-			if ms > 0 && slices.Contains(hosts, hostOf(m["address"].Text)) && !slices.ContainsFunc(g.Sentinels, restarted) {
-				signs = append(signs, g.Now.Add(-time.Duration(ms)*time.Millisecond))
-			}
-		}
-	}
 	for _, f := range findings {
 		for _, m := range goneProxy.FindAllStringSubmatch(f.Text, -1) {
 			if at, err := time.Parse(time.DateTime, m[2]); err == nil && slices.Contains(hosts, hostOf(m[1])) {
@@ -120,8 +113,17 @@ func (g *group) downSince(hosts []string, findings []Finding) string {
 			}
 		}
 	}
-	if len(signs) == 0 {
+	if len(signs) < machines {
 		return ""
+	}
+	for _, s := range g.Sentinels {
+		for _, member := range s.reply(membersReply).Elems {
+			m := member.Pairs()
+			ms, _ := strconv.ParseInt(m["last-contact"].Text, 10, 64)
+			if ms > 0 && slices.Contains(hosts, hostOf(m["address"].Text)) {
+				signs = append(signs, g.Now.Add(-time.Duration(ms)*time.Millisecond))
+			}
+		}
 	}
 	return strings.TrimPrefix(slices.MaxFunc(signs, time.Time.Compare).Format("2006-01-02 15:04 MST"), g.Now.Format("2006-01-02 "))
 }

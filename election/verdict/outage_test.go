@@ -19,7 +19,9 @@ func (w *world) missedFor(silence time.Duration) Facts {
 		if s.Err != nil {
 			continue
 		}
-		s.Info["uptime_in_seconds"] = "86400"
+		if silence > 0 { // the proxy of m1 has ended an hour before its machine
+			s.Info["holdfast_notice0"] = "proxy-gone proxy m1:1 (gone since " + f.Now.Add(-silence-time.Hour).Format(time.DateTime) + " UTC)"
+		}
 		s.Info["holdfast_group0"] += ",unreached="
 		for _, i := range w.deadNodes {
 			s.Info["holdfast_group0"] += w.addr(i) + " "
@@ -44,9 +46,10 @@ func TestOutage(t *testing.T) {
 		{"healthy", 3, 0, func(*world) {}, ""},
 		{"one of three", 3, 2 * time.Minute, one, "m1 has been down since 01:58 UTC. " + would},
 		{"yesterday", 3, 3 * time.Hour, one, "m1 has been down since 2030-05-05 23:00 UTC. " + would},
-		{"before the sentinels started", 3, 48 * time.Hour, one, "m1 is down. " + would},
+		{"no record of its proxy", 3, time.Hour, func(w *world) { w.lose(2) }, "m2 is down. " + would},
 		{"one of five", 5, 0, one, "m1 is down. The group serves, and would survive another loss."},
 		{"two of five", 5, 0, func(w *world) { w.lose(1); w.lose(2) }, "m1 and m2 are down. " + could},
+		{"two of five, write-acks 2", 5, 0, func(w *world) { w.acks, w.wanted = 2, 2; w.lose(1); w.lose(2) }, "m1 and m2 are down. " + would},
 		{"a node", 3, 0, func(w *world) { w.loseNode(1); w.strict = true }, "The node m1:7001 is down. " + could},
 		{"a sentinel", 3, 0, func(w *world) { w.deadSentinels = []int{1} }, "The sentinel s1 is down. " + could},
 		{"one host", 3, 0, func(w *world) { w.onOneHost(); w.lose(1) }, "The sentinel s1 and the node localhost:7001 are down. " + could},
@@ -76,10 +79,12 @@ func TestOutageReplacesOnlyItsNotices(t *testing.T) {
 		"sentinel-unreachable cannot get the topology from sentinel m1:1: check":  true,
 		"replica-unreachable reads avoid the replica m1:1, which":                 true,
 		"replica-unreachable reads avoid the replica m2:1, which":                 false,
+		"proxy-gone no sentinel hears proxy 192.0.2.1:1" + gone:                   true,
 		"other the machine m1 cannot take":                                        false,
 	} {
 		w := machines(3)
 		w.lose(1)
+		w.edit = func(f *Facts) { f.IPs = map[string][]string{"m1": {"192.0.2.1"}} }
 		kind, text, _ := strings.Cut(line, " ")
 		w.proxy.Conditions = protocol.Conditions{{Kind: kind, Text: text}}
 		if got := slices.Contains(Judge(w.missedFor(0)).Outage.Notices, text); got != want {

@@ -109,7 +109,7 @@ func (g *Group) isStranger(addr string) bool {
 
 // Judge returns the verdicts on the group.
 func (g *Group) Judge() verdict.Verdicts {
-	f := verdict.Facts{Group: g.Name, Now: time.Now(), Version: conf.Version, Topology: g.Topology}
+	f := verdict.Facts{Group: g.Name, Now: time.Now(), Version: conf.Version, Topology: g.Topology, IPs: resolver.Default.Known()}
 	for _, n := range g.Nodes {
 		f.Nodes = append(f.Nodes, verdict.Node{Addr: n.Addr, Err: n.Err, Info: n.info})
 	}

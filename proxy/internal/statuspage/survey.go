@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/verdict"
@@ -42,7 +43,7 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	})
 	facts := verdict.Facts{Group: s.Group, Version: s.Version, Topology: s.Topology, Proxies: []verdict.Proxy{s.Proxy}, Nodes: v.askNodes(ctx, s, s.allNodes())}
 	asking.Wait()
-	facts.Now = time.Now()
+	facts.Now, facts.IPs = time.Now(), resolver.Default.Known()
 	for i, a := range answers {
 		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
 		if info, err := infoOf(a); err == nil { // a silent address may be a former member's; the leader lists the current ones
