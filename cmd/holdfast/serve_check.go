@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
+	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/sandbox"
 	"holdfast/cmd/internal/serve"
 	"holdfast/conf"
@@ -26,6 +28,9 @@ func checkServe(ctx context.Context, args []string) error {
 		default:
 			return nil
 		}
+	}
+	if file == reach.UnitFile && len(flags) == 0 && !sandbox.InUnit() && !exists("data") {
+		_ = os.Chdir(reach.UnitHome) // the unit's relative paths begin there; without the package, it does not exist
 	}
 	warnings, err := serve.Check(ctx, args, sandbox.InService())
 	for _, w := range warnings {

@@ -51,7 +51,7 @@ func (f *Flags) machine() (*machine, error) {
 			return nil, nil
 		}
 	}
-	if _, err := conf.ReadText(unitFile); errors.Is(err, fs.ErrPermission) && !supervise.Runs(f.Dir) && !supervise.Runs(UnitDir()) {
+	if _, err := conf.ReadText(UnitFile); errors.Is(err, fs.ErrPermission) && !supervise.Runs(f.Dir) && !supervise.Runs(UnitDir()) {
 		f.denied = ExplainUnit(err)
 	}
 	for _, dir := range []string{f.Dir, UnitDir()} {

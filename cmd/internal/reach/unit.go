@@ -17,12 +17,12 @@ import (
 
 // The configuration file and the WorkingDirectory of the packaged systemd unit.
 const (
-	unitFile = "/etc/holdfast/holdfast.toml"
-	unitHome = "/var/lib/holdfast"
+	UnitFile = "/etc/holdfast/holdfast.toml"
+	UnitHome = "/var/lib/holdfast"
 )
 
 // UnitDir returns the directory of holdfast serve under the packaged systemd unit.
-func UnitDir() string { return unitDir(unitFile, unitHome) }
+func UnitDir() string { return unitDir(UnitFile, UnitHome) }
 
 // unitDir returns the dir that file sets, unless the service has yet to move there from the default directory.
 func unitDir(file, home string) string {
@@ -52,7 +52,7 @@ func dirIn(file string) string {
 
 // ExplainUnit says why the systemd unit's group was not found. other is why no other group was.
 func ExplainUnit(other error) error {
-	entries, err := conf.ReadEntries(unitFile)
+	entries, err := conf.ReadEntries(UnitFile)
 	_, errDir := os.Stat(serve.File(UnitDir(), conf.Proxy))
 	for _, err := range []error{err, errDir} {
 		if errors.Is(err, fs.ErrPermission) {
@@ -63,8 +63,8 @@ func ExplainUnit(other error) error {
 		return other
 	}
 	if err == nil && len(entries) == 0 {
-		return fmt.Errorf("holdfast serve is not set up in %s, and no other group was found: %w", unitFile, other)
+		return fmt.Errorf("holdfast serve is not set up in %s, and no other group was found: %w", UnitFile, other)
 	}
 	return fmt.Errorf("holdfast serve has not started in the dir of %s: see systemctl status holdfast and journalctl -u holdfast, "+
-		"or select another group with --dir or --file", unitFile)
+		"or select another group with --dir or --file", UnitFile)
 }

@@ -19,10 +19,11 @@ const (
 	patience = time.Minute
 )
 
-// InService reports whether systemd has started this process as a command of a service.
-func InService() bool {
-	return os.Getenv("INVOCATION_ID") != "" && os.Getppid() == 1 && os.Getenv(mark) == ""
-}
+// InUnit reports whether systemd has started this process.
+func InUnit() bool { return os.Getenv("INVOCATION_ID") != "" && os.Getppid() == 1 }
+
+// InService is like InUnit, but false in the transient unit of a check.
+func InService() bool { return InUnit() && os.Getenv(mark) == "" }
 
 // needed reports whether this process may have more rights than the service.
 func needed() bool { return os.Geteuid() == 0 && !InService() && os.Getenv(mark) == "" }
