@@ -25,8 +25,8 @@
 // while the engine lock is held. If no sentinel leader contacts the node, it introduces itself.
 //
 // Before a node changes its role, it writes the new epoch to disk. docs/internals/safety.md explains why the order of
-// the steps preserves acknowledged writes, and docs/internals/protocol.md specifies the commands, frames, records and
-// files.
+// the steps preserves acknowledged writes, and docs/internals/protocol.md specifies the commands, frames and records.
+// docs/data-directory.md lists the files.
 //
 // # Subsystems
 //
