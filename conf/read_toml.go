@@ -133,6 +133,10 @@ func (t *tomlReader) monitors(value any) {
 // plainLine matches a key and a value without quotes, also as in redis.conf or YAML.
 var plainLine = regexp.MustCompile(`^\s*([\w.-]+)(?:\s*=\s*|:?\s+)([^"'#=\s][^"'#]*?)\s*(?:#.*)?$`)
 
+// mayHoldKeys matches the names, besides those of namesSecret, whose value must not be shown. Capitals suggest a
+// variable of the environment.
+var mayHoldKeys = regexp.MustCompile(`[A-Z_]|credentials|rename|secret|token|key$`).MatchString
+
 // syntaxAdvice says how to write a line that is invalid for lack of quotes or of an equals sign. It returns "" for others.
 func syntaxAdvice(line string) string {
 	m := plainLine.FindStringSubmatch(line)
@@ -140,7 +144,10 @@ func syntaxAdvice(line string) string {
 		return ""
 	}
 	value := strings.NewReplacer("“", "", "”", "").Replace(withoutSecret(m[2]))
-	if strings.Contains(m[1], "credentials") && !strings.HasPrefix(value, "/") { // it may be the keys themselves
+	if lower := strings.ToLower(value); lower == "true" || lower == "false" {
+		return fmt.Sprintf("write %s = %s", m[1], lower)
+	}
+	if mayHoldKeys(m[1]) {
 		value = "…"
 	}
 	if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {

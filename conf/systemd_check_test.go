@@ -11,7 +11,7 @@ import (
 // A machine whose drop-in has its settings must start, although the packaged file names no peers.
 func TestUnitChecksOnlyItsOwnCommand(t *testing.T) {
 	unit, err := os.ReadFile("systemd/holdfast.service")
-	for dropIn, checks := range map[string]bool{"": true, "ExecStartPost=x\n#ExecStart=y": true, "ExecStart=\nExecStart=x": false} {
+	for dropIn, checks := range map[string]bool{"": true, "ExecStartPost=x\n#ExecStart=y": true, "ExecStart=\nExecStart=x": false, "ExecStartPre=x": false} {
 		dir := t.TempDir()
 		if dropIn != "" {
 			err = errors.Join(err, os.WriteFile(dir+"/override.conf", []byte("[Service]\n"+dropIn), 0o600))

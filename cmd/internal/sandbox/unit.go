@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"holdfast/conf"
 )
 
 const (
@@ -25,10 +27,14 @@ var ErrSetup = errors.New("systemd cannot set up the sandbox of " + unitName)
 type Unit struct {
 	command    []string // the words of ExecStart
 	properties []string // the lines that decide what the command can access
+	obstacle   string   // a setting whose effect depends on the unit's name
 }
 
+// managedRoots has the parents of the directories that systemd creates for a unit.
+var managedRoots = map[string]string{"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "RuntimeDirectory": "/run/", "CacheDirectory": "/var/cache/"}
+
 var accessProperty = regexp.MustCompile(`^(User|Group|SupplementaryGroups|Environment(File)?|\w+Directory(Mode)?|\w+Paths|` +
-	`TemporaryFileSystem|(Protect|Private|Restrict|LoadCredential)\w*|AmbientCapabilities|CapabilityBoundingSet|NoNewPrivileges)$`)
+	`TemporaryFileSystem|(Protect|Private|Restrict)\w*|AmbientCapabilities|CapabilityBoundingSet|NoNewPrivileges)$`)
 
 // UnitOf returns holdfast.service if systemd runs, and that unit starts this program with the given file. Otherwise it returns nil.
 func UnitOf(ctx context.Context, file string) *Unit {
@@ -61,7 +67,11 @@ func parseUnit(text string) *Unit {
 			section = ""
 		case section != "[Service]":
 		case key == "ExecStart":
-			u.command = strings.Fields(value)
+			u.command, _ = conf.SplitArgs(value)
+		case strings.Contains(key, "Credential") || key == "DynamicUser":
+			u.obstacle = key
+		case managedRoots[key] != "" && value != "":
+			u.addManaged(key, value)
 		case accessProperty.MatchString(key):
 			u.properties = append(u.properties, "--property="+key+"="+value)
 		}
@@ -69,9 +79,25 @@ func parseUnit(text string) *Unit {
 	return u
 }
 
+// addManaged leaves only missing directories to systemd. After a change of User, it would take the others from the
+// running service.
+func (u *Unit) addManaged(key, names string) {
+	for name := range strings.FieldsSeq(names) {
+		dir, variable := managedRoots[key]+name, strings.ToUpper(strings.TrimSuffix(key, "Directory"))+"_DIRECTORY"
+		if _, err := os.Stat(dir); err != nil {
+			u.properties = append(u.properties, "--property="+key+"="+name)
+		} else {
+			u.properties = append(u.properties, "--property=ReadWritePaths="+dir, "--setenv="+variable+"="+dir)
+		}
+	}
+}
+
 // Run runs the unit's command with more arguments in a transient unit, and returns its exit status. The command writes
 // to this process's standard error.
 func (u *Unit) Run(ctx context.Context, more ...string) (status int, _ error) {
+	if u.obstacle != "" {
+		return 0, fmt.Errorf("cannot check in the sandbox of %s, because it has %s", unitName, u.obstacle)
+	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// systemd-run reports its own failures by the same statuses as those of its command, so try one that cannot fail.
@@ -90,7 +116,8 @@ func (u *Unit) Run(ctx context.Context, more ...string) (status int, _ error) {
 }
 
 func (u *Unit) transient(ctx context.Context, command ...string) *exec.Cmd {
-	// Without RuntimeDirectoryPreserve, systemd would afterwards delete the sockets of the running service.
-	flags := []string{"--quiet", "--pipe", "--collect", "--property=RuntimeDirectoryPreserve=yes", "--setenv=" + mark + "=1", "--"}
+	// Without RuntimeDirectoryPreserve, systemd would afterwards delete the sockets of a service that has just started.
+	// Without a description, it would log the command, which may have a password.
+	flags := []string{"--quiet", "--pipe", "--collect", "--description=holdfast serve --check", "--property=RuntimeDirectoryPreserve=yes", "--setenv=" + mark + "=1", "--"}
 	return exec.CommandContext(ctx, "systemd-run", slices.Concat(u.properties, flags, command)...)
 }

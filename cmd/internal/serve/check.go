@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -14,6 +15,7 @@ import (
 	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/supervise"
+	"holdfast/conf"
 	"holdfast/election"
 )
 
@@ -32,7 +34,7 @@ func Check(ctx context.Context, args []string, starting bool) (warnings []string
 		if exists(removedFile(p.dir)) {
 			return []string{removedError(p.dir).Error()}, nil
 		}
-		membership = p.lostMembership(members)
+		membership, p.warnings = p.lostMembership(members), append(p.warnings, p.tooLate()...)
 	} else if len(p.join)+len(p.memory().machines) == 0 && !slices.Contains(p.peers, p.self) {
 		_, err := p.admit(nil)
 		return p.warnings, err
@@ -62,7 +64,7 @@ func (p plan) checkPorts(ctx context.Context, c *configs, starting bool) (warnin
 	if p.floating() != nil && !child.CanManageNetwork() {
 		warnings = append(warnings, floatingKey+": "+addressagent.ErrNoCapabilities.Error())
 	}
-	for _, l := range c.listeners() {
+	for _, l := range c.listeners(p.heldPorts(c.metrics)...) {
 		if host := hostOf(l.Addr); isForeign(ctx, host) { // at boot, it may be about to come up
 			warnings = slices.Compact(append(warnings, host+" "+supervise.NotOwn))
 			continue
@@ -71,7 +73,7 @@ func (p plan) checkPorts(ctx context.Context, c *configs, starting bool) (warnin
 		switch err := one.CheckFree(); {
 		case errors.Is(err, unix.EACCES):
 			return warnings, err
-		case !errors.Is(err, unix.EADDRINUSE) || supervise.Runs(p.dir):
+		case !errors.Is(err, unix.EADDRINUSE):
 		case !starting:
 			return append(warnings, err.Error()), nil
 		case one.AwaitFree(ctx, portWait, io.Discard) != nil:
@@ -79,6 +81,29 @@ func (p plan) checkPorts(ctx context.Context, c *configs, starting bool) (warnin
 		}
 	}
 	return warnings, nil
+}
+
+// heldPorts returns the ports that the machine has if it is running.
+func (p plan) heldPorts(metrics string) []string {
+	node, errNode := conf.Preview[conf.NodeConfig](File(p.dir, conf.Node))
+	sentinel, errSentinel := conf.Preview[conf.SentinelConfig](File(p.dir, conf.Sentinel))
+	proxy, errProxy := conf.Preview[conf.ProxyConfig](File(p.dir, conf.Proxy))
+	if !supervise.Runs(p.dir) || cmp.Or(errNode, errSentinel, errProxy) != nil {
+		return nil
+	}
+	return (&configs{node: node, sentinel: sentinel, proxy: proxy, metrics: metrics}).ports()
+}
+
+// tooLate returns a warning for each setting of the group that a member's file has changed since the last start or reload.
+func (p plan) tooLate() (warnings []string) {
+	before, _ := readRecord(p.dir)
+	for _, s := range p.settings {
+		name, ofGroup := strings.CutPrefix(s.Key, supervise.MonitorPrefix)
+		if d := conf.Lookup(s.Kind, s.Key); ofGroup && d.Type != conf.String && d.Inert == "" && before.Origins != nil && before.Origins["sentinel"][s.Key].Text != s.Text { // the strings are each sentinel's own
+			warnings = append(warnings, p.relocate(s.Kind, conf.Warning{Key: s.Key, Why: "the file sets it only at the bootstrap; see holdfast config, and use SENTINEL SET " + p.group + " " + name}))
+		}
+	}
+	return warnings
 }
 
 // Dir returns the data directory that the arguments name, or "" if they are invalid.

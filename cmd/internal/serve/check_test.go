@@ -40,6 +40,10 @@ func TestCheck(t *testing.T) {
 		`proxy.unixsocket = "bad"`:            "[] holdfast.toml:2: proxy.unixsocket",
 		`backup-url = "file://DIR/new/b"`:     "[] <nil>",
 		`backup-url = "file://DIR/bad/b"`:     "not a directory] <nil>",
+		`AWS_SECRET_ACCESS_KEY=hush`:          `KEY = "…"`,
+		`rename-command CONFIG hush`:          `command = "…"`,
+		`metrics = True`:                      `write metrics = true`,
+		"[x]\nunixsocket = 'a'":               "write proxy.unixsocket",
 		`sentinel.quorum = "x"`:               "quorum",
 		`proxy.port = 6500`:                   "would share port",
 		`logfile = "missing/log"`:             "logfile",
@@ -114,6 +118,31 @@ func TestTakenPortFailsOnlyTheCheckOfAStart(t *testing.T) {
 		warnings, err := Check(t.Context(), []string{"--peers", checkHost, "--address", checkHost, "--port-offset", checkOffset, "--dir", t.TempDir(), "--admin", other.Addr().String()}, starting)
 		if (err != nil) != starting || !strings.Contains(fmt.Sprint(warnings, err), "the proxy cannot listen") {
 			t.Errorf("starting %v: %q, %v", starting, warnings, err)
+		}
+	}
+}
+
+func TestCheckOfARunningMember(t *testing.T) {
+	held, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer held.Close()
+	dir := t.TempDir()
+	flags := fmt.Sprintf("--peers %s --address %[1]s --port-offset %s --dir %s --failover-timeout 5000 ", checkHost, checkOffset, dir)
+	lock, err := supervise.LockDir(t.Context(), dir)
+	must(t, err)
+	defer lock.Close()
+	admin := "--admin " + held.Addr().String()
+	for _, c := range []struct{ running, checked, want string }{
+		{admin, admin, "[] <nil>"},
+		{"", admin, "the proxy cannot listen"},
+		{"", "--down-after-milliseconds 7777", "down-after-milliseconds is ignored"},
+	} {
+		p, _, err := checked(t, dir, "", flags+c.running)
+		must(t, err)
+		must(t, p.write(p.membership(p.presumed())))
+		must(t, os.WriteFile(raftLog(dir), nil, 0o600))
+		if got := fmt.Sprint(Check(t.Context(), strings.Fields(flags+c.checked), false)); !strings.Contains(got, c.want) {
+			t.Errorf("%q after %q: %s", c.checked, c.running, got)
 		}
 	}
 }

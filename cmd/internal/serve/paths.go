@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,7 +35,7 @@ func (o *options) checkPaths() (warnings []string, _ error) {
 				continue
 			}
 			err = &conf.Error{Place: l.Place, Key: l.Key, Err: err}
-			if t.Name == "unixsocket" && mayCreateIn(o.dir, o.dir) == nil { // on a failed disk, the other components should run
+			if t.Name == "unixsocket" && !errors.Is(err, errPrivate) && mayCreateIn(o.dir, o.dir) == nil { // on a failed disk, the other components should run
 				return warnings, err
 			}
 			warnings = append(warnings, advised(err).Error())
@@ -56,6 +55,10 @@ func (o *options) tryPath(directive, value string) error {
 		return mayUse("read", value, unix.R_OK)
 	case directive == hookKey || strings.HasSuffix(directive, "-script"):
 		return mayUse("execute", value, unix.X_OK)
+	case directive == "logfile" && strings.HasPrefix(value, "/dev/std") && underUnit():
+		return errors.New("a systemd service cannot open its standard output: remove the line, and the log goes to the journal")
+	case (directive == "logfile" || directive == "pidfile" || directive == "unixsocket") && topOf(value, privateTmps()) != "":
+		return errPrivate
 	case directive == "logfile" || directive == "pidfile":
 		if exists(value) {
 			return mayUse("write to", value, unix.W_OK)
@@ -90,11 +93,11 @@ func (o *options) mayCreateFile(name string) (err error) {
 func (o *options) checkDir() (fatal bool, _ error) {
 	err := mayCreateIn(o.dir, o.dir)
 	fatal = err != nil && !supervise.StartsDespite(err, o.dir)
-	for _, pattern := range []string{"*.lock", "node", "sentinel", "proxy", "node/*", "sentinel/*.db", "node/*/*.aof"} { // after a copy or a run as root
+	for _, pattern := range []string{"up.lock", "components.lock", "node", "sentinel", "proxy", "node/*", "node/*/*", "sentinel/*"} { // after a copy or a run as root
 		names, _ := fs.Glob(os.DirFS(o.dir), pattern)
 		for _, name := range names {
-			if denied := mayUse("write to", filepath.Join(o.dir, name), unix.R_OK|unix.W_OK); err == nil && errors.Is(denied, fs.ErrPermission) {
-				fatal, err = pattern == "*.lock", fmt.Errorf("%v; run chown -R %d %s", denied, os.Getuid(), o.dir)
+			if denied := mayUse("write to", filepath.Join(o.dir, name), unix.R_OK|unix.W_OK); err == nil && errors.Is(denied, fs.ErrPermission) && filepath.Base(name) != "lost+found" {
+				fatal, err = strings.HasSuffix(pattern, ".lock"), fmt.Errorf("%v; run chown -R %d %s", denied, os.Getuid(), o.dir)
 			}
 		}
 	}
@@ -102,19 +105,6 @@ func (o *options) checkDir() (fatal bool, _ error) {
 		return fatal, fmt.Errorf("dir: %w", err)
 	}
 	return false, nil
-}
-
-// checkLasting returns an error for a directory that the unit's PrivateTmp or RuntimeDirectory makes temporary.
-func checkLasting(dir string) error {
-	temporary := filepath.SplitList(os.Getenv("RUNTIME_DIRECTORY"))
-	mounts, _ := os.ReadFile("/proc/self/mountinfo")
-	for _, m := range regexp.MustCompile(`/systemd-private-\S+ (/\S+)`).FindAllStringSubmatch(string(mounts), -1) {
-		temporary = append(temporary, m[1])
-	}
-	if i := slices.IndexFunc(temporary, func(top string) bool { return strings.HasPrefix(dir+"/", top+"/") }); i >= 0 {
-		return fmt.Errorf("systemd deletes what the service keeps in %s at every stop: choose another directory", temporary[i])
-	}
-	return nil
 }
 
 // mayCreateIn returns an error unless files can be created in dir, once a start has created the directory made.
@@ -141,22 +131,4 @@ func mayUse(verb, path string, mode uint32) error {
 		return &fs.PathError{Op: "cannot " + verb, Path: path, Err: err}
 	}
 	return nil
-}
-
-// hiddenPath matches the paths for which the unit's ProtectHome and PrivateTmp show the service something else.
-var hiddenPath = regexp.MustCompile(`^/(home|root|tmp|var/tmp)/`)
-
-// advised adds what to do to an error about a path that the service's user or sandbox may have caused.
-func advised(err error) error {
-	e, ok := errors.AsType[*fs.PathError](err)
-	switch {
-	case !ok:
-	case hiddenPath.MatchString(e.Path) && os.Getenv("STATE_DIRECTORY") != "" && e.Err != unix.EROFS:
-		return fmt.Errorf("%w; the systemd unit hides /home, /root, /tmp and /var/tmp: choose another place", err)
-	case e.Err == unix.EROFS:
-		return fmt.Errorf("%w; under systemd, create it for the service's user, run systemctl edit holdfast, and add ReadWritePaths=%s under [Service]", err, e.Path)
-	case e.Err == unix.EACCES:
-		return fmt.Errorf("%w; the service runs as uid %d: give that user a file or directory of its own", err, os.Getuid())
-	}
-	return err
 }

@@ -69,7 +69,10 @@ func rightKey(key string) string {
 	if _, own := ownTypes[rest]; own || !found {
 		return rest
 	}
-	for _, candidate := range []string{rest, "node." + rest} { // aclfile needs a component
+	if rest == "port" || rest == "tls-port" { // checkAllowed has better advice
+		return ""
+	}
+	for _, candidate := range []string{rest, "proxy." + rest, "node." + rest} { // unixsocket and aclfile need a component
 		if _, err := supervise.Route(candidate, checkAllowed); err == nil {
 			return candidate
 		}

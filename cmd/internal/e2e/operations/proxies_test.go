@@ -85,7 +85,7 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 		return err == nil
 	})
 	awaitList(4, 3)
-	own.awaitStatus(lost.host+` has been down since .*\. The group serves; another loss would stop it`)
+	own.awaitStatus(lost.host + ` has been down since .*\. The group serves; another loss would stop it`)
 	ask("SENTINEL", "RAFT", "REMOVE", lost.host)
 	awaitList(3, 3)
 
