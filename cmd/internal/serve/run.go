@@ -92,14 +92,14 @@ func (m *machine) run(ctx context.Context) (err error) {
 	for _, warning := range m.plan.warnings {
 		m.log.Warn(warning)
 	}
-	if fatal, err := m.plan.checkDir(); fatal {
-		return err
-	} else if err != nil {
-		m.log.Warn(advised(err).Error())
-	}
 	dirLock, err := supervise.LockDir(ctx, m.plan.dir)
-	if err != nil {
+	switch fatal, finding := m.plan.checkDir(); { // the attempt decides, but the check has the better message
+	case err != nil && fatal:
+		return finding
+	case err != nil:
 		return err
+	case finding != nil:
+		m.log.Warn(advised(finding).Error())
 	}
 	defer m.stop()
 	defer dirLock.Close() // unlock first, so that the next supervisor waits for the components instead of failing
