@@ -11,7 +11,8 @@ import (
 
 const (
 	chronicleEvery = 250 * time.Millisecond
-	// proxiesReturn is how long the proxies may need to find a sentinel that has just started.
+	// proxiesReturn is how long the proxies may need to find a sentinel that has just learned of their group.
+	// After a long absence, raft may take ten seconds to tell it.
 	proxiesReturn = 5 * time.Second
 	// outageStep is how often a time without a master is recorded. For a shorter one, the failover's record suffices.
 	outageStep = 3 * time.Second
@@ -20,9 +21,9 @@ const (
 // chronicle adds to a group's history what this sentinel observes, and no raft entry says. It therefore works
 // without a leader. Only the main loop accesses it.
 type chronicle struct {
-	at     time.Time
-	last   map[subject]string // the text of the latest observation
-	outage history.Event      // the current time without a master, as last recorded
+	at, began time.Time          // of the latest update, and of the first
+	last      map[subject]string // the text of the latest observation
+	outage    history.Event      // the current time without a master, as last recorded
 }
 
 type subject struct{ kind, addr string }
@@ -34,7 +35,7 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 	h := l.s.history
 	h.Alive(now)
 	if c.at = now; c.last == nil {
-		c.last = map[subject]string{}
+		c.began, c.last = now, map[subject]string{}
 		for _, e := range h.Events(g.Name) {
 			if e.Text == "removed" {
 				delete(c.last, subject{e.Kind, e.Subject})
@@ -65,7 +66,7 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 	for _, p := range l.peers {
 		judge(subject{"sentinel", p.addr}, p.down, &p.health)
 	}
-	c.updateProxies(l, g, note)
+	c.updateProxies(l.proxiesOf(g, now), l.groups[g.Name].proxies.Confirmed(now), note)
 	c.updateOutage(h, g, l.groups[g.Name].nodes[g.Master.Addr])
 }
 
@@ -86,9 +87,9 @@ func (c *chronicle) updateOutage(h *history.Log, g *group.Group, master *node) {
 	}
 }
 
-func (c *chronicle) updateProxies(l *loop, g *group.Group, note func(subject, string, time.Time)) {
-	settled, live := c.at.Sub(l.s.started) > proxiesReturn, map[subject]bool{}
-	for _, p := range l.proxiesOf(g, c.at) {
+func (c *chronicle) updateProxies(list []group.Proxy, confirmed bool, note func(subject, string, time.Time)) {
+	settled, live := c.at.Sub(c.began) > proxiesReturn, map[subject]bool{}
+	for _, p := range list {
 		s := subject{"proxy", p.Addr}
 		live[s] = live[s] || !p.Gone()
 	}
@@ -103,7 +104,7 @@ func (c *chronicle) updateProxies(l *loop, g *group.Group, note func(subject, st
 		}
 	}
 	for s := range c.last {
-		if _, listed := live[s]; s.kind == "proxy" && !listed && settled && l.groups[g.Name].proxies.Confirmed(c.at) {
+		if _, listed := live[s]; s.kind == "proxy" && !listed && settled && confirmed {
 			note(s, "removed", c.at)
 			delete(c.last, s)
 		}

@@ -24,3 +24,14 @@ func TestOutageBeginsWithTheLastReply(t *testing.T) {
 		h.Close()
 	}
 }
+
+func TestProxiesHaveTimeToFindASentinelThatCatchesUp(t *testing.T) {
+	for known, want := range map[time.Duration]string{0: "", proxiesReturn: "", proxiesReturn + chronicleEvery: "down"} {
+		now, got := time.Now(), ""
+		c := chronicle{at: now, began: now.Add(-known)}
+		c.updateProxies([]group.Proxy{{Addr: "p:1", GoneAt: now.Unix()}}, false, func(_ subject, text string, _ time.Time) { got = text })
+		if got != want {
+			t.Errorf("%v after learning of the group: got %q, want %q", known, got, want)
+		}
+	}
+}
