@@ -35,6 +35,7 @@ type voter struct {
 	hosts    []string // of its raft address, and of the addresses at which it answered
 	unusable string   // why it takes no part in a failover; "" if it does
 	down     bool     // neither the caller nor raft hears it
+	watches  bool     // it has reported whom it does not reach
 
 	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel
 }
@@ -159,7 +160,9 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 			v.zone, v.down = s.Info["availability_zone"], false
 			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
 			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
+			_, v.watches = s.lineOf("holdfast_group", f.Group)["unreached"]
 		}
+		v.down = v.down && !(IsRejection(s.Err) && slices.Contains(hosts, hostOf(s.Addr)))
 	}
 	return v
 }

@@ -1,6 +1,10 @@
 package verdict
 
 import (
+	"errors"
+	"io"
+	"net"
+	"strings"
 	"time"
 
 	"holdfast/backend/protocol"
@@ -33,6 +37,16 @@ type Sentinel struct {
 	Err     error // why there is no reply to INFO
 	Info    resp.Info
 	Replies []resp.Value // in the order of SentinelQueries; an ACL or an earlier release may cause errors
+}
+
+// IsRejection reports whether err shows that a component runs: it sent an error reply, or TLS failed for a reason
+// other than the network. Such reasons have no common type.
+func IsRejection(err error) bool {
+	_, replied := errors.AsType[resp.Error](err)
+	if cause, is := errors.AsType[net.Error](err); is {
+		return strings.HasPrefix(cause.Error(), "remote error: tls:")
+	}
+	return replied || err != nil && !errors.Is(err, io.EOF) && strings.Contains(err.Error(), "TLS with ")
 }
 
 // SentinelQueries returns what Judge needs from a sentinel besides INFO.

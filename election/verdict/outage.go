@@ -10,10 +10,10 @@ import (
 
 // Outage says which machines, nodes and sentinels are down. It is zero if none is known to be.
 //
-//  1. A node or sentinel is down if neither the caller nor the best informed sentinel hears it. So the caller's own
-//     firewall or password does not look like an outage.
+//  1. A node or sentinel is down if neither the caller nor any sentinel that answers hears it. A rejection counts as
+//     an answer. So a broken link, a password or a certificate does not look like an outage.
 //  2. A machine is down if its sentinel and its nodes are, unless the caller has an answer from its proxy.
-//  3. Without a leader, the caller may be the one that is cut off, and the summary says so.
+//  3. Without a leader, the caller may be the one that is cut off, and the summary and the advice say so.
 type Outage struct {
 	Summary string   `json:"summary"`           // what is down, and what that means for the group
 	Advice  string   `json:"advice"`            // what to do
@@ -30,17 +30,18 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	if last := len(names) - 1; last > 0 {
 		subject, is, has, it = strings.Join(names[:last], ", ")+" and "+names[last], " are ", " have been ", "them"
 	}
-	o.Advice = "Start " + it + ", or repair the network. If the loss is permanent, see "
-	switch {
-	case len(hosts) == 0:
-		subject, o.Advice = "T"+subject[1:], "Look for the cause in the log, and restart "+it+"."
-	case len(g.voters)-len(hosts) < g.majority():
-		o.Advice += "docs/recovery.md#most-machines-are-lost."
-	default:
-		o.Advice += "docs/recovery.md#one-machine-is-lost."
+	cutOff := g.leaderless != "" || g.deaf != "" || len(g.voters)-len(hosts) < g.majority()
+	if cutOff {
+		state, o.Advice = "down or cut off from here", "First check the status on the other machines, which may still serve. "
 	}
-	if g.leaderless != "" {
-		state = "down or cut off from here"
+	consequence, serves, fragile := g.consequence(*v, cutOff)
+	if len(hosts) == 0 {
+		subject, o.Advice = "T"+subject[1:], o.Advice+"Look for the cause in the log, and restart "+it+"."
+	} else {
+		o.Advice += "Start " + it + ", or repair the network. If the loss is permanent, see " + g.remedy(len(hosts), serves) + "."
+	}
+	if fragile {
+		o.Advice += " Meanwhile, restart no other machine."
 	}
 	for _, host := range hosts { // the sentinels know a proxy by its IP address
 		hosts = append(hosts, g.IPs[host]...)
@@ -48,7 +49,7 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	if since := g.downSince(len(names), hosts, v.Findings); since != "" && len(others) == 0 {
 		is, state = has, state+" since "+since
 	}
-	o.Summary = subject + is + state + ". " + g.consequence(v)
+	o.Summary = subject + is + state + ". " + consequence
 	for _, f := range v.Findings {
 		if followsFrom(f, hosts) && !slices.Contains(o.Notices, f.Text) {
 			o.Notices = append(o.Notices, f.Text)
@@ -57,12 +58,25 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	return o
 }
 
+// remedy returns where to read about the permanent loss of some machines.
+func (g *group) remedy(lost int, serves bool) string {
+	switch {
+	case len(g.voters)-lost < g.majority():
+		return "docs/recovery.md#most-machines-are-lost"
+	case serves:
+		return "docs/maintenance.md#replace-a-machine"
+	case g.leaderless != "" || g.Topology.Reason != "":
+		return `the line "waits" of holdfast status`
+	}
+	return "docs/recovery.md"
+}
+
 // down returns the hosts of the machines that are down, and the names of the components that are down elsewhere.
 func (g *group) down() (hosts, others []string) {
 	for _, v := range g.voters {
-		if v.down && g.placementKnown() && !g.showsLife(machine{host: v.hosts[0]}) {
+		if g.isMissed(v) && g.placementKnown() && !g.showsLife(machine{host: v.hosts[0]}) {
 			hosts = append(hosts, v.hosts[0])
-		} else if v.down {
+		} else if g.isMissed(v) {
 			others = append(others, "the sentinel "+v.id)
 		}
 	}
@@ -76,30 +90,42 @@ func (g *group) down() (hosts, others []string) {
 }
 
 func (g *group) isDown(n *node) bool {
-	return n.Err != nil && slices.Contains(strings.Fields(g.state["unreached"]), n.Addr)
+	return n.Err != nil && !IsRejection(n.Err) && slices.Contains(strings.Fields(g.state["unreached"]), n.Addr) &&
+		!slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedNodes, n.Addr) })
+}
+
+func (g *group) isMissed(v voter) bool {
+	return v.down && !slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedVoters, v.id) })
 }
 
 // showsLife reports whether any component on a machine may be running.
 func (g *group) showsLife(m machine) bool {
-	return slices.ContainsFunc(g.voters, func(v voter) bool { return m.runs(v) && !v.down }) ||
+	return slices.ContainsFunc(g.voters, func(v voter) bool { return m.runs(v) && !g.isMissed(v) }) ||
 		slices.ContainsFunc(g.nodes(), func(n node) bool { return m.has(&n) && !g.isDown(&n) }) ||
-		slices.ContainsFunc(g.Proxies, func(p Proxy) bool { return p.Err == nil && hostOf(p.Addr) == m.host })
+		slices.ContainsFunc(g.Proxies, func(p Proxy) bool { return (p.Err == nil || IsRejection(p.Err)) && hostOf(p.Addr) == m.host })
 }
 
 // consequence says whether the group serves, and whether it would after the loss of any one more machine.
-func (g *group) consequence(v *Verdicts) string {
+func (g *group) consequence(v Verdicts, cutOff bool) (text string, serves, fragile bool) {
+	text, failsHere := "The group serves", v.Serving.Answer == No
+	if rest := *g; failsHere { // the fault may be only that of the caller's proxy
+		rest.Proxies = nil
+		text, v = "The group serves, but not through this proxy", rest.judge()
+	}
 	voters, replicas := g.usable(nowhere), g.countReplicas(func(n *node) bool { return g.notReplicating(n) == "" })
 	switch {
-	case v.Serving.Answer == No:
-		return "The group does not serve here."
+	case failsHere && cutOff:
+		return "The group does not serve here.", false, false
+	case v.Serving.Answer == No && v.Serving.Reason != g.unserved:
+		return "Writes have stopped on all machines.", false, false
 	case !v.Serving.Holds():
-		return "The group may not be serving."
-	case v.Healthy && voters > g.majority() && g.indispensable() == "":
-		return "The group serves, and would survive another loss."
+		return "The group may not be serving.", false, false
+	case v.Failover.Holds() && problemText(v.Findings) == "" && voters > g.majority() && g.indispensable() == "":
+		return text + ", and would survive another loss.", true, false
 	case v.Failover.Answer == No && voters == g.majority() && voters == replicas+1 && replicas == g.Topology.WriteAcks:
-		return "The group serves; another loss would stop it." // it needs every replica, and nobody could lower write-acks
+		return text + "; another loss would stop it.", true, true // it needs every replica, and nobody could lower write-acks
 	}
-	return "The group serves; another loss could stop it."
+	return text + "; another loss could stop it.", true, true
 }
 
 // downSince returns the time of the last sign of life from any of the hosts, or "" if that is unknown. It needs

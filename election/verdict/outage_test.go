@@ -1,7 +1,12 @@
 package verdict
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +32,7 @@ func (w *world) missedFor(silence time.Duration) Facts {
 			s.Info["holdfast_group0"] += w.addr(i) + " "
 		}
 		for _, i := range w.deadSentinels {
+			s.Info["holdfast_unreached_sentinels"] += fmt.Sprint(" s", i)
 			s.Replies[membersReply].Elems[i] = pairs("id", fmt.Sprint("s", i), "address", w.sentinels[i]+":9000", "heard", "no", "last-contact", fmt.Sprint(silence.Milliseconds()))
 		}
 	}
@@ -57,6 +63,9 @@ func TestOutage(t *testing.T) {
 		{"two of three", 3, 0, func(w *world) {
 			w.deadNodes, w.deadSentinels, w.sentinelInfo[0] = []int{1, 2}, []int{1, 2}, resp.Info{"holdfast_raft_leader": ""}
 		}, "m1 and m2 are down or cut off from here. The group does not serve here."},
+		{"on the stopped machine", 3, 0, func(w *world) { w.lose(1); w.proxy.Err = errDown },
+			"m1 is down. The group serves, but not through this proxy; another loss would stop it."},
+		{"no writes", 5, 0, stopWrites, "m1 and m2 are down. Writes have stopped on all machines."},
 		{"only the caller misses a machine", 3, 0, func(w *world) {
 			w.edit = func(f *Facts) { f.Nodes[1].Err, f.Sentinels[1] = errDown, Sentinel{Err: errDown} }
 		}, ""},
@@ -89,6 +98,62 @@ func TestOutageReplacesOnlyItsNotices(t *testing.T) {
 		w.proxy.Conditions = protocol.Conditions{{Kind: kind, Text: text}}
 		if got := slices.Contains(Judge(w.missedFor(0)).Outage.Notices, text); got != want {
 			t.Errorf("%s: replaced = %v", line, got)
+		}
+	}
+}
+
+func stopWrites(w *world) {
+	w.lose(1)
+	w.lose(2)
+	w.nodeInfo[0] = resp.Info{"holdfast_refuses_writes": "too few replicas"}
+}
+
+func TestSignsOfLife(t *testing.T) {
+	fails := func(err error) func(*Facts) { return func(f *Facts) { f.Nodes[1].Err, f.Sentinels[1].Err = err, err } }
+	handshake := func(err error) func(*Facts) { return fails(fmt.Errorf("client: TLS with m1: %w", err)) }
+	for name, c := range map[string]struct {
+		edit func(*Facts)
+		want string
+	}{
+		"another password":             {fails(resp.Error("WRONGPASS")), ""},
+		"another CA":                   {handshake(x509.UnknownAuthorityError{}), ""},
+		"it rejects the certificate":   {fails(&net.OpError{Op: "remote error", Err: tls.AlertError(42)}), ""},
+		"frozen, with TLS":             {handshake(context.DeadlineExceeded), "m1 is down"},
+		"behind a forwarded port":      {handshake(io.EOF), "m1 is down"},
+		"a follower hears it":          {func(f *Facts) { f.Sentinels[2] = machines(3).missedFor(0).Sentinels[2] }, ""},
+		"a follower has not caught up": {func(f *Facts) { f.Sentinels[2].Info = resp.Info{"holdfast_raft_id": "s2"} }, "m1 is down"},
+	} {
+		w := machines(3)
+		w.lose(1)
+		f := w.missedFor(0)
+		c.edit(&f)
+		if got, _, _ := strings.Cut(Judge(f).Outage.Summary, "."); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOutageAdvice(t *testing.T) {
+	const check, replace = "First check the status on the other machines", "docs/maintenance.md#replace-a-machine."
+	for _, c := range []struct {
+		machines    int
+		fault       func(*world)
+		first, last string
+	}{
+		{3, func(w *world) { w.lose(1) }, "Start it", replace + " Meanwhile, restart no other machine."},
+		{5, func(w *world) { w.lose(1) }, "Start it", replace},
+		{5, func(w *world) { w.lose(1); w.proxy.Err = errDown }, "Start it", replace},
+		{5, func(w *world) { stopWrites(w); w.reason = "replicas" }, "Start them", `"waits" of holdfast status.`},
+		{5, stopWrites, "Start them", "docs/recovery.md."},
+		{3, stopWrites, check, "#most-machines-are-lost."},
+		{3, func(w *world) {
+			w.deadSentinels, w.sentinelInfo[0] = []int{1, 2}, resp.Info{"holdfast_raft_leader": ""}
+		}, check, "restart no other machine."},
+	} {
+		w := machines(c.machines)
+		c.fault(w)
+		if got := Judge(w.missedFor(0)).Outage.Advice; !strings.HasPrefix(got, c.first) || !strings.HasSuffix(got, c.last) {
+			t.Errorf("got %q, want %q … %q", got, c.first, c.last)
 		}
 	}
 }

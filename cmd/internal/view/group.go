@@ -40,7 +40,7 @@ func AskGroup(ctx context.Context, name string, nodes, sentinels []string) Group
 	if len(g.Answering()) < len(g.Topology.Sentinels) {
 		for _, s := range askSentinels(ctx, name, without(g.Topology.Sentinels, sentinels)) {
 			// A sentinel may be listed already under another address. The leader names those that are silent.
-			if s.Err == nil && !slices.ContainsFunc(g.Sentinels, func(known Sentinel) bool { return known.ID == s.ID }) {
+			if verdict.IsRejection(s.Err) || s.Err == nil && !slices.ContainsFunc(g.Sentinels, func(known Sentinel) bool { return known.ID == s.ID }) {
 				g.Sentinels = append(g.Sentinels, s)
 			}
 		}

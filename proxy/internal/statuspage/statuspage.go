@@ -45,7 +45,9 @@ const snapshotValidFor = 500 * time.Millisecond
 
 // New returns a page that shows history. The caller must run Record, which owns the page's connections.
 func New(from Sources, history *History) *Page {
-	return &Page{from: from, history: history, survey: survey{nodes: nodeconn.Pool{Dial: from.DialNode}, sentinels: nodeconn.Pool{Dial: from.DialSentinel}}}
+	p := &Page{from: from, history: history}
+	p.survey.nodes.Dial, p.survey.sentinels.Dial = p.survey.noting(from.DialNode), p.survey.noting(from.DialSentinel)
+	return p
 }
 
 // Routes returns the page's HTTP handlers by pattern.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/client"
 	"holdfast/backend/netio/resolver"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -19,6 +20,16 @@ import (
 type survey struct {
 	nodes, sentinels nodeconn.Pool
 	connectedAt      time.Time
+	dialErrors       sync.Map // of the current round, by address
+}
+
+// noting returns a Dial that keeps the errors of dial, which a Pool discards.
+func (v *survey) noting(dial nodeconn.Dial) nodeconn.Dial {
+	return func(ctx context.Context, addr string) (*client.Conn, error) {
+		c, err := dial(ctx, addr)
+		v.dialErrors.Store(addr, err)
+		return c, err
+	}
 }
 
 // reconnectEvery limits the age of a survey's connections. A failover needs new connections, and an old one
@@ -46,8 +57,10 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 	facts.Now, facts.IPs = time.Now(), resolver.Default.Known()
 	for i, a := range answers {
 		s.Report("sentinel "+addrs[i], s.Sentinels[i].take(a))
-		if info, err := infoOf(a); err == nil { // a silent address may be a former member's; the leader lists the current ones
+		if info, err := v.infoOf(addrs[i], a); err == nil { // a silent address may be a former member's; the leader lists the current ones
 			facts.Sentinels = append(facts.Sentinels, verdict.Sentinel{Addr: addrs[i], Info: info, Replies: a.Replies[1:]})
+		} else if verdict.IsRejection(err) && s.Topology != nil && slices.Contains(s.Topology.Sentinels, addrs[i]) {
+			facts.Sentinels = append(facts.Sentinels, verdict.Sentinel{Addr: addrs[i], Err: err})
 		}
 	}
 	s.Sentinels = distinct(s.Sentinels)
@@ -64,7 +77,7 @@ func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (repl
 	}
 	for i, a := range v.nodes.Ask(ctx, addrs, []string{"INFO"}) {
 		s.Report("node "+addrs[i], nodes[i].take(a))
-		info, err := infoOf(a)
+		info, err := v.infoOf(addrs[i], a)
 		replies = append(replies, verdict.Node{Addr: cmp.Or(nodes[i].Announced, addrs[i]), Info: info, Err: err})
 	}
 	return replies
@@ -73,8 +86,11 @@ func (v *survey) askNodes(ctx context.Context, s *Snapshot, nodes []*Node) (repl
 var errSilent = errors.New("this proxy gets no reply")
 
 // infoOf returns the first reply as the fields of INFO.
-func infoOf(a nodeconn.Answer) (resp.Info, error) {
-	switch {
+func (v *survey) infoOf(addr string, a nodeconn.Answer) (resp.Info, error) {
+	noted, _ := v.dialErrors.LoadAndDelete(addr)
+	switch err, _ := noted.(error); {
+	case verdict.IsRejection(err):
+		return nil, err
 	case a.Replies == nil:
 		return nil, errSilent
 	case a.Replies[0].Kind == '-':

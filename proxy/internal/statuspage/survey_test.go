@@ -2,8 +2,10 @@ package statuspage
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
+	"net/http/httptest"
 	"testing"
 
 	"holdfast/backend/client"
@@ -33,5 +35,19 @@ func TestVerdictsUseAnnouncedAddresses(t *testing.T) {
 	v.complete(t.Context(), &s)
 	if got := s.Verdicts.Serving; got.Answer != verdict.Yes {
 		t.Errorf("the verdict on serving is %v", got)
+	}
+}
+
+func TestSurveyTellsRejectionFromSilence(t *testing.T) {
+	untrusted := httptest.NewTLSServer(nil)
+	defer untrusted.Close()
+	var v survey
+	v.nodes.Dial = v.noting(func(_ context.Context, addr string) (*client.Conn, error) {
+		return client.Dial(t.Context(), addr, client.Options{TLS: new(tls.Config)})
+	})
+	for addr, want := range map[string]bool{untrusted.Listener.Addr().String(): true, "127.0.0.1:0": false} {
+		if err := v.askNodes(t.Context(), new(Snapshot), []*Node{{Addr: addr}})[0].Err; verdict.IsRejection(err) != want {
+			t.Errorf("%s: got %v", addr, err)
+		}
 	}
 }
