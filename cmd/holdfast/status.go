@@ -69,7 +69,9 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 		case history:
 			return status.History(cmd.Context(), o, cmd.OutOrStdout())
 		}
-		o.Terminal = term.IsTerminal(int(os.Stdout.Fd()))
+		if columns, rows, err := term.GetSize(int(os.Stdout.Fd())); err == nil {
+			o.Terminal = &status.Terminal{Columns: columns, Rows: rows}
+		}
 		return status.Run(cmd.Context(), o, cmd.OutOrStdout())
 	})
 	return cmd

@@ -1,10 +1,12 @@
 package status
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
 	"holdfast/election/verdict"
@@ -38,29 +40,58 @@ func TestSummaryOfAGroup(t *testing.T) {
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `
 	var out strings.Builder
-	if printGroup(&out, p, false); !strings.HasPrefix(out.String(), want) {
+	if printGroup(&out, p, new(up.State), nil); !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
 }
 
-// A reader gets the outage first, and a script the master. Neither gets a paragraph twice.
+// A reader gets the outage first, and a script the master. On a small terminal, the verdicts and the outage come last.
 func TestOutageIsPrintedOnce(t *testing.T) {
 	long := strings.Repeat("x", paragraphLength+1)
 	p := &groupStatus{
 		Group: view.Group{Topology: &topology.Topology{Group: "g"}},
 		verdicts: verdict.Verdicts{
-			Leaderless: long, Quorum: verdict.Verdict{Answer: verdict.No, Reason: long},
+			Leaderless: long, Quorum: verdict.Verdict{Answer: verdict.No, Reason: "a: " + long},
+			Whole:    verdict.Verdict{Answer: verdict.No, Reason: "b: " + long},
 			Outage:   verdict.Outage{Summary: "b is down.", Advice: "Start it.", Notices: []string{"symptom"}},
-			Findings: []verdict.Finding{{Condition: protocol.Condition{Text: "symptom"}}},
+			Findings: []verdict.Finding{{Condition: protocol.Condition{Text: "symptom"}}, {Condition: protocol.Condition{Text: "other"}}},
 		},
 	}
-	for terminal, first := range map[bool]string{true: "b is down.\nStart it.\n\ngroup g:", false: "group g:"} {
+	const verdicts = `group g:.*quorum: no \(a: see "waits"\).*whole: no \(b: see "waits"\)`
+	const fits, scrolls = `^b is down.\nStart it.\n\n` + verdicts + `.*other.*NODE`, `^NODE.*other\n\n` + verdicts + `.*\n\nb is down.\nStart it.\n$`
+	for terminal, want := range map[*Terminal]string{
+		nil: `^group g:.*b is down.*quorum: no \(a: x+\).*whole: no \(b: see "quorum"\).*other.*NODE`,
+		{}:  fits, {80, 24}: fits, {80, 12}: scrolls, {20, 24}: scrolls,
+	} {
 		var out strings.Builder
-		printGroup(&out, p, terminal)
-		for text, want := range map[string]int{"^" + first: 1, "b is down.": 1, long: 1, `  quorum: no (see "waits")`: 1, "symptom": 0} {
-			if got := strings.Count("^"+out.String(), text); got != want {
-				t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, &out)
-			}
+		printGroup(&out, p, new(up.State), terminal)
+		if got := out.String(); !regexp.MustCompile("(?s)"+want).MatchString(got) || strings.Count(got, "b is down") != 1 || strings.Contains(got, "symptom") {
+			t.Errorf("terminal %v: got\n%s\nwant %s", terminal, got, want)
+		}
+	}
+}
+
+func TestVerdictsKeepTheirOwnReasonsInAPipe(t *testing.T) {
+	no := verdict.Verdict{Answer: verdict.No, Reason: strings.Repeat("x", paragraphLength+1)}
+	p := &groupStatus{Group: view.Group{Topology: new(topology.Topology)}, verdicts: verdict.Verdicts{Failover: no, Whole: no}}
+	for terminal, want := range map[*Terminal]int{nil: 2, {}: 1} {
+		var out strings.Builder
+		if printGroup(&out, p, new(up.State), terminal); strings.Count(out.String(), no.Reason) != want {
+			t.Errorf("terminal %v: got\n%s", terminal, &out)
+		}
+	}
+}
+
+func TestRefusalIsPrintedOnce(t *testing.T) {
+	g := view.Group{Topology: &topology.Topology{Epoch: 1, Phase: topology.Stable, Master: topology.Node{Addr: "a:1", Up: true}}}
+	for _, addr := range []string{"a:1", "b:1"} {
+		g.Nodes = append(g.Nodes, view.Node{Addr: addr, Err: &view.Refused{Addrs: []string{addr}, Reply: "WRONGPASS"}})
+	}
+	for _, terminal := range []*Terminal{nil, {}} {
+		var out strings.Builder
+		printGroup(&out, &groupStatus{Group: g, verdicts: g.Judge()}, new(up.State), terminal)
+		if strings.Count(out.String(), "--auth-user") != 1 || !strings.Contains(out.String(), `a:1, b:1 refuse the default user: see "serving"`) {
+			t.Errorf("terminal %v: got\n%s", terminal, &out)
 		}
 	}
 }

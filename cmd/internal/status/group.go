@@ -100,19 +100,32 @@ func (p *groupStatus) isSilent(addr string) bool {
 	return slices.ContainsFunc(p.Nodes, func(n view.Node) bool { return n.Addr == addr && n.Err != nil && !isRefused(n.Err) })
 }
 
-// printGroup prints the summary, the verdicts and the findings. An outage comes first only on a terminal, because
-// scripts take the master from the first line.
-func printGroup(w io.Writer, p *groupStatus, terminal bool) {
-	v := &p.verdicts
-	if v.Outage.Summary != "" && terminal {
-		printWrapped(w, v.Outage.Summary)
-		printWrapped(w, v.Outage.Advice+"\n")
-	}
+// printGroup prints the whole report. An outage stands apart only on a terminal, because scripts take the master from
+// the first line. If the report would scroll, it ends with what matters most.
+func printGroup(w io.Writer, p *groupStatus, state *up.State, terminal *Terminal) {
+	var outage, verdicts, notices, tables strings.Builder
 	var printed paragraphs
+	if o := p.verdicts.Outage; o.Summary != "" && terminal != nil {
+		printWrapped(&outage, o.Summary)
+		printWrapped(&outage, o.Advice+"\n")
+	}
+	printVerdicts(&verdicts, p, &printed, terminal != nil).print(&notices)
+	printLastFailover(&notices, p, time.Now())
+	printComponents(&tables, p, state, &printed)
+	text := outage.String() + verdicts.String() + notices.String() + tables.String()
+	if terminal != nil && terminal.scrolls(text) {
+		text = strings.Trim(tables.String()+notices.String()+"\n"+verdicts.String()+"\n"+outage.String(), "\n") + "\n"
+	}
+	fmt.Fprint(w, text)
+}
+
+// printVerdicts prints the summary and the verdicts. It returns the findings that remain to be printed.
+func printVerdicts(w io.Writer, p *groupStatus, printed *paragraphs, terminal bool) findings {
+	v := &p.verdicts
 	if p.Err != nil {
 		printNoTopology(w, p)
 	} else {
-		printSummary(w, p, &printed)
+		printSummary(w, p, printed)
 	}
 	if v.Outage.Summary != "" && !terminal {
 		fmt.Fprintf(w, "  %s\n  %s\n", v.Outage.Summary, v.Outage.Advice)
@@ -124,6 +137,14 @@ func printGroup(w io.Writer, p *groupStatus, terminal bool) {
 	for i, f := range found {
 		found[i].Text = printed.once(f.Kind, f.Text)
 	}
+	if !terminal { // a script may read only the verdicts, so they keep their own reasons, and refer to no other line
+		printed.references, printed.closed = nil, true
+	}
+	for _, n := range p.Nodes {
+		if r, is := errors.AsType[*view.Refused](n.Err); is {
+			printed.known = append(printed.known, r.Error()[strings.Index(r.Error(), " ("):])
+		}
+	}
 	printVerdict := func(name string, v verdict.Verdict) { // one line, for scripts too
 		fmt.Fprintf(w, "  %s: %s (%s)\n", name, v.Answer, strings.Join(strings.Fields(printed.once(name, v.Reason)), " "))
 	}
@@ -134,8 +155,7 @@ func printGroup(w io.Writer, p *groupStatus, terminal bool) {
 	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
 	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
 	fmt.Fprintf(w, "  reads: %s\n", v.Reads.Summary)
-	found.print(w)
-	printLastFailover(w, p, time.Now())
+	return found
 }
 
 func printNoTopology(w io.Writer, p *groupStatus) {

@@ -30,8 +30,8 @@ func printWaits(w io.Writer, nodes []view.Node) {
 }
 
 // printRefusals lists the components that rejected the login, with advice. It omits the sentinels if
-// printGroup has already listed them.
-func printRefusals(w io.Writer, p *view.Group) {
+// printGroup has already listed them. The references are those of type paragraphs.
+func printRefusals(w io.Writer, p *view.Group, references ...string) {
 	var all []error
 	for _, n := range p.Nodes {
 		all = append(all, n.Err)
@@ -45,7 +45,7 @@ func printRefusals(w io.Writer, p *view.Group) {
 		}
 	}
 	for _, text := range view.Summarize(slices.DeleteFunc(all, func(err error) bool { return !isRefused(err) })) {
-		fmt.Fprintln(w, text)
+		fmt.Fprintln(w, strings.NewReplacer(references...).Replace(text))
 	}
 }
 

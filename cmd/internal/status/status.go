@@ -38,7 +38,7 @@ type Options struct {
 	OnlyProxies bool          // leave out whatever runs on this machine
 	Wait        time.Duration // how long to wait for the group to be whole
 	JSON        bool          // print only the verdicts, as in the status page's live.json
-	Terminal    bool          // the output goes to a terminal
+	Terminal    *Terminal     // nil unless the output goes to one
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
 	// the settings found in the proxy's configuration file, if that file was read.
@@ -79,8 +79,7 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
 	}
 	if !o.JSON {
-		printGroup(w, p, o.Terminal)
-		printComponents(w, p, t.state)
+		printGroup(w, p, t.state, o.Terminal)
 	} else if err := json.NewEncoder(w).Encode(p.verdicts); err != nil {
 		return err
 	}
@@ -138,10 +137,10 @@ func await(ctx context.Context, timeout time.Duration, check func() error) (miss
 }
 
 // printComponents prints the state of each component.
-func printComponents(w io.Writer, p *groupStatus, state *up.State) {
+func printComponents(w io.Writer, p *groupStatus, state *up.State, printed *paragraphs) {
 	printVersions(w, p)
 	printDisks(w, p)
-	printRefusals(w, &p.Group)
+	printRefusals(w, &p.Group, printed.references...)
 	printNodes(w, state.Nodes, p)
 	printSentinels(w, state.Sentinels, p.Sentinels)
 	if len(p.Proxies) > 0 {
