@@ -155,6 +155,9 @@ func (h *host) signal(subcommand string, sig syscall.Signal) {
 	for _, pid := range pids {
 		_ = syscall.Kill(pid, sig)
 	}
+	if sig == syscall.SIGSTOP {
+		harness.AwaitStopped(pids...)
+	}
 }
 
 // kill ends all processes, so that none sees another one end.

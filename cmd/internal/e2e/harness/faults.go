@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,7 +22,26 @@ func Signal(pid int, sig syscall.Signal) error {
 	if pid == 0 {
 		return syscall.ESRCH
 	}
-	return syscall.Kill(pid, sig)
+	err := syscall.Kill(pid, sig)
+	if err == nil && sig == syscall.SIGSTOP {
+		AwaitStopped(pid)
+	}
+	return err
+}
+
+// AwaitStopped waits up to two seconds for SIGSTOP to take effect. On a busy machine, a process's other threads still
+// answer requests until the one that got the signal is scheduled.
+func AwaitStopped(pids ...int) {
+	runs := func(pid int) bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+		return slices.ContainsFunc(threads, func(file string) bool {
+			stat, _ := os.ReadFile(file)
+			return bytes.Contains(stat, []byte(") R ")) || bytes.Contains(stat, []byte(") S "))
+		})
+	}
+	for began := time.Now(); slices.ContainsFunc(pids, runs) && time.Since(began) < 2*time.Second; {
+		Sleep(1)
+	}
 }
 
 // Kill sends SIGKILL to a component.

@@ -43,6 +43,24 @@ func (g *nomads) servingAmong(nodes ...*harness.Service) *harness.Service {
 	return g.awaitField("holdfast_serving", func(n int) bool { return n == 1 }, nodes...)
 }
 
+// awaitOffsetsKnown waits until each sentinel has seen each replica at the master's offset. The nodes keep no backlog
+// for a replica that the leader last saw in its first resync.
+func (g *nomads) awaitOffsetsKnown(master *harness.Service) {
+	g.t.Helper()
+	want, _ := strconv.Atoi(resp.ParseInfo(harness.MustDo(g.t, harness.Local(master.Port), "INFO", "replication"))["master_repl_offset"])
+	for _, s := range g.sentinels {
+		harness.Await(g.t, 30*time.Second, s.Name+" knows the offsets", func() error {
+			replicas, err := harness.Do(g.t, time.Second, harness.Local(s.Port), "SENTINEL", "REPLICAS", "mymaster")
+			for _, r := range replicas.Elems {
+				if at, _ := strconv.Atoi(r.Pairs()["slave-repl-offset"].Text); at < want {
+					return fmt.Errorf("a replica is at %d of %d", at, want)
+				}
+			}
+			return err
+		})
+	}
+}
+
 // burst adds the given megabytes to the replication stream, but little to the dataset.
 func (g *nomads) burst(master *harness.Service, megabytes int) {
 	g.t.Helper()
@@ -111,10 +129,11 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 				harness.MustDo(t, harness.Local(n.Port), "CONFIG", "RESETSTAT")
 			}
 			harness.MustDo(t, harness.Local(ahead.Port), "CONFIG", "SET", "rdb-key-save-delay", "20000000")
-			behind.Process.Signal(syscall.SIGSTOP)
+			g.awaitOffsetsKnown(master)
+			behind.Freeze(t)
 			g.burst(master, 24) // more than the sockets hold
 			master.Kill()
-			behind.Process.Signal(syscall.SIGCONT)
+			behind.Thaw()
 			g.write(g.servingAmong(ahead, behind), "after", "1") // on a busy machine, behind may catch up and win
 			if bound == "0" {
 				g.sentinels[0].AwaitLog(t, "+write-acks-degraded", "still loading: "+harness.Local(behind.Port))
