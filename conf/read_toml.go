@@ -133,9 +133,13 @@ func (t *tomlReader) monitors(value any) {
 // plainLine matches a key and a value without quotes, also as in redis.conf or YAML.
 var plainLine = regexp.MustCompile(`^\s*([\w.-]+)(?:\s*=\s*|:?\s+)([^"'#=\s][^"'#]*?)\s*(?:#.*)?$`)
 
-// mayHoldKeys matches the names, besides those of namesSecret, whose value must not be shown. Capitals suggest a
-// variable of the environment.
-var mayHoldKeys = regexp.MustCompile(`[A-Z_]|credentials|rename|secret|token|key$`).MatchString
+// mayShowValue reports whether key is known, and takes no secret that namesSecret misses. Any other line may have been
+// pasted from a file of credentials.
+func mayShowValue(key string) bool {
+	name := key[strings.LastIndexByte(key, '.')+1:]
+	known := cmp.Or(Lookup(Node, name), Lookup(Proxy, name), Lookup(Sentinel, name), Lookup(Sentinel, monitorPrefix+name))
+	return name == "peers" || name == "address" || known != nil && known.Type != Renames && known.Name != "backup-credentials"
+}
 
 // syntaxAdvice says how to write a line that is invalid for lack of quotes or of an equals sign. It returns "" for others.
 func syntaxAdvice(line string) string {
@@ -147,7 +151,7 @@ func syntaxAdvice(line string) string {
 	if lower := strings.ToLower(value); lower == "true" || lower == "false" {
 		return fmt.Sprintf("write %s = %s", m[1], lower)
 	}
-	if mayHoldKeys(m[1]) {
+	if !mayShowValue(m[1]) {
 		value = "…"
 	}
 	if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {

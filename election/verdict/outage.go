@@ -117,7 +117,7 @@ func (g *group) consequence(v Verdicts, cutOff bool) (text string, serves, fragi
 	case failsHere && cutOff:
 		return "The group does not serve here.", false, false
 	case v.Serving.Answer == No && v.Serving.Reason != g.unserved:
-		return "Writes have stopped on all machines.", false, false
+		return "Writes have stopped on all machines; the verdicts say why.", false, voters == g.majority()
 	case !v.Serving.Holds():
 		return "The group may not be serving.", false, false
 	case v.Failover.Holds() && problemText(v.Findings) == "" && voters > g.majority() && g.indispensable() == "":

@@ -65,7 +65,7 @@ func TestOutage(t *testing.T) {
 		}, "m1 and m2 are down or cut off from here. The group does not serve here."},
 		{"on the stopped machine", 3, 0, func(w *world) { w.lose(1); w.proxy.Err = errDown },
 			"m1 is down. The group serves, but not through this proxy; another loss would stop it."},
-		{"no writes", 5, 0, stopWrites, "m1 and m2 are down. Writes have stopped on all machines."},
+		{"no writes", 5, 0, stopWrites, "m1 and m2 are down. Writes have stopped on all machines; the verdicts say why."},
 		{"only the caller misses a machine", 3, 0, func(w *world) {
 			w.edit = func(f *Facts) { f.Nodes[1].Err, f.Sentinels[1] = errDown, Sentinel{Err: errDown} }
 		}, ""},
@@ -143,8 +143,8 @@ func TestOutageAdvice(t *testing.T) {
 		{3, func(w *world) { w.lose(1) }, "Start it", replace + " Meanwhile, restart no other machine."},
 		{5, func(w *world) { w.lose(1) }, "Start it", replace},
 		{5, func(w *world) { w.lose(1); w.proxy.Err = errDown }, "Start it", replace},
-		{5, func(w *world) { stopWrites(w); w.reason = "replicas" }, "Start them", `"waits" of holdfast status.`},
-		{5, stopWrites, "Start them", "docs/recovery.md."},
+		{5, func(w *world) { stopWrites(w); w.reason = "replicas" }, "Start them", `"waits" of holdfast status. Meanwhile, restart no other machine.`},
+		{5, stopWrites, "Start them", "docs/recovery.md. Meanwhile, restart no other machine."},
 		{3, stopWrites, check, "#most-machines-are-lost."},
 		{3, func(w *world) {
 			w.deadSentinels, w.sentinelInfo[0] = []int{1, 2}, resp.Info{"holdfast_raft_leader": ""}

@@ -100,7 +100,7 @@ func (p plan) tooLate() (warnings []string) {
 	for _, s := range p.settings {
 		name, ofGroup := strings.CutPrefix(s.Key, supervise.MonitorPrefix)
 		if d := conf.Lookup(s.Kind, s.Key); ofGroup && d.Type != conf.String && d.Inert == "" && before.Origins != nil && before.Origins["sentinel"][s.Key].Text != s.Text { // the strings are each sentinel's own
-			warnings = append(warnings, p.relocate(s.Kind, conf.Warning{Key: s.Key, Why: "the file sets it only at the bootstrap; see holdfast config, and use SENTINEL SET " + p.group + " " + name}))
+			warnings = append(warnings, p.relocate(s.Kind, conf.Warning{Key: s.Key, Why: "it counts only at the bootstrap; if holdfast config shows another value, use SENTINEL SET " + p.group + " " + name}))
 		}
 	}
 	return warnings

@@ -44,6 +44,7 @@ func TestCheck(t *testing.T) {
 		`rename-command CONFIG hush`:          `command = "…"`,
 		`metrics = True`:                      `write metrics = true`,
 		"[x]\nunixsocket = 'a'":               "write proxy.unixsocket",
+		`export AWS_SESSION_TOKEN=hush`:       `export = "…"`,
 		`sentinel.quorum = "x"`:               "quorum",
 		`proxy.port = 6500`:                   "would share port",
 		`logfile = "missing/log"`:             "logfile",

@@ -166,7 +166,7 @@ func pid(components []up.Process, addr string) string {
 
 // describeFailure explains a failed query: the component is down, or it rejected the login.
 func describeFailure(err error) string {
-	if verdict.IsRejection(err) {
+	if isRefused(err) {
 		return "refused: " + short(err)
 	}
 	return "down: " + short(err)
