@@ -28,7 +28,7 @@ func foldRestarts(all []Event) []Event {
 			if !start.After.IsZero() && (all[first].Text != "down" || slices.ContainsFunc(told, late)) {
 				first, e.At, e.After = i, start.At, start.After
 			} else if all[first].Text == "down" {
-				e.Text += fmt.Sprint(", away for ", all[slices.Max(steps)].At.Sub(e.At).Round(time.Second))
+				e.Text += fmt.Sprint(", away for ", all[slices.Max(steps)].At.Sub(e.At).Round(time.Second), " from this time")
 			}
 			for _, step := range steps {
 				all[step].Kind = ""

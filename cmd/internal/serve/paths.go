@@ -97,7 +97,7 @@ func (o *options) checkDir() (fatal bool, _ error) {
 		names, _ := fs.Glob(os.DirFS(o.dir), pattern)
 		for _, name := range names {
 			if denied := mayUse("write to", filepath.Join(o.dir, name), unix.R_OK|unix.W_OK); err == nil && errors.Is(denied, fs.ErrPermission) && filepath.Base(name) != "lost+found" {
-				fatal, err = strings.HasSuffix(pattern, ".lock"), fmt.Errorf("%v; run chown -R %d %s", denied, os.Getuid(), o.dir)
+				fatal, err = strings.HasSuffix(pattern, ".lock"), fmt.Errorf("%v; run chown -R %s %s", denied, userName(), o.dir)
 			}
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -58,7 +60,18 @@ func advised(err error) error {
 	case e.Err == unix.EROFS:
 		return fmt.Errorf("%w; under systemd, create it for the service's user, run systemctl edit holdfast, and add ReadWritePaths=%s under [Service]", err, e.Path)
 	case e.Err == unix.EACCES:
-		return fmt.Errorf("%w; the service runs as uid %d: give that user a file or directory of its own", err, os.Getuid())
+		if info, _ := os.Stat(e.Path); info != nil && info.Mode().IsRegular() {
+			return fmt.Errorf("%w; run chown %s %s, or give that user a copy", err, userName(), e.Path)
+		}
+		return fmt.Errorf("%w; the service runs as the user %s: create a directory for that user", err, userName())
 	}
 	return err
+}
+
+func userName() string {
+	id := strconv.Itoa(os.Getuid())
+	if u, err := user.LookupId(id); err == nil {
+		return u.Username
+	}
+	return id
 }

@@ -24,7 +24,7 @@ func TestCheckWithTheRightsOfTheService(t *testing.T) {
 	}{
 		{"$check", "", false},
 		{"$check --password-file secret", "for the owner of /mnt/data: ", false},
-		{"$service $check --password-file secret", "uid 65534", true},
+		{"$service $check --password-file secret", "run chown", true},
 		{"$service $check --source-password-file secret", "cannot read /mnt/secret", false},
 		{"touch data/up.lock; $service $check", "up.lock: permission denied", true},
 		{"touch data/other.lock; $service $check", "", false},
