@@ -20,7 +20,8 @@ import (
 var keep = flag.String("keep", "", "store the program at this absolute `path`, for a debugger or to save the next link")
 
 // runLimit ends a program that loops without letting simulated time pass. A day takes about a second.
-const runLimit = 3 * time.Minute
+// Beside the other tests, though, a long one can wait three minutes for a core.
+const runLimit = 10 * time.Minute
 
 // program is an executable that was built with the overlay.
 type program struct {
