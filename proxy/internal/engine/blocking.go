@@ -24,7 +24,7 @@ const maxTimeout = 1e12
 
 // withRemainingTimeout returns a copy of a blocking request whose timeout is reduced by the time already
 // spent.
-func withRemainingTimeout(e *entry, frame []byte, now uint32) []byte {
+func withRemainingTimeout(e *entry, frame []byte, now uint64) []byte {
 	var r resp.Requests
 	args, n, err := r.Next(frame)
 	head := frame[:0]
@@ -52,7 +52,7 @@ func withRemainingTimeout(e *entry, frame []byte, now uint32) []byte {
 
 // hasTimedOut reports whether a blocking request has used up its timeout, apart from the millisecond that
 // withRemainingTimeout always leaves.
-func hasTimedOut(e *entry, args [][]byte, now uint32) bool {
+func hasTimedOut(e *entry, args [][]byte, now uint64) bool {
 	_, total, _ := timeoutOf(e.cmd.Name, args)
 	return total > 0 && total <= float64(now-e.extra.issuedAt)+1
 }

@@ -41,10 +41,10 @@ type client struct {
 	undescribed *undescribed     // the latest command that the master could not describe; usually nil
 	lastCommand *command.Command // the most recent command; nil if it was unknown or there was none
 
-	connectedAt        uint32
-	lastActive         uint32 // time of the last request, in ms since the proxy started
-	overflowSince      uint32 // since when hold-max-bytes or hold-max-commands has blocked the next request; 0 if not blocked
-	overSoftLimitSince uint32 // when the unsent output exceeded the soft limit of client-output-buffer-limit; 0 while it is below
+	connectedAt        uint64
+	lastActive         uint64 // time of the last request, in ms since the proxy started
+	overflowSince      uint64 // since when hold-max-bytes or hold-max-commands has blocked the next request; 0 if not blocked
+	overSoftLimitSince uint64 // when the unsent output exceeded the soft limit of client-output-buffer-limit; 0 while it is below
 	unblocker          unblocker
 
 	stalled          bool // input processing is suspended until the loop wakes the client
@@ -58,7 +58,7 @@ type client struct {
 	monitors         bool      // the client has run MONITOR
 }
 
-func newClient(l *loop, conn *netio.Conn, connectedAt uint32) *client {
+func newClient(l *loop, conn *netio.Conn, connectedAt uint64) *client {
 	c := &client{loop: l, conn: conn, connectedAt: connectedAt, lastActive: connectedAt}
 	c.access.client, c.wait.client = c, c
 	if cfg := l.engine.cfg; rehearsal.IsOn(cfg) {

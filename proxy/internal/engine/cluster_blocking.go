@@ -66,7 +66,7 @@ func (v *clusterView) ownerOrAny(slot int) *shard {
 // moving to a dedicated connection of another shard.
 type detour struct {
 	hops         int    // number of redirects in quick succession
-	since, last  uint32 // when the first and the latest of them arrived, on the proxy's clock
+	since, last  uint64 // when the first and the latest of them arrived, on the proxy's clock
 	asking       bool   // the request follows an ASK
 	askingDenied bool   // the user may not run ASKING
 	woken        bool   // the proxy has sent CLIENT UNBLOCK, because the slot has begun to move

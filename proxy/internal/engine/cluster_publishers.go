@@ -102,15 +102,15 @@ func (p *publishers) askForScript(v *clusterView, slot int, name []byte) {
 
 // standingQuery times a request that the proxy repeats while it needs the answer, which other proxies may change.
 type standingQuery struct {
-	askedAt, answeredAt uint32 // when the latest request, and the latest answered one, were sent; 0 for never
+	askedAt, answeredAt uint64 // when the latest request, and the latest answered one, were sent; 0 for never
 	rests               bool   // the answer is unlikely to change, so the next request is due only after askAgainAfter
 }
 
 // repeatQueryAfter is how often a standingQuery is sent. Its answer is trusted for twice as long.
-const repeatQueryAfter = uint32(time.Second / time.Millisecond)
+const repeatQueryAfter = uint64(time.Second / time.Millisecond)
 
 // begin reports whether the request is due. If so, the caller must send it.
-func (q *standingQuery) begin(now uint32) bool {
+func (q *standingQuery) begin(now uint64) bool {
 	if age := now - q.askedAt; q.askedAt != 0 && (age < repeatQueryAfter || q.rests && age < askAgainAfter) {
 		return false
 	}
@@ -118,6 +118,6 @@ func (q *standingQuery) begin(now uint32) bool {
 	return true
 }
 
-func (q *standingQuery) isFresh(now uint32) bool {
+func (q *standingQuery) isFresh(now uint64) bool {
 	return q.answeredAt != 0 && now-q.answeredAt < 2*repeatQueryAfter
 }

@@ -20,12 +20,12 @@ type refusedRequest struct {
 	keys  keySet // the keys in frame; nil until they are needed
 	slot  int
 	fixed *shard // the shard of a request that has no slot
-	since uint32 // when the request's hold-timeout began, on the proxy's clock
+	since uint64 // when the request's hold-timeout began, on the proxy's clock
 	why   string // the latest refusal, for error messages
 
 	target    *shard        // where the next attempt goes; nil for the slot's owner
 	asking    bool          // the attempt begins with ASKING
-	refusedAt uint32        // when the latest attempt ended, on the proxy's clock
+	refusedAt uint64        // when the latest attempt ended, on the proxy's clock
 	pause     time.Duration // how long after refusedAt the next attempt is due
 	backoff   time.Duration // 0 until an attempt to send the request again has failed; doubles with each
 
@@ -38,7 +38,7 @@ type refusedRequest struct {
 	refuser     string // the address of the node that sent unconfirmed
 }
 
-func newRefusedRequest(e *entry, p *replyPlace, frame []byte, now uint32) *refusedRequest {
+func newRefusedRequest(e *entry, p *replyPlace, frame []byte, now uint64) *refusedRequest {
 	q := &refusedRequest{
 		entry: entry{client: e.client, cmd: e.cmd, kind: e.kind, keys: e.keys, repliesLeft: int32(e.requests()), routed: true, ticket: e.ticket},
 		frame: bytes.Clone(frame), slot: int(p.slot), since: cmp.Or(e.heldSince, now),

@@ -92,7 +92,7 @@ func wantInOrder(c *conn, replies ...string) {
 }
 
 func TestFIFOEntryStaysSmall(t *testing.T) {
-	if size := unsafe.Sizeof(entry{}); size > 56 {
+	if size := unsafe.Sizeof(entry{}); size > 64 {
 		t.Errorf("an entry takes %d bytes, and every request copies one", size)
 	}
 }

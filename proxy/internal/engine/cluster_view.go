@@ -22,8 +22,8 @@ type clusterView struct {
 	// request. Code that needs a real node queue sees that the client is busy elsewhere, and waits.
 	placeholder *nodeQueue
 
-	redirectedAt   [cluster.Slots]uint32 // when a node last refused a request for each slot, on the proxy's clock
-	lastRedirectAt uint32                // the latest time in redirectedAt
+	redirectedAt   [cluster.Slots]uint64 // when a node last refused a request for each slot, on the proxy's clock
+	lastRedirectAt uint64                // the latest time in redirectedAt
 }
 
 // unsettledFor is how long a slot counts as moving after a node has refused a request for it. By then
@@ -151,6 +151,6 @@ func (v *clusterView) isMoving(slot int) bool {
 	return v.layout.Moving(slot) || v.isRecent(v.lastRedirectAt) && v.isRecent(v.redirectedAt[slot])
 }
 
-func (v *clusterView) isRecent(at uint32) bool {
+func (v *clusterView) isRecent(at uint64) bool {
 	return at != 0 && time.Duration(v.loop.engine.clock.coarse()-at)*time.Millisecond < unsettledFor
 }

@@ -54,7 +54,7 @@ func drain(c *client) {
 
 // unblocker ends the blocking command of a client during shutdown.
 type unblocker struct {
-	askedAt uint32 // when CLIENT UNBLOCK was last sent, in ms since the proxy started; 0 if never
+	askedAt uint64 // when CLIENT UNBLOCK was last sent, in ms since the proxy started; 0 if never
 }
 
 // unblockAgain is how long a node has to answer before it is asked again to unblock a client.

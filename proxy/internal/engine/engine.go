@@ -88,7 +88,7 @@ type Engine struct {
 	lookupGates    sync.Map      // *lookupGate by shard index
 	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
 	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
-	doubted        atomic.Uint32 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
+	doubted        atomic.Uint64 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
 
 	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
 	scanOrder       atomic.Pointer[cluster.ScanOrder]

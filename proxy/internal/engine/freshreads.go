@@ -45,10 +45,10 @@ type readRounds struct {
 
 	gathering freshness.Gathering
 	timer     *netio.Timer // limits how long the query waits for more clients; nil while it does not
-	askedAt   uint32       // when the query was queued, in ms since the proxy started
-	endedAt   uint32       // when the last one ended
-	knownAt   uint32       // when the master last knew of the reads, by a query or the lease
-	readiedAt uint32       // when keepReady last acted, in ms since the proxy started
+	askedAt   uint64       // when the query was queued, in ms since the proxy started
+	endedAt   uint64       // when the last one ended
+	knownAt   uint64       // when the master last knew of the reads, by a query or the lease
+	readiedAt uint64       // when keepReady last acted, in ms since the proxy started
 	readers   readers
 }
 
@@ -183,7 +183,7 @@ func (r *readRounds) introduce(nq *nodeQueue) {
 
 // The times of rule 7, in ms after readRounds.knownAt.
 const (
-	lateAfter = uint32(protocol.LeaseQuiet * 3 / 4 / time.Millisecond) // leaves room for the age of a lease
+	lateAfter = uint64(protocol.LeaseQuiet * 3 / 4 / time.Millisecond) // leaves room for the age of a lease
 	knownFor  = lateAfter * 2 / 3                                      // then the proxy asks the master again
 )
 
@@ -204,7 +204,7 @@ func (r *readRounds) areLate(nq *nodeQueue) bool {
 	return r != nil && n != nil && r.hasOldReads(nq, lateAfter) && !n.hasRunLong(nq.loop.engine.clock)
 }
 
-func (r *readRounds) hasOldReads(nq *nodeQueue, age uint32) (has bool) {
+func (r *readRounds) hasOldReads(nq *nodeQueue, age uint64) (has bool) {
 	if nq.loop.engine.clock.coarse()-r.knownAt >= age {
 		nq.fifo.each(func(e *entry, _ []byte, _ bool) { has = has || e.client != nil })
 	}

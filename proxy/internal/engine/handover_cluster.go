@@ -54,7 +54,7 @@ func restartBlocked(s *reload.Client) bool {
 		return false
 	}
 	cmd, _ := parseBlocked(nq.Blocked)
-	request := withRemainingTimeout(&entry{cmd: cmd, extra: new(extra)}, nq.Blocked.Request, nq.Blocked.WaitedMS)
+	request := withRemainingTimeout(&entry{cmd: cmd, extra: new(extra)}, nq.Blocked.Request, nq.Blocked.Waited.MS())
 	s.Unread, s.NodeQueue = slices.Concat(request, s.Unread), nil
 	return true
 }

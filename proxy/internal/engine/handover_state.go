@@ -22,7 +22,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	s := &reload.Client{
 		ID: c.id, Key: key.state(c.loop.engine),
 		Authenticated: c.access.authenticated, Options: c.Options, Totals: c.totals,
-		ConnectedMS: now - c.connectedAt, IdleMS: now - c.lastActive, Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
+		Ages: reload.NewAges(now-c.connectedAt, now-c.lastActive), Seen: *c.reads.token(c.loop.anyShard()), Unread: own.Unread, Unsent: own.Unsent,
 		Watching: c.tx.watching(), WatchLost: c.tx.watched == multi.Lost, WatchedKeys: c.tx.watchedKeys, Slots: c.router.state(), WriteTerms: c.wait.state(),
 		UserGeneration: uint64(c.generation), Guard: c.tx.guard.Clone(),
 	}
@@ -45,7 +45,7 @@ func (nq *nodeQueue) state() *reload.NodeQueue {
 	nq.restorer.Save(s, nq.shard.isGroup())
 	if nq.fifo.inFlight() > 0 {
 		e := nq.fifo.peek()
-		s.Blocked = &reload.Blocked{Request: slices.Clone(nq.fifo.firstFrame()), WaitedMS: nq.loop.engine.clock.now() - e.extra.issuedAt, NoReply: e.noReply}
+		s.Blocked = &reload.Blocked{Request: slices.Clone(nq.fifo.firstFrame()), Waited: reload.NewWaited(nq.loop.engine.clock.now() - e.extra.issuedAt), NoReply: e.noReply}
 		if e.cmd != nil {
 			e.cmd.Keys(argumentsOf(s.Blocked.Request), func(i int, _ command.KeyFlags) { s.Blocked.KeyAt = i })
 		}
@@ -89,8 +89,8 @@ func (eng *Engine) adopt(nc *netio.Conn, s *reload.Client, own []net.Conn) netio
 // subscriptions and dedicated node queue.
 func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *client {
 	eng, now := l.engine, l.engine.clock.now()
-	c := newClient(l, nc, now-s.ConnectedMS)
-	c.lastActive, c.totals, c.metered.counted = now-s.IdleMS, s.Totals, s.Totals
+	c := newClient(l, nc, now-s.Connected())
+	c.lastActive, c.totals, c.metered.counted = now-s.Idle(), s.Totals, s.Totals
 	if !eng.reload.otherData {
 		c.reads.observe(l.anyShard(), s.Seen)
 	}
@@ -239,7 +239,7 @@ func (nq *nodeQueue) adoptBlocked(b *reload.Blocked) {
 	}
 	cmd := catalog.Blocked(args, b.KeyAt)
 	e := entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindBlocking, keys: nq.pool.keysOf(cmd, args), noReply: b.NoReply}
-	e.extra = &extra{issuedAt: l.engine.clock.now() - b.WaitedMS}
+	e.extra = &extra{issuedAt: l.engine.clock.now() - b.Waited.MS()}
 	if marked { // the request is a WAIT preceded by an earlier release's PUBLISH, which the node has already answered
 		e.extra.replies, e.extra.lastOnly = 2, true
 	}

@@ -13,7 +13,7 @@ const closeIdleEvery = 5 * time.Second
 // connections, and those for a user and database that no session has any more.
 func (l *loop) closeIdle() {
 	cfg, now := l.engine.cfg, l.engine.clock.coarse()
-	idle := func(since uint32) time.Duration { return time.Duration(now-since) * time.Millisecond }
+	idle := func(since uint64) time.Duration { return time.Duration(now-since) * time.Millisecond }
 	next := l.closeIdleClients()
 	for s := range l.pools {
 		for len(s.idle) > 0 && idle(s.idle[0].idleSince) > cfg.DedicatedIdleTimeout {

@@ -26,7 +26,7 @@ type learner struct {
 // undescribed records that the query for a client's command has returned no description.
 type undescribed struct {
 	name    string
-	at      uint32
+	at      uint64
 	refusal []byte // the reply to the request that waited for the query; nil if it is to be forwarded
 }
 

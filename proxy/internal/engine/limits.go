@@ -108,13 +108,13 @@ func (l *loop) limitUnusedSets() {
 // measured in milliseconds, the resolution of the proxy's clock.
 type rateLimit struct {
 	tokens float64
-	at     uint32 // when tokens was last updated; 0 means a full bucket
+	at     uint64 // when tokens was last updated; 0 means a full bucket
 	timed  bool   // a timer will wake the client when there is a token
 }
 
 // wait refills the bucket and returns how long the next request has to wait for a token, or 0 if a
 // token is available.
-func (r *rateLimit) wait(limit, burst int, now uint32) time.Duration {
+func (r *rateLimit) wait(limit, burst int, now uint64) time.Duration {
 	if r.at == 0 {
 		r.tokens = float64(burst)
 	} else {

@@ -55,7 +55,7 @@ func (g *lookupGate) add(q *streamLookup) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := len(g.held)
-	for i > 0 && int32(g.held[i-1].began-q.began) > 0 {
+	for i > 0 && g.held[i-1].began > q.began {
 		i--
 	}
 	g.held = slices.Insert(g.held, i, q)

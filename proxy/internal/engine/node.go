@@ -21,14 +21,14 @@ type node struct {
 	executesLong bool                // the node has been executing one request for a long time (suspect.go)
 	answersBusy  bool                // the node answered the last PING with -BUSY
 	progress     *freshness.Progress // the replication position reached by the process with runID
-	retryAt      uint32              // earliest time to reconnect after a failure; 0 if none
+	retryAt      uint64              // earliest time to reconnect after a failure; 0 if none
 	failures     int                 // consecutive connection failures
 	dials        dialQueue
 
 	role *discovery.RoleCheck // nil unless the node has been the master as a plain Redis outside a cluster
 
 	health    freshness.Health
-	checkedAt uint32        // when the poller last set the health field, in ms since the proxy started
+	checkedAt uint64        // when the poller last set the health field, in ms since the proxy started
 	lag       time.Duration // replication lag at the last poll
 	lagKnown  bool
 	distance  freshness.Distance
@@ -68,7 +68,7 @@ func (n *node) noteProcess(eng *Engine, runID string) {
 func (n *node) noteFailure(l *loop) {
 	wait := min(firstRetry<<min(n.failures, 10), time.Second)
 	n.failures++
-	n.retryAt = l.engine.clock.now() + uint32(wait.Milliseconds())
+	n.retryAt = l.engine.clock.now() + uint64(wait.Milliseconds())
 }
 
 // progressOf returns the record of how far the node process with the given address and run ID has

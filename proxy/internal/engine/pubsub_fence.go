@@ -238,7 +238,7 @@ type fenceRound struct {
 
 	native   bool
 	target   protocol.Position
-	askedAt  uint32   // when the master reported the position in r.target, in ms on the proxy's clock
+	askedAt  uint64   // when the master reported the position in r.target, in ms on the proxy's clock
 	asking   []*node  // replicas whose answers are outstanding
 	caughtUp []string // addresses of the plain replicas that have reached target
 }

@@ -8,7 +8,7 @@ import (
 // the answer.
 type query struct {
 	client  *client
-	askedAt uint32
+	askedAt uint64
 	answer  func(frame []byte) // called with the node's reply, or with nil if none comes
 }
 

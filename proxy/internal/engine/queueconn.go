@@ -31,7 +31,7 @@ type queueConn struct {
 	msetexProbed    bool
 	checksMsetex    bool   // the answer to the probe (cluster_slotguard.go)
 	open            bool   // the handshake is over
-	openedAt        uint32 // when the handshake ended, on the proxy's clock
+	openedAt        uint64 // when the handshake ended, on the proxy's clock
 	native          bool   // true for a Holdfast node, false for a plain Redis
 	lacksNewerReads bool   // the node runs a release of Holdfast that has only the reads of Redis 7.2
 	knowsRounds     bool   // the node has the commands for fresh reads

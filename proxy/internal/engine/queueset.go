@@ -15,7 +15,7 @@ type queueSet struct {
 	pools     []*queuePool // the node connections for each shard, by shard index
 	sessions  int
 	rights    userRights
-	idleSince uint32 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
+	idleSince uint64 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
 	generation   generation  // of the user, as the master last reported it
 	describing   probedRight // for COMMAND INFO; only a denial is recorded

@@ -9,7 +9,7 @@ import (
 
 func TestTheBucketOfARate(t *testing.T) {
 	var r rateLimit
-	take := func(now uint32) time.Duration {
+	take := func(now uint64) time.Duration {
 		wait := r.wait(100, 3, now)
 		if wait == 0 {
 			r.tokens--

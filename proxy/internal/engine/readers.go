@@ -20,7 +20,7 @@ import (
 type readers struct {
 	pool      *queuePool
 	order     []int // indexes in queuePool.replicas; their number stands for the master
-	orderedAt uint32
+	orderedAt uint64
 }
 
 // orderEvery is how often the order follows what the proxy has learned about the nodes, in ms.
@@ -40,7 +40,7 @@ func (r *readers) at(i int) (*nodeQueue, *node) {
 	return r.pool.replicas[i], r.pool.replicas[i].node
 }
 
-func (r *readers) inOrder(now uint32) []int {
+func (r *readers) inOrder(now uint64) []int {
 	if r.order == nil || now-r.orderedAt >= orderEvery {
 		places := make([]route.Place, len(r.pool.replicas)+1)
 		for i := range places {

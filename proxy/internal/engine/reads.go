@@ -38,8 +38,8 @@ type readState struct {
 	first        protocol.Position          // the newest replication position of shard 0 that the client has seen
 	others       map[int]*protocol.Position // the newest positions seen of the other shards, by shard index
 	lastReplica  int32                      // index in queuePool.replicas of the replica used last
-	lastWrite    uint32                     // time of the client's last write, in ms since the proxy started; 0 if none
-	waitingSince uint32                     // when the next read began to wait for a replica; 0 if it is not waiting
+	lastWrite    uint64                     // time of the client's last write, in ms since the proxy started; 0 if none
+	waitingSince uint64                     // when the next read began to wait for a replica; 0 if it is not waiting
 	waiting      bool                       // the client is in loop.waitingReads
 	round        roundState
 

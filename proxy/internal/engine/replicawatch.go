@@ -15,7 +15,7 @@ import (
 type replicaWatch struct {
 	loop     *loop
 	armed    bool   // a check is scheduled
-	wantedAt uint32 // when this loop last told the poller that it needs replicas for reads, in ms since the proxy started
+	wantedAt uint64 // when this loop last told the poller that it needs replicas for reads, in ms since the proxy started
 }
 
 const (

@@ -77,7 +77,7 @@ func (l *loop) noteExecutesLong(addr string, long bool) {
 type longRead struct {
 	cmd    *command.Command
 	args   uint64 // see hashArgs
-	seenAt uint32 // when it was described, and later when it ended, in ms since the proxy started
+	seenAt uint64 // when it was described, and later when it ended, in ms since the proxy started
 }
 
 // longReadMemory is how long a long read is remembered after its end. The replica takes reads again within

@@ -92,7 +92,7 @@ func TestSlowReadsAvoidTheLastFreeHolder(t *testing.T) {
 	awaitLoop(t, g, "the repetition waits", func(l *loop) bool { return len(l.waitingReads.clients) == 1 })
 	awaitLoop(t, g, "hold-timeout has passed", func(l *loop) bool {
 		for _, c := range l.waitingReads.clients {
-			c.reads.waitingSince -= uint32(g.p.cfg.HoldTimeout.Milliseconds())
+			c.reads.waitingSince -= uint64(g.p.cfg.HoldTimeout.Milliseconds())
 		}
 		l.waitingReads.retry()
 		return true

@@ -21,7 +21,7 @@ import (
 // gets XREVRANGE, first as the session's user and then, if that is denied, as the proxy's own user.
 type streamLookup struct {
 	client    *client
-	began     uint32      // when the lookup started, in ms on the proxy's clock
+	began     uint64      // when the lookup started, in ms on the proxy's clock
 	ends      []streamEnd // one query for each stream that the XREAD reads from the ID $
 	asOwnUser bool        // the failed queries have been retried as the proxy's own user
 	waiting   int         // number of unanswered queries

@@ -21,7 +21,7 @@ import (
 
 // userRights caches one user's permissions, as reported by the master's reply to ACL GETUSER.
 type userRights struct {
-	askedAt         uint32 // when the master answered, in ms on the proxy's clock; 0 if never
+	askedAt         uint64 // when the master answered, in ms on the proxy's clock; 0 if never
 	userChanges     uint64 // the value of Engine.userChanges before the query, to detect later ACL changes
 	known           bool   // the user's permissions are known; false if the master denied ACL GETUSER
 	notLoggedIn     bool   // ACL GETUSER was denied with NOAUTH
@@ -38,7 +38,7 @@ const (
 )
 
 func (a *userRights) fresh(eng *Engine) bool {
-	limit := uint32(rightsValidFor)
+	limit := uint64(rightsValidFor)
 	if !a.known {
 		limit = askAgainAfter
 	}
@@ -117,7 +117,7 @@ func (nq *nodeQueue) hasMastersRights() bool {
 
 // compareRights sends ACL GETUSER to the master and to the replica, and records in nq.rights whether the user's
 // rules match.
-func (nq *nodeQueue) compareRights(now uint32) {
+func (nq *nodeQueue) compareRights(now uint64) {
 	by := nq.set.rightsAsker()
 	pool := by.to(nq.shard)
 	here, there := pool.master, pool.replica(pool.replicas, nq.node.addr)
@@ -152,7 +152,7 @@ func (nq *nodeQueue) compareRights(now uint32) {
 // dialReplica connects to the replica, unless a recent attempt to connect or log in has failed.
 func (nq *nodeQueue) dialReplica() {
 	now := nq.loop.engine.clock.coarse()
-	if (nq.node.retryAt == 0 || int32(now-nq.node.retryAt) > 0) && nq.login.MayTry(now) {
+	if now > nq.node.retryAt && nq.login.MayTry(now) {
 		nq.dial()
 	}
 }
@@ -160,7 +160,7 @@ func (nq *nodeQueue) dialReplica() {
 // probedRight records whether the nodes accept a command from a user.
 type probedRight struct {
 	denied      bool
-	askedAt     uint32 // 0 if never
+	askedAt     uint64 // 0 if never
 	userChanges uint64
 }
 

@@ -29,13 +29,13 @@ type replicaWait struct {
 	client *client
 	writes writeLog
 	round  *waitRound // the request in progress; usually nil
-	waited uint32     // how long the next request has waited in the previous process, in ms
+	waited uint64     // how long the next request has waited in the previous process, in ms
 }
 
 // waitRound is one WAIT or WAITAOF on its way through the shards.
 type waitRound struct {
 	client    *client
-	began     uint32     // on the proxy's clock
+	began     uint64     // on the proxy's clock
 	shards    []*shard   // those that have not answered yet
 	least     []int64    // the least counts so far: one for WAIT, two for WAITAOF
 	failure   []byte     // the error for the client; nil if there is none

@@ -76,7 +76,7 @@ const lostTerm = math.MaxUint32
 func (r *replicaWait) state() (s reload.WriteTerms) {
 	l := r.client.loop
 	if r.round != nil {
-		s.WaitedMS = l.engine.clock.now() - r.round.began
+		s.Waited = reload.NewWaited(l.engine.clock.now() - r.round.began)
 	}
 	written, lost := r.writes.shards(l)
 	for _, sh := range written {
@@ -103,7 +103,7 @@ func (r *replicaWait) state() (s reload.WriteTerms) {
 func (r *replicaWait) restore(s reload.WriteTerms) {
 	l, w := r.client.loop, &r.writes
 	sh := l.anyShard()
-	r.waited = s.WaitedMS
+	r.waited = s.Waited.MS()
 	w.settled = s.Oldest == 0 && !s.Unreported
 	w.lost = s.Latest != 0 && s.Latest != sh.sharedTerm || s.Oldest != 0 && s.Oldest != s.Latest
 	for addr, process := range s.Processes {

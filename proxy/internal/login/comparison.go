@@ -10,8 +10,8 @@ package login
 type Comparison struct {
 	result   result
 	changes  uint64 // the count of ACL changes for which result holds
-	wantedAt uint32 // when a result for that count was first needed; 0 if never
-	askedAt  uint32 // when the nodes were last asked; 0 if not since wantedAt
+	wantedAt uint64 // when a result for that count was first needed; 0 if never
+	askedAt  uint64 // when the nodes were last asked; 0 if not since wantedAt
 }
 
 type result uint8
@@ -29,7 +29,7 @@ const (
 )
 
 // Due reports whether the nodes have to be asked. changes counts the ACL changes that have passed through this proxy.
-func (c *Comparison) Due(changes uint64, now uint32) bool {
+func (c *Comparison) Due(changes uint64, now uint64) bool {
 	if c.changes != changes || c.wantedAt == 0 {
 		*c = Comparison{changes: changes, wantedAt: now}
 	}
@@ -38,7 +38,7 @@ func (c *Comparison) Due(changes uint64, now uint32) bool {
 }
 
 // Ask records that the nodes are being asked. The result takes their answer, and ignores it if it is outdated.
-func (c *Comparison) Ask(now uint32) (answer func(equal bool)) {
+func (c *Comparison) Ask(now uint64) (answer func(equal bool)) {
 	c.askedAt = now
 	return func(equal bool) {
 		if c.askedAt == now && equal {
@@ -50,7 +50,7 @@ func (c *Comparison) Ask(now uint32) (answer func(equal bool)) {
 }
 
 // Allows reports whether the replica may serve the user's reads.
-func (c *Comparison) Allows(now uint32) bool {
+func (c *Comparison) Allows(now uint64) bool {
 	return c.result == same || c.result == unknown && now-c.wantedAt >= compareTimeout
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The tests run at the proxy's start, and across the moment at which its clock wraps.
-var starts = []uint32{10, math.MaxUint32 - 50}
+// The tests run at the proxy's start, and across the moment at which its clock exceeds 32 bits.
+var starts = []uint64{10, math.MaxUint32 - 50}
 
 func TestRefusal(t *testing.T) {
 	for _, at := range starts {
@@ -50,7 +50,7 @@ func TestUserMayBeDeleted(t *testing.T) {
 func TestComparison(t *testing.T) {
 	for _, at := range starts {
 		var c Comparison
-		check := func(when string, changes uint64, after uint32, due, allows bool) {
+		check := func(when string, changes uint64, after uint64, due, allows bool) {
 			t.Helper()
 			if d, a := c.Due(changes, at+after), c.Allows(at+after); d != due || a != allows {
 				t.Errorf("%s: due %t, allows %t", when, d, a)

@@ -1,6 +1,6 @@
 // Package login keeps what a node queue has learned about its user at its node: whether the node accepts the login, and
 // whether a replica grants the same permissions as the master. It does no I/O. Times are in ms on the proxy's clock,
-// which may wrap, and are never 0.
+// and are never 0.
 package login
 
 // refusedPause is how long MayTry is false after a refused login, in ms.
@@ -8,7 +8,7 @@ const refusedPause = 1000
 
 // Status follows the login of one user across the connections of a node queue.
 type Status struct {
-	refusedAt uint32    // when the node last rejected the login; 0 if never
+	refusedAt uint64    // when the node last rejected the login; 0 if never
 	refusal   []byte    // its error reply, if it is the master
 	doubted   bool      // a connection was lost, perhaps because its user was deleted
 	atCut     Deletions // from the handshake of a connection that the master has closed, until the next one opens
@@ -21,10 +21,10 @@ type Deletions struct {
 }
 
 // Refuse records that the node has rejected the login.
-func (s *Status) Refuse(reply []byte, now uint32) { s.refusal, s.refusedAt = reply, now }
+func (s *Status) Refuse(reply []byte, now uint64) { s.refusal, s.refusedAt = reply, now }
 
 // RefusedAfter returns the error with which the master has rejected the login after then and up to now, or nil.
-func (s *Status) RefusedAfter(then, now uint32) []byte {
+func (s *Status) RefusedAfter(then, now uint64) []byte {
 	if after := s.refusedAt - then; after == 0 || after > now-then {
 		return nil
 	}
@@ -32,10 +32,10 @@ func (s *Status) RefusedAfter(then, now uint32) []byte {
 }
 
 // RefusedAt returns when the node last rejected the login, or 0 if it never has.
-func (s *Status) RefusedAt() uint32 { return s.refusedAt }
+func (s *Status) RefusedAt() uint64 { return s.refusedAt }
 
 // MayTry reports whether the last refusal is old enough for a connection that no request needs.
-func (s *Status) MayTry(now uint32) bool { return s.refusedAt == 0 || now-s.refusedAt > refusedPause }
+func (s *Status) MayTry(now uint64) bool { return s.refusedAt == 0 || now-s.refusedAt > refusedPause }
 
 // Lose records that a connection has ended, or could not be opened. loggedIn is true if it was the shared connection to
 // the master, and had logged in.

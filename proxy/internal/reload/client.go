@@ -16,7 +16,7 @@ type Client struct {
 	Key
 	Authenticated bool
 	Options
-	ConnectedMS, IdleMS uint32        // connection age and idle time
+	Ages
 	Totals              usage.Traffic `json:",omitzero"` // 0.2.0 drops them
 	LastCommand         string
 	Seen                protocol.Position // the replication position that a replica must reach to serve this client
@@ -61,7 +61,7 @@ type WriteTerms struct {
 	// Earlier releases neither send nor read the following fields.
 	Unreported bool              `json:",omitempty"` // there is a write that no WAIT has reported on
 	Processes  map[string]string `json:",omitempty"` // by address, the run IDs of the masters that got the writes
-	WaitedMS   uint32            `json:",omitempty"` // how long the WAIT at the start of the unread input has waited
+	Waited                       // how long the WAIT at the start of the unread input has waited
 }
 
 // Key is what clients have in common that share connections: the RESP version, database and credentials.
@@ -132,10 +132,10 @@ type Connection struct {
 
 // Blocked describes a blocking command that is in flight.
 type Blocked struct {
-	Request  []byte
-	WaitedMS uint32
-	NoReply  bool
-	KeyAt    int `json:",omitempty"` // the index of one key, for a command that the next process has not learned yet
+	Request []byte
+	Waited
+	NoReply bool
+	KeyAt   int `json:",omitempty"` // the index of one key, for a command that the next process has not learned yet
 }
 
 // Slots is the serialized state that WATCH and WAIT need in a cluster.
