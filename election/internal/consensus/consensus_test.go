@@ -77,6 +77,7 @@ type trio struct {
 	lists   map[string]*list
 
 	wrapDisk func(disk) disk // of the members that start from now on
+	fail     func(error)     // the same
 }
 
 func newTrio(t *testing.T) *trio {
@@ -111,7 +112,7 @@ func (c *trio) start(id string) {
 
 func (c *trio) config(id string) Config {
 	cfg := Config{ID: id, Members: c.members, Dir: c.dirs[id], NoSync: true,
-		Timeout: raftTimeout, Logger: slog.New(slog.DiscardHandler), wrapDisk: c.wrapDisk}
+		Timeout: raftTimeout, Logger: slog.New(slog.DiscardHandler), wrapDisk: c.wrapDisk, Fail: c.fail}
 	if c.network != nil { // otherwise the members use sockets
 		cfg.Network = c.network
 	}

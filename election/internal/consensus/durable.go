@@ -66,6 +66,9 @@ func (t *durableTransport) deliver(rpc raft.RPC) {
 		rpc.Respond(&raft.RequestVoteResponse{Term: req.Term, Granted: false}, nil)
 		return
 	}
+	if req, is := rpc.Command.(*raft.AppendEntriesRequest); is {
+		rpc.Command = exposeTwins(t.store, *req)
+	}
 	if promises(rpc.Command) {
 		from, to := make(chan raft.RPCResponse, 1), rpc.RespChan
 		rpc.RespChan = from
@@ -142,11 +145,11 @@ func (t *durableTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress
 func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.ballot.decided(req.Term)
 	if len(req.Entries) == 0 {
-		return t.gate.AppendEntries(id, addr, req, resp)
+		return t.gate.AppendEntries(id, addr, withStamp(t.store, *req), resp)
 	}
 	t.gatherInto(req)
 	own, asked, began := t.store.writer.flush(), t.questionsSoFar(), time.Now()
-	if err := t.gate.AppendEntries(id, addr, req, resp); err != nil || !resp.Success {
+	if err := t.gate.AppendEntries(id, addr, withStamp(t.store, *req), resp); err != nil || !resp.Success {
 		return err
 	}
 	t.notices.stored(id, addr, req)
