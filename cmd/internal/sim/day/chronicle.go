@@ -32,6 +32,7 @@ type member struct {
 	*deploy.Machine
 	node, proxy downtime
 	holding     workload.Spans // it had the floating address
+	reigning    workload.Spans // it had the master
 	messageLog  uint64
 	loaded      time.Time // when messageLog last changed
 	lastSeen    time.Time
@@ -92,6 +93,7 @@ func (c *chronicle) glanceAtMembers() {
 		}
 		m.glance(first)
 		extendIf(c.hasAddress(machine), &m.holding)
+		extendIf(machine == c.group.Master(), &m.reigning)
 	}
 }
 

@@ -75,6 +75,7 @@ func (c *chronicle) addMasters(f *workload.Facts, strikes []*strike) {
 		}
 	}
 	f.Delays = append(f.Delays, changes...)
+	f.SilentMasters = append(f.SilentMasters, changes...)
 	f.LostLinks = append(f.LostLinks, changes...)
 }
 
@@ -130,6 +131,9 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	}
 	if s.does(silences) {
 		f.CutOffs = append(f.CutOffs, local...)
+	}
+	if m := c.member(s.machine); s.hitsNode(silences|stalls|stops|kills) && (s.kind.scope == manyMachines || m != nil && m.reigning.Overlap(span)) {
+		f.SilentMasters = append(f.SilentMasters, all...)
 	}
 	if s.hits("proxy", stops|kills|resets) || s.does(wipes) { // after a lost directory, serve restarts all components
 		f.Disconnections = append(f.Disconnections, local...)

@@ -89,6 +89,7 @@ func TestCheck(t *testing.T) {
 		alone    = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}}}}}
 		strong   = checker{Facts: cutOff.Facts, target: Target{Consistency: "strong"}}
 		loss     = checker{Facts: Facts{Losses: []Loss{{Span: span(200, 300)[0], Since: at(50)}}}}
+		silent   = checker{Facts: Facts{SilentMasters: span(500, 5000)}, target: session.target}
 		moved    = checker{Facts: Facts{Moves: span(1, 1)}}
 		reloaded = checker{Facts: Facts{Masters: []Reign{{Span: Span{From: at(50)}, Loaded: at(40)}}}}
 		standby  = checker{Facts: Facts{Standby: Spans{{From: at(50), Endpoint: "b"}}}}
@@ -109,6 +110,10 @@ func TestCheck(t *testing.T) {
 
 		{"stale fresh read", failover, overwritten + "b1 102 103 GET k = u", noOrder},
 		{"session at another proxy", session, overwritten + "b1 102 103 GET k = u", ""},
+		{"session beyond the lag", session, overwritten + "b1 3000 3001 GET k = u", noOrder},
+		{"session while the master is silent", silent, overwritten + "b1 3000 3001 GET k = u", ""},
+		{"own write while the master is silent", silent, overwritten + "a2 3000 3001 GET k = u", noOrder},
+		{"session after the silence", silent, overwritten + "b1 6000 6001 GET k = u", noOrder},
 		{"session at the same proxy", session, overwritten + "a2 102 103 GET k = u", noOrder},
 		{"session goes back", session, overwritten + "b1 102 103 GET k = v | b2 104 105 GET k = u", noOrder},
 		{"eventual within the lag", eventual, overwritten + "a1 900 901 GET k = u", ""},

@@ -26,6 +26,9 @@ type Facts struct {
 	// CutOffs are the times in which a proxy may have been cut off from the group. They excuse old data with
 	// eventual and session consistency.
 	CutOffs Spans
+	// SilentMasters are the times in which a proxy may have had no answer from a master. It measures a replica's lag up
+	// to the last answer, so they excuse a session read that misses what other proxies have written since.
+	SilentMasters Spans
 	// Masters are all masters but the first.
 	Masters []Reign
 	// Standby are the times in which an endpoint's site did not have the writes. They excuse READONLY and old data.

@@ -62,6 +62,7 @@ func (c checker) earliestEffect(o *operation) instant {
 	case !o.isRead():
 		return t
 	case c.target.readsMayLag():
+		t = slices.Concat(c.CutOffs, c.SilentMasters).reachBack(endpoint, t)
 		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-replicaLag))
 	case c.target.Consistency != "strong" || c.target.Unconfirmed:
 		for _, m := range c.Masters {
