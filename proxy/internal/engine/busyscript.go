@@ -142,9 +142,9 @@ func (w *scriptWatch) refuseUnsent(busy []byte) {
 		case e.kind == kindLocalReply:
 			e.answer(e.localReply())
 		case e.cmd == execCommand, e.cmd == multiCommand: // see execAborted
-			e.answer(append([]byte("-EXECABORT Transaction discarded because of: "), busy[1:]...))
+			e.answerAs(append([]byte("-EXECABORT Transaction discarded because of: "), busy[1:]...), e.cmd == multiCommand)
 		default:
-			e.answer(busy)
+			e.answerAs(busy, e.client.lastCommand != selectCommand) // a busy Redis still takes a login
 		}
 	}
 }

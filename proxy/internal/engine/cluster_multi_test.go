@@ -46,14 +46,17 @@ func TestClusterTransactions(t *testing.T) {
 					"MULTI => OK", "ECHO e => QUEUED", "EXEC => [e]",
 					"MULTI => OK", "CONFIG GET cluster-enabled => QUEUED", "INCR #m => QUEUED", "EXEC => [[cluster-enabled no] 1]",
 					"MULTI => OK", "INCR #n => QUEUED", "GET "+other+" => -CROSSSLOT", "MGET # "+other+" => -"+string(errCrossSlotTransaction[1:90]),
-					"FLUSHALL => -ERR", "SELECT 1 => -ERR", "WAIT 0 0 => -ERR", "EXEC => -EXECABORT",
-					"WATCH #w => OK", "WATCH "+other+" => -CROSSSLOT", "WATCH #v => OK", "GET "+other+" => nil", "BLPOP "+other+" 0.001 => nil",
+					"FLUSHALL => -ERR", "WAIT 0 0 => -ERR", "EXEC => -EXECABORT",
+					"WATCH #w => OK", "WATCH "+other+" => -CROSSSLOT", "MULTI => OK", "INCR #n => QUEUED", "EXEC => nil",
+					"WATCH #w => OK", "WATCH #v => OK", "GET "+other+" => nil", "BLPOP "+other+" 0.001 => nil",
 					"MULTI => OK", "INCR #n => QUEUED", "CLIENT GETNAME => QUEUED", "EXEC => [3 x]",
 					"WATCH #w => OK", "SET #w 1 => OK", "MULTI => OK", "INCR #n => QUEUED", "EXEC => nil",
 					"WATCH #w => OK", "MULTI => OK", "EXEC => []",
 					"WATCH #w => OK", "GET #n => 3", "UNWATCH => OK", "MULTI => OK", "GET "+other+" => QUEUED", "EXEC => [nil]")
 			}
 			r.wantNoDedicatedInUse(t)
+			c.postWithDependents("MULTI,SELECT 1,EXEC")
+			c.wantClosedAfter("-ERR", "SELECT in a transaction")
 		})
 	}
 
@@ -94,13 +97,16 @@ func TestClusterTransactions(t *testing.T) {
 		r := newRouting(t, nodes, "--drain-timeout", "60s")
 		watcher, queuer, waiter, a, b := connect(t, r.addr), connect(t, r.addr), connect(t, r.addr), r.tag(t, r.a), r.tag(t, r.b)
 		watcher.wantPipeline(a, "EVAL "+incrScript+" 1 # => 1", "WATCH #w => OK")
+		pinned := connect(t, r.addr)
+		pinned.wantPipeline(a, "WATCH #w => OK")
 		queuer.wantPipeline(b, "MULTI => OK", "EVALSHA "+incrDigest+" 1 # => QUEUED")
 		id := waiter.do("CLIENT", "ID")
 		waiter.want("1", "INCR", b+"w")
 		sendTagged(waiter, "", "WAIT 1 0")
 		awaitBlockedAt(t, r.b, 1)
 		replace(t, r.proxy, r.addr, "--cluster", nodes.Seeds())
-		watcher.wantPipeline(a, "WATCH "+b+" => -CROSSSLOT", "MULTI => OK", "INCR # => QUEUED", "EXEC => [2]")
+		pinned.wantPipeline(a, "WATCH "+b+" => -CROSSSLOT")
+		watcher.wantPipeline(a, "MULTI => OK", "INCR # => QUEUED", "EXEC => [2]")
 		queuer.want("[1]", "EXEC")
 		awaitReplyWith(queuer, "1", "CLIENT", "UNBLOCK", id)
 		wantInOrder(waiter, "0")

@@ -40,7 +40,7 @@ func (x *trackingChange) configureTracker() {
 	t := c.queues.key.tracker
 	if t == nil {
 		if why := c.loop.whyNoMoreDedicated(); why != "" {
-			c.reply(appendError("ERR too many dedicated connections: see " + why))
+			refuse(c, trackingCommand, appendError("ERR too many dedicated connections: see "+why))
 			return
 		}
 		t = newTracker(c)
@@ -52,6 +52,7 @@ func (x *trackingChange) configureTracker() {
 		} else if !t.state.isOn() {
 			t.close()
 		}
+		c.leaving = c.leaving || isOwnError(reply) // see prerequisite.go
 		c.proceed()
 		confirm(c, reply)
 	})

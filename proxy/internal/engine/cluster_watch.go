@@ -17,13 +17,14 @@ func (t *transaction) watchInCluster(args [][]byte) bool {
 	case c.pending > 0:
 		return false
 	case !t.pin.accepts(slot):
+		t.watched.Lose() // a node may take a second WATCH for another slot, so EXEC must not run without it
 		return c.reply(errCrossSlotTransaction)
 	case t.watched == multi.Lost:
 		return c.reply(ok)
 	case c.dedicated == nil:
 		var refusal []byte
 		if c.dedicated, refusal = c.queues.to(c.loop.cluster.ownerOrAny(slot)).takeDedicated(c); refusal != nil {
-			return c.reply(refusal)
+			return refuse(c, watchCommand, refusal)
 		}
 	}
 	c.suspend()

@@ -73,7 +73,7 @@ func (c *client) claim() bool {
 	if c.dedicated == nil {
 		var refusal []byte
 		if c.dedicated, refusal = c.pinnedPool().takeDedicated(c); refusal != nil {
-			c.reply(refusal)
+			refuse(c, c.lastCommand, refusal)
 		}
 	}
 	return c.dedicated != nil

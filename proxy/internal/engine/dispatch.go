@@ -88,7 +88,7 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 				if in, known := c.access.mayEnter(false); !in {
 					return known && demandLogin(c)
 				}
-				return c.tx.reject(cmd, appendError(refusal))
+				return refuse(c, cmd, appendError(refusal))
 			}
 		}
 	}

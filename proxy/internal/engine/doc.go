@@ -42,6 +42,7 @@
 //	login.Status           whether the node accepts the user
 //	attempts               dialling, and the backoff for a master; a replica's is in node
 //
+// prerequisite.go closes a client whose SELECT, MULTI or the like has failed in a way that it would not at Redis.
 // The comment of session says where a client's settings go, so that they survive a failover and a reload.
 //
 // # Cluster

@@ -63,9 +63,10 @@ func (c *client) checkQueueing(cmd *command.Command, frame []byte, answer func(f
 		nq.dryRunBytes = len(frame)
 	}
 	x := &extra{
-		showsNoData: true,
-		onFail:      func() { answer(nil) },
-		onReply:     func(frame []byte) ([]byte, bool) { return answer(frame), true },
+		showsNoData:  true,
+		prerequisite: cmd == multiCommand,
+		onFail:       func() { answer(nil) },
+		onReply:      func(frame []byte) ([]byte, bool) { return answer(frame), true },
 	}
 	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, frame)
 	return true
@@ -77,7 +78,8 @@ func (c *client) beginCheckedMulti() bool {
 	tried := c.checkQueueing(multiCommand, multiRequest, func(frame []byte) []byte {
 		answered = true
 		c.proceed()
-		if !refusesNestedMulti(frame) {
+		if !refusesNestedMulti(frame) && !isOutOfMemory(frame) { // a full Redis says OOM to anything within MULTI that the user may run
+			c.leaving = c.leaving || frame != nil && !refusesUser(frame) // see prerequisite.go
 			return frame
 		}
 		c.tx.inMulti, c.tx.checkedByMaster = true, true

@@ -53,6 +53,11 @@ func (e *entry) requests() uint64 {
 
 // answer gives the client of e, which has left its queue, a reply that the proxy has made.
 func (e *entry) answer(reply []byte) {
+	e.answerAs(reply, e.failsWith(reply) || e.kind == kindLocalReply && e.failsWith(e.extra.reply)) // a hook may have hidden the error
+}
+
+// answerAs is answer for a caller that knows whether the reply is an error that Redis would not have given.
+func (e *entry) answerAs(reply []byte, ownError bool) {
 	if e.routed {
 		e.client.router.fail(e.ticket, reply)
 		return
@@ -62,6 +67,9 @@ func (e *entry) answer(reply []byte) {
 	}
 	if e.extra != nil && e.extra.onFail != nil {
 		e.extra.onFail()
+	}
+	if ownError && e.isPrerequisite() {
+		dropDependents(e.client)
 	}
 	e.client.countAnswered(1)
 }
@@ -95,6 +103,7 @@ type extra struct {
 	onFail        func()                                            // runs when the request is abandoned
 	exec          multi.Exec                                        // zero unless the request is a transaction
 	showsNoData   bool                                              // the reply contains no stored data, so it does not affect which replicas are recent enough for the client's later reads
+	prerequisite  bool                                              // later requests depend on this one (prerequisite.go)
 	isCheck       bool                                              // the request comes from sendCheck: any master of a cluster can answer it
 	lastOnly      bool                                              // only the last reply is forwarded, as for a transaction
 	replies       int32                                             // total number of replies, for an entry that expects several
@@ -152,6 +161,7 @@ func newLocalReply(e *entry, reply []byte) entry {
 	x := &extra{reply: reply}
 	if e.extra != nil {
 		x.onReply, x.exec = e.extra.onReply, multi.Exec{Reconfigures: e.extra.exec.Reconfigures}
+		x.prerequisite = e.extra.prerequisite
 	}
 	return entry{client: e.client, cmd: e.cmd, kind: kindLocalReply, repliesLeft: 1, noReply: e.noReply, extra: x, routed: e.routed, ticket: e.ticket}
 }

@@ -25,6 +25,7 @@ import (
 type handshake struct {
 	steps        []handshakeStep
 	next         func(qc *queueConn)    // starts the next phase; nil if there is none
+	lastStep     string                 // the command that the node has answered last
 	answered     bool                   // the node has sent a reply, if only that it has too many clients
 	askAgain     bool                   // the node denied the proxy's user a handshake command; repeat the commands as the client's user
 	dbSelected   bool                   // SELECT has already succeeded on this connection
@@ -208,7 +209,7 @@ func (h *handshake) reply(qc *queueConn, frame []byte) {
 		return
 	}
 	step := h.steps[0]
-	h.steps, h.answered = h.steps[1:], true
+	h.steps, h.answered, h.lastStep = h.steps[1:], true, step.args[0]
 	trouble := step.reply(qc, v)
 	switch {
 	case trouble == "" && len(h.steps) == 0 && h.next != nil:
@@ -330,6 +331,7 @@ func (qc *queueConn) loginFailed(text string) {
 	}
 	for nq.fifo.len() > 0 {
 		e := *nq.fifo.peek()
+		ownError := e.isPrerequisite() && e.kind != kindLocalReply && !qc.handshake.answers(e.client, nq.fifo.firstFrame(), text)
 		nq.fifo.pop()
 		if e.client == nil {
 			e.giveUpOwn()
@@ -351,7 +353,7 @@ func (qc *queueConn) loginFailed(text string) {
 			e.answer(nq.loop.stats.outcomeReply(link.Unknown, &e, link.BeforeReply(qc.addr)))
 		default:
 			e.client.access.told = e.client.access.told || e.client.access.oldPassword && !e.noReply
-			e.answer(reply)
+			e.answerAs(reply, ownError)
 		}
 		if barred && e.client.queues == nq.set {
 			e.client.logOut()

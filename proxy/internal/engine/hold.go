@@ -118,8 +118,8 @@ func (nq *nodeQueue) expire() {
 		switch {
 		case nq.fifo.inFlight() > 0: // the master is unresponsive and has not been replaced
 			nq.disconnect(link.Dropped, fmt.Sprintf("%s did not answer within %s", nq.conn.addr, nq.loop.engine.cfg.HoldTimeout))
-		case nq.conn != nil && first.endsWatch():
-			nq.disconnect(link.Dropped, "UNWATCH could not be sent in time")
+		case nq.conn != nil && (first.endsWatch() || nq.owner != nil && first.kind == kindOwn): // the node would keep a state that the client has left
+			nq.disconnect(link.Dropped, "the connection's state could not be updated in time")
 		case first.kind != kindLocalReply:
 			nq.answerExpired(*first)
 			continue
@@ -155,7 +155,7 @@ func (nq *nodeQueue) unavailableReply() []byte {
 // replyUnavailable fails the client's current request, which has waited for room in nq. It returns true.
 func (c *client) replyUnavailable(nq *nodeQueue) bool {
 	c.loop.stats.Unavailable++
-	return c.reply(nq.unavailableReply())
+	return refuse(c, c.lastCommand, nq.unavailableReply())
 }
 
 // whyNotReady returns the reason why requests cannot be sent to the node, for error messages.

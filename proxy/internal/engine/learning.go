@@ -46,16 +46,16 @@ func (n *learner) describe(c *client, args [][]byte) (cmd *command.Command, pass
 		}
 		c.undescribed = nil
 		n.loop.stats.Unavailable++
-		return nil, false, c.tx.reject(nil, u.refusal)
+		return nil, false, refuse(c, nil, u.refusal)
 	}
 	if in, known := c.access.mayEnter(false); !in {
 		return nil, false, known && demandLogin(c)
 	}
 	switch by := n.askerFor(c.queues); {
 	case is(args[0], "himport"):
-		return nil, false, c.tx.reject(nil, errHimport)
+		return nil, false, refuse(c, nil, errHimport)
 	case by == nil && eng.sharded:
-		return nil, false, c.tx.reject(nil, errNotDescribed)
+		return nil, false, refuse(c, nil, errNotDescribed)
 	case by == nil:
 		return nil, true, false
 	case c.pending == 0:

@@ -114,5 +114,6 @@ func demandLogin(c *client) bool {
 	if unread := c.conn.Untaken(); unread > bufferBeforeLogin {
 		dropForOutput(c, int64(unread))
 	}
+	c.leaving = c.leaving || c.tx.inMulti // MULTI has passed without a master, and a transaction would only queue AUTH
 	return c.reply(errNoAuth)
 }

@@ -76,7 +76,7 @@ func (c *client) sendSetting(cmd *command.Command, request []byte, on bool, to *
 	}
 	nq := c.dedicated
 	nq.beginChange()
-	x := &extra{onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
+	x := &extra{prerequisite: route.IsPrerequisite(cmd), onReply: observe(func(reply []byte) { nq.noteSetting(cmd, request, on, to, reply) })}
 	c.loop.stats.countRequest(nq, route.MasterRead)
 	c.enqueue(nq, entry{client: c, cmd: cmd, repliesLeft: 1, kind: kindRead, extra: x, noReply: c.muted()}, request)
 }

@@ -9,6 +9,7 @@ import (
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
+	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/multi"
 	"holdfast/proxy/internal/route"
 )
@@ -35,6 +36,8 @@ type transaction struct {
 	writes            bool // true if a command queued since MULTI may modify data
 	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
 	changesConnection bool // true if a command queued since MULTI changes connection state
+	hasPrerequisite   bool // a command since MULTI decides what the requests after EXEC mean (prerequisite.go)
+	hasOwnError       bool // one has got an error that Redis would not have given
 	watched           multi.Watch
 	guard             *multi.Guard // nil without WATCH, and outside a group
 }
@@ -85,7 +88,7 @@ func (t *transaction) begin([][]byte) bool {
 	}
 	if free, known := c.access.mayDoEverything(false); !known {
 		return false
-	} else if !free {
+	} else if set := c.queues; !free || set.rights.askedAt == 0 && set.key.cred.Ordinary().UserName() != "default" { // only the default user is presumed to have the right
 		return c.beginCheckedMulti()
 	}
 	t.inMulti = true
@@ -108,6 +111,9 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 			if c.router != nil && objectsToSlot(frame) {
 				frame = queuedReply
 			}
+			if frame == nil || isOwnError(frame) {
+				t.noteOwnError()
+			}
 			if frame == nil || frame[0] == '-' {
 				t.abort()
 			} else if refusal != nil {
@@ -120,6 +126,9 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 		}
 	}
 	if refusal != nil {
+		if t.notePrerequisite(cmd, args); cmd == nil || cmd.ArityOK(len(args)) && !cmd.Has(command.NoMulti) {
+			t.noteOwnError()
+		}
 		t.abort()
 		return checked || c.reply(refusal)
 	}
@@ -177,8 +186,7 @@ func (t *transaction) exec([][]byte) bool {
 	if t.changesConnection {
 		if c.pendingOutside(c.dedicated) {
 			return false
-		} else if !c.claim() {
-			t.end()
+		} else if !c.claim() { // the refusal has ended the transaction
 			return true
 		}
 		c.dedicated.takesMessages()
@@ -188,8 +196,7 @@ func (t *transaction) exec([][]byte) bool {
 		return false
 	}
 	if ok, expired := c.fitsHold(nq); expired {
-		t.end()
-		return c.reply(nq.unavailableReply())
+		return c.replyUnavailable(nq)
 	} else if !ok {
 		return false
 	}
@@ -220,7 +227,7 @@ func (t *transaction) send(nq *nodeQueue) {
 		}
 		c.router.send(q)
 	} else {
-		x := &extra{lastOnly: true, replies: replies}
+		x := &extra{lastOnly: true, replies: replies, prerequisite: t.hasPrerequisite || t.changesConnection}
 		x.exec = multi.Exec{Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores}
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
@@ -335,14 +342,12 @@ func (t *transaction) sendWatch(nq *nodeQueue, args [][]byte, x *extra, onReply 
 	if guard != nil {
 		guard.Unanswered++
 	}
+	x.prerequisite = true
 	x.rewriteWith(func(reply []byte) []byte {
 		if guard != nil {
 			if guard.Unanswered--; reply[0] != '-' && nq.conn != nil { // without a connection, dropReadState follows
 				guard.Add(multi.WatchRequest{DB: c.queues.key.DB, Frame: request}, nq.conn.watchMark)
 			}
-		}
-		if !first && bytes.Equal(reply, errAborted) { // no master took it, and EXEC must not run without its keys
-			t.watched.Lose()
 		}
 		if reply = onReply(reply); first {
 			t.watched.Answer(reply[0] != '-')
@@ -374,12 +379,22 @@ func (t *transaction) unwatch([][]byte) bool {
 	return t.client.reply(ok)
 }
 
+// unwatch returns the proxy's own UNWATCH for nq. If the user may not run it, the connection is replaced: its watched
+// keys would abort the next transaction, even that of another client.
+func (nq *nodeQueue) unwatch() (entry, []byte) {
+	return ownEntry(1, func(reply []byte) {
+		if refusesUser(reply) {
+			nq.disconnect(link.Dropped, "the user may not run UNWATCH")
+		}
+	}, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH")
+}
+
 // endWatch sends UNWATCH if the client is watching keys, and releases the dedicated connection if
 // nothing else needs it.
 func (t *transaction) endWatch() {
 	c := t.client
 	if t.watching() && c.dedicated != nil {
-		c.dedicated.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
+		c.dedicated.push(c.dedicated.unwatch())
 		c.dedicated.fifo.last().ownExtra().origin = origin{c, c.lastCommand != unwatchCommand}
 	}
 	t.watched.End()

@@ -35,6 +35,7 @@ type execPart struct {
 // add puts a command into the transaction.
 func (t *transaction) add(cmd *command.Command, k route.Class, args [][]byte, frame []byte) {
 	c := t.client
+	t.notePrerequisite(cmd, args)
 	t.commands++
 	t.bytes += len(frame)
 	if guard := t.slotGuardFor(cmd, args); guard != nil {
@@ -144,9 +145,12 @@ func (t *transaction) namesAfterMulti(kind subscriber.Kind) [][]byte {
 
 // awaitExec suspends the client until the function that it returns has been given the reply to EXEC.
 func (t *transaction) awaitExec(muted bool) func(reply []byte) []byte {
-	parts, commands := t.parts, t.commands
-	t.client.suspend()
-	return func(reply []byte) []byte { return t.execAnswered(parts, commands, reply, muted) }
+	c, parts, commands, prerequisite := t.client, t.parts, t.commands, t.hasPrerequisite
+	c.suspend()
+	return func(reply []byte) []byte {
+		c.leaving = c.leaving || prerequisite && isOwnError(reply) // a cluster's router does not look at extra.prerequisite
+		return t.execAnswered(parts, commands, reply, muted)
+	}
 }
 
 // execAnswered handles the node's reply to EXEC. If a command has a callback in the parts slice, the

@@ -144,16 +144,15 @@ func TestCacheIsFlushedWhileTrackingIsLost(t *testing.T) {
 	t.Parallel()
 	r := redistest.Start(t)
 	_, addr := startProxy(t, "--master", r.Addr, "--hold-timeout", "500ms")
-	c := rawConnect(t, addr)
-	// The hold is so short that a slow machine may not have connected in time.
-	for _, step := range [][2]string{{"HELLO 3", "%"}, {"CLIENT TRACKING ON BCAST", "+OK"}} {
-		testkit.Eventually(t, step[0]+" succeeds", func() bool {
-			c.send(step[0])
-			line, _ := c.r.ReadString('\n')
-			c.skipReply()
-			return strings.HasPrefix(line, step[1])
-		})
-	}
+	var c *raw
+	testkit.Eventually(t, "tracking is on", func() bool { // the hold is so short that a slow machine may not connect in time
+		c = rawConnect(t, addr)
+		c.send("HELLO 3")
+		c.skipReply()
+		c.send("CLIENT TRACKING ON BCAST")
+		line, _ := c.r.ReadString('\n')
+		return line == "+OK\r\n"
+	})
 	r.Kill()
 	c.expect(">2|$10|invalidate|_|")
 	r.Restart(t)
@@ -197,7 +196,7 @@ func TestUnavailableSubscriptionsLeaveNoState(t *testing.T) {
 		prepare(g.p)
 		g.s.say(g.epoch, topology.Failover, g.a)
 		g.awaitView(t, "the failover is known", noMaster)
-		for _, request := range []string{"SUBSCRIBE c", "PSUBSCRIBE c d", "SSUBSCRIBE c", "CLIENT TRACKING ON BCAST", "CLIENT NO-TOUCH ON"} {
+		for _, request := range []string{"SUBSCRIBE c", "PSUBSCRIBE c d", "SSUBSCRIBE c", "CLIENT NO-TOUCH ON"} {
 			got := connect(t, g.addr).pipeline(request + "|PING|CLIENT INFO")
 			if !strings.HasPrefix(got, "-UNAVAILABLE ") || !strings.Contains(got, "|PONG|") || !strings.Contains(got, " flags=N ") {
 				t.Errorf("%s: %s", request, got)

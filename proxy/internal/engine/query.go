@@ -51,6 +51,9 @@ func (q *query) answered(frame []byte) {
 	if c.query != q {
 		return
 	}
+	if isOwnError(frame) { // it says nothing about a login or a permission
+		frame = nil
+	}
 	c.query, c.access.queryUnanswered = nil, frame == nil
 	c.proceed()
 	q.answer(frame)

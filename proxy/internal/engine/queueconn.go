@@ -326,6 +326,7 @@ func (qc *queueConn) deliverReply(frame []byte) {
 	if e.cmd == execCommand && x != nil && x.lastOnly {
 		frame, stuck = x.exec.Reply(frame, e.repliesLeft, x.commands())
 	}
+	ends := done && e.failsWith(frame) && e.isPrerequisite()
 	if done {
 		if size := max(len(frame), qc.large.size); size >= nq.loop.meter.Threshold {
 			nq.loop.meter.noteReply(nq, size)
@@ -351,6 +352,9 @@ func (qc *queueConn) deliverReply(frame []byte) {
 	}
 	if pass && len(frame) > 0 && !(woken && nq.loop.fence.interceptWoken(c, frame)) {
 		c.write(frame)
+	}
+	if ends {
+		dropDependents(c)
 	}
 	if done && c != nil && x != nil && x.showsNoData {
 		c.countAnswered(1)

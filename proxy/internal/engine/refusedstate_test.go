@@ -26,15 +26,14 @@ func sessionState(p *Proxy, id string) (state string) {
 func TestRefusedCommandLeavesNoState(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	const needMaster = "SELECT 1,WATCH k,MULTI,MONITOR,READONLY,CLIENT NO-TOUCH ON,CLIENT PAUSE 60000,BLMOVE a b LEFT LEFT 0,XREAD BLOCK 0 STREAMS s $,WAIT 1 0"
-	const logins = ",AUTH default p,HELLO 3 AUTH default p SETNAME n"
+	const needMaster = "SELECT 0,MONITOR,READONLY,CLIENT NO-TOUCH ON,CLIENT PAUSE 60000,BLMOVE a b LEFT LEFT 0,XREAD BLOCK 0 STREAMS s $,WAIT 1 0"
 	for name, x := range map[string]struct {
 		flags, rights, requests string
 		phase                   topology.Phase
 	}{
-		"no master": {"--hold-timeout 1s", "-flushall", needMaster + logins, topology.Failover},
-		"full hold": {"--hold-timeout 1s --hold-max-commands 1", "-flushall", needMaster + logins, topology.Failover},
-		"no rights": {"", "-@all", needMaster + ",CLIENT SETNAME n,CLIENT REPLY OFF,CLIENT REPLY SKIP,CLIENT NO-EVICT ON", topology.Stable},
+		"no master": {"--hold-timeout 1s", "-flushall", needMaster, topology.Failover},
+		"full hold": {"--hold-timeout 1s --hold-max-commands 1", "-flushall", needMaster, topology.Failover},
+		"no rights": {"", "-@all", needMaster + ",SELECT 1,WATCH k,MULTI,CLIENT SETNAME n,CLIENT REPLY OFF,CLIENT REPLY SKIP,CLIENT NO-EVICT ON", topology.Stable},
 		"bad arguments": {"", "+@all", "SELECT 99,SELECT x,AUTH u wrong,HELLO 4,HELLO 3 SETNAME é,HELLO 3 SETNAME n AUTH u wrong,HELLO 3 x,MULTI x,WATCH," +
 			"MONITOR x,RESET x,CLIENT SETNAME é,CLIENT SETINFO lib-name é,CLIENT REPLY x,CLIENT NO-EVICT x,CLIENT NO-TOUCH x,CLIENT PAUSE x,XREAD BLOCK x STREAMS s $", topology.Stable},
 	} {
@@ -48,8 +47,7 @@ func TestRefusedCommandLeavesNoState(t *testing.T) {
 			}
 			var trials []trial
 			for request := range strings.SplitSeq(x.requests, ",") {
-				c := connect(t, g.addr)
-				awaitReplyWith(c, "OK", "AUTH", "u", "p") // a slow machine may not connect within the hold
+				c := prepared(t, g.addr, "AUTH u p")
 				id := c.do("CLIENT", "ID")
 				trials = append(trials, trial{c, request, id, sessionState(g.p, id)})
 			}

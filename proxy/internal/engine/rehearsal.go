@@ -17,7 +17,7 @@ func (c *client) rehearse(cmd *command.Command, args [][]byte, frame []byte) boo
 		return known && demandLogin(c)
 	}
 	if eng.cfg.ClusterRehearsal == "refuse" {
-		c.tx.reject(cmd, appendError(reason.Refusal(cmd)))
+		refuse(c, cmd, appendError(reason.Refusal(cmd)))
 	} else if !c.dispatchTo(c.loop.shards[0], cmd, args, frame) {
 		return false
 	}

@@ -72,7 +72,9 @@ func firstErrorOf(t *testing.T, addr, session string) (first string) {
 		c.Send(strings.Fields(request)...)
 	}
 	for range requests {
-		if got := c.receive(); first == "" && strings.HasPrefix(got, "-") {
+		if first != "" {
+			_, _ = c.Receive(c.ctx) // a refused prerequisite has closed the connection
+		} else if got := c.receive(); strings.HasPrefix(got, "-") {
 			first = got
 		}
 	}

@@ -71,7 +71,7 @@ func (nq *nodeQueue) resolveWatch(accepted *multi.Guard) {
 	}
 	held := nq.fifo.takeAll()
 	if accepted != nil { // the transaction is over, and its keys must not abort the next one
-		nq.fifo.push(ownEntry(1, nil, nil).as(unwatchCommand), resp.AppendCommand(nil, "UNWATCH"))
+		nq.fifo.push(nq.unwatch())
 	}
 	if nq.owner != nil {
 		nq.owner.tx.watched.Lose()

@@ -236,7 +236,7 @@ func (c *client) login(user, pass string, proto int, then func()) bool {
 			if key.cred.Login {
 				break // continue below: the client's dedicated connection must log in too
 			}
-			return c.reply(appendError("ERR the user cannot be changed back while the connection has a WATCH or subscriptions"))
+			return refuse(c, command.Named("auth"), appendError("ERR the user cannot be changed back while the connection has a WATCH or subscriptions"))
 		}
 		return c.changeProtocol(key, loggedIn)
 	}

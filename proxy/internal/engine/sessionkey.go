@@ -64,7 +64,8 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 	}
 	c.suspend()
 	x := &extra{
-		showsNoData: true,
+		showsNoData:  true,
+		prerequisite: key != c.queues.key || ask[0] != "SELECT", // a SELECT of the current database changes nothing
 		onFail: func() {
 			c.proceed()
 			c.muted() // the failed request counts as the one whose reply CLIENT REPLY SKIP suppresses

@@ -64,6 +64,9 @@ func (t *tracking) cachingRequest() []byte {
 	return nil
 }
 
+// skipsNext reports whether CLIENT CACHING NO keeps the next command from being tracked. t may be nil.
+func (t *tracking) skipsNext() bool { return t != nil && t.caching && t.mode().has("OPTOUT") }
+
 // noteCaching updates t.caching after cmd has been answered: a successful CLIENT CACHING sets it, and
 // the next command other than CLIENT clears it.
 func (t *tracking) noteCaching(cmd *command.Command, reply []byte) {
@@ -71,15 +74,15 @@ func (t *tracking) noteCaching(cmd *command.Command, reply []byte) {
 }
 
 // observe returns a hook that puts the REDIRECT target into the reply to CLIENT GETREDIR or CLIENT
-// TRACKINGINFO. For CLIENT CACHING it only records that the command was sent, and returns nil. It also
-// returns nil if t is nil.
+// TRACKINGINFO. For CLIENT CACHING it records that the command was sent, and marks it as a
+// prerequisite. It returns nil if t is nil.
 func (t *tracking) observe(cmd *command.Command) *extra {
 	switch {
 	case t == nil:
 		return nil
 	case cmd == cachingCommand:
 		t.cachingSent = true
-		return nil
+		return &extra{prerequisite: true}
 	}
 	return &extra{onReply: func(frame []byte) ([]byte, bool) {
 		if t.redirect == nil {

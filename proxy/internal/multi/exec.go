@@ -40,7 +40,7 @@ const (
 // Reply is called with each of the node's replies, the number of replies still to come, and their total number. It
 // returns the reply to use instead. The proxy has already answered each command with QUEUED, so if the node rejects
 // one, the first such error is added to the EXEC reply. If the ACL denied MULTI and the commands ran one by one, the
-// EXEC reply says so. If the ACL denied only EXEC, stuck is true: the transaction is still open on the node.
+// EXEC reply says so. If stuck is true, the node still has the transaction or its WATCH, because the ACL denied EXEC or MULTI.
 func (x *Exec) Reply(frame []byte, left, total int32) (reply []byte, stuck bool) {
 	switch failed := frame[0] == '-'; {
 	case left == total-1: // the reply to MULTI, which also begins a resent transaction
@@ -53,11 +53,13 @@ func (x *Exec) Reply(frame []byte, left, total int32) (reply []byte, stuck bool)
 		x.progress = ranAlone
 	case left > 0:
 	case x.progress == ranAlone:
-		return resp.AppendError(nil, "UNKNOWN outcome of EXEC: the user has lost the right to run MULTI, so the commands after it were executed one by one"), false
+		return resp.AppendError(nil, "UNKNOWN outcome of EXEC: the user has lost the right to run MULTI, so the commands after it were executed one by one"), x.Watched
 	case x.reason != nil && string(frame) == Aborted:
 		return append([]byte(AbortedBecause), x.reason...), false
+	case x.progress == multiRefused:
+		return frame, x.Watched && bytes.HasPrefix(frame, []byte("-ERR "))
 	default:
-		return frame, x.progress == queueing && bytes.HasPrefix(frame, []byte("-NOPERM "))
+		return frame, bytes.HasPrefix(frame, []byte("-NOPERM "))
 	}
 	return frame, false
 }

@@ -27,3 +27,13 @@ func ReadsNoKeys(cmd *command.Command) bool {
 	k := ClassOf(cmd)
 	return k == Subscribe || k == Tracking || k == Caching && cmd.Full != "client|caching" || cmd.Full == "ping"
 }
+
+// prerequisites omits UNWATCH, SUBSCRIBE, MONITOR and CLIENT NO-TOUCH. Without one of those, a later request may fail,
+// but it reads and writes nothing else.
+var prerequisites = words(`select auth hello reset quit multi discard watch client|reply client|tracking client|caching`)
+
+// IsPrerequisite reports whether a command decides what the later requests of its connection mean: their database, user
+// or protocol, their transaction, or whether they are answered and tracked. cmd may be nil.
+func IsPrerequisite(cmd *command.Command) bool {
+	return cmd != nil && ClassOf(cmd) >= SessionControl && prerequisites[cmd.Full] // the class spares most commands the lookup
+}

@@ -20,7 +20,7 @@ var Exceptions = []Exception{
 	{Name: "Flushed cache", permits: flushedCache},
 	{Name: "Old password", permits: rejectedPassword, final: always},
 	{Name: "Moving subscriber", permits: movingSubscriber, final: func(d *difference) bool { return d.cutOff }},
-	{Name: "No master", permits: noMaster, final: func(d *difference) bool { return !d.answers(refused) }},
+	{Name: "No master", permits: noMaster, final: func(d *difference) bool { return !d.answers(refused) || d.request.isPrerequisite() }},
 	{Name: "Shared subscriptions", permits: sharedSubscriptions},
 	{Name: "Output limit", permits: deliveredOverLimit},
 	{Name: "Messages at a crash", permits: messageAtCrash},

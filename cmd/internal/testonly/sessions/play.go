@@ -166,7 +166,7 @@ func (p *player) receiveOne(r role) error {
 	}
 	c.pending = c.pending[1:]
 	p.record(r, entry{kind: reply, request: req, text: strings.Join(frames, " ")})
-	if timedOut(frames[0]) && !req.is(refused) && p.script.eventsBetween(req.since, p.step).has(Outage) {
+	if timedOut(frames[0]) && (!req.is(refused) || req.isPrerequisite()) && p.script.eventsBetween(req.since, p.step).has(Outage) {
 		return errors.New("the script depends on a request that has failed: it timed out during an outage")
 	}
 	return nil

@@ -122,6 +122,9 @@ const (
 	oldPassword                        // the password that its connection logged in with is no longer valid
 )
 
+// isPrerequisite reports whether the proxy closes the connection if it refuses the request in an outage.
+func (r *request) isPrerequisite() bool { return r.args[0] == "WATCH" || r.args[0] == "CLIENT" }
+
 func (r *request) is(t trait) bool { return r.traits&t != 0 }
 func (r *request) String() string  { return strings.Join(r.args, " ") }
 
