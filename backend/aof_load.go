@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -84,7 +86,12 @@ func (n *Node) readLog(ctx context.Context, s aof.Sink) error {
 	n.loading.Expect(n.aof.Dir().Total())
 	n.setApplying(true)
 	defer n.setApplying(false)
-	return n.loading.ReadLog(ctx, n.aof.Dir(), s)
+	err := n.loading.ReadLog(ctx, n.aof.Dir(), s)
+	if errors.Is(err, aof.ErrBase) {
+		return fmt.Errorf("cannot load %s: %w. If another node has the data, move %s and %s away, and this node copies it. "+
+			"Otherwise restore the files from a backup", n.aof.Dir().Paths()[0], err, filepath.Dir(n.aof.Dir().ManifestName()), n.Config().DBFilename)
+	}
+	return err
 }
 
 func (n *Node) setApplying(on bool) {
@@ -120,6 +127,9 @@ func (s *logSink) Snapshot(r *bufio.Reader) error {
 	n := s.n
 	n.Log.Info("Reading RDB base file on AOF loading...")
 	info, err := s.loadBase(r, rdb.Watch{Take: n.memory.Guard.Demand})
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = fmt.Errorf("%w: %w", aof.ErrBase, err)
+	}
 	if err != nil {
 		return fmt.Errorf("Error reading the RDB base file, AOF loading aborted: %w", err)
 	}

@@ -3,6 +3,7 @@ package check
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -46,7 +47,7 @@ func AOF(name string, o AOFOptions) (AOFReport, error) {
 		return report, err
 	}
 	report.Manifest = manifest
-	var at position
+	at := position{files: aof.Sequence{Until: o.Until}}
 	for i, file := range files {
 		file.until = o.Until
 		r, err := command(file, &at, o.Progress)
@@ -132,11 +133,7 @@ func command(of part, at *position, p Progress) (Report, error) {
 	}
 	defer file.Close()
 	c := counter{Report: Report{File: name, Base: of.base, Size: size}, names: make(tally), at: at}
-	if of.until == 0 {
-		err = aof.Read(in, &c)
-	} else {
-		err = aof.ReadUntil(in, of.until, &c)
-	}
+	err = at.files.Read(in, filepath.Base(name), of.base, &c)
 	if stat, err := os.Stat(name); err == nil && of.base && stat.ModTime().Unix() <= of.until {
 		at.untimed = "" // nothing is appended to a base
 	}
@@ -145,6 +142,9 @@ func command(of part, at *position, p Progress) (Report, error) {
 	if errors.As(err, &f) {
 		_, hole := errors.AsType[*aof.Gap](f.Err)
 		err = &Fault{File: name, Offset: f.At, Good: f.Good, Err: f.Err, repairable: !hole, text: c.text}
+	} else if errors.Is(err, aof.ErrBase) {
+		err = fmt.Errorf("the append-only files in %s are %w: %w; truncating cannot repair them: restore the data from a backup or a replica",
+			filepath.Dir(name), ErrBroken, err)
 	}
 	return c.Report, err
 }
@@ -159,6 +159,7 @@ type counter struct {
 
 // position is what the files read so far have shown. The replication offset is unknown until a file records it.
 type position struct {
+	files  aof.Sequence
 	known  bool
 	offset uint64
 	remainder

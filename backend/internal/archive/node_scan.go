@@ -37,12 +37,13 @@ func newNodeScanner(files *nodeFiles) *nodeScanner {
 // scan reads the commands of the files. It returns an error only if nothing can be restored.
 func (s *nodeScanner) scan(ctx context.Context) error {
 	parts := s.files.parts
+	var files aof.Sequence
 	for i, part := range parts {
 		s.inBase, s.end.file = i == 0 && s.files.hasBase, i
-		err := aof.Read(part.read(ctx, nil), s)
+		err := files.Read(part.read(ctx, nil), part.Name(), s.inBase, s)
 		switch {
-		case s.inBase && part.isSnapshot() && err == nil:
-			return fmt.Errorf("%s is not a snapshot", part.Name())
+		case errors.Is(err, aof.ErrBase):
+			return err
 		case s.inBase && (err == nil || err == errOnlyHeader):
 			s.endBase(part.size)
 		case err == nil, errors.Is(err, aof.ErrTruncated) && i == len(parts)-1 && !s.inBase:

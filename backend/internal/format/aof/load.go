@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -81,7 +80,7 @@ func (a Annotation) broken() bool {
 
 func (a Annotation) is(prefix string) bool { return bytes.HasPrefix(a, []byte(prefix)) }
 
-// Late is the error that ReadUntil returns when the rest of a file was written after the requested
+// Late is the error that Sequence.Read returns when the rest of a file was written after the requested
 // time.
 type Late struct {
 	At   int64 // file offset after the last command or transaction that was read
@@ -119,9 +118,10 @@ func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 	m := d.Manifest()
 	parts := m.loaded()
 	var total int64
+	var files Sequence
 	for i, p := range parts {
 		began := time.Now()
-		size, err := d.loadPart(p, sink, wrap)
+		size, err := d.loadPart(&files, p, sink, wrap)
 		last := i == len(parts)-1
 		if err != nil {
 			if size, err = d.mend(p, err, mend, last); err != nil {
@@ -167,6 +167,8 @@ func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
 		}
 		d.cfg.Log.Warn(fmt.Sprintf("AOF %s loaded anyway because aof-load-truncated is enabled", p.Name))
 		return f.Good, nil
+	case may && p.Kind == Base:
+		return 0, fmt.Errorf("Fatal error: the truncated file is not the last file: %w: %w", ErrBase, f)
 	case may:
 		return 0, fmt.Errorf("Fatal error: the truncated file is not the last file: %w", f)
 	}
@@ -175,7 +177,7 @@ func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
 		"to yes and restart the server. %w", p.Name, d.ManifestName(), f)
 }
 
-func (d *Dir) loadPart(p Part, sink Sink, wrap func(io.Reader) io.Reader) (size int64, err error) {
+func (d *Dir) loadPart(files *Sequence, p Part, sink Sink, wrap func(io.Reader) io.Reader) (size int64, err error) {
 	f, size, err := d.disk.Open(d.file(p.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("The append log file %s doesn't exist: No such file or directory", p.Name)
@@ -188,7 +190,7 @@ func (d *Dir) loadPart(p Part, sink Sink, wrap func(io.Reader) io.Reader) (size 
 	if wrap != nil {
 		in = wrap(f)
 	}
-	err = read(in, p.Name, math.MaxInt64, sink)
+	err = files.Read(in, p.Name, p.Kind == Base, sink)
 	var fault *Fault
 	if errors.As(err, &fault) {
 		fault.File = p.Name
@@ -199,11 +201,7 @@ func (d *Dir) loadPart(p Part, sink Sink, wrap func(io.Reader) io.Reader) (size 
 // Read reads one file into sink. The file contains commands, optionally preceded by an RDB snapshot,
 // as in base files and the files of old Redis versions. Read returns a *Fault if the file ends in the
 // middle of a command or transaction, or has invalid data where a command should begin.
-func Read(in io.Reader, sink Sink) error { return read(in, "", math.MaxInt64, sink) }
-
-// ReadUntil is like Read but stops at the first timestamp annotation later than until (Unix seconds),
-// and then returns *Late.
-func ReadUntil(in io.Reader, until int64, sink Sink) error { return read(in, "", until, sink) }
+func Read(in io.Reader, sink Sink) error { return new(Sequence).Read(in, "", false, sink) }
 
 // Unselected is the database of the commands that precede the first SELECT in the input of ReadStream.
 const Unselected = -1
@@ -216,15 +214,6 @@ func ReadStream(in io.Reader, sink Sink) error {
 		return err
 	}
 	r.db, r.stream = Unselected, true
-	return r.each(sink.Unit, sink.Place)
-}
-
-func read(in io.Reader, name string, until int64, sink Sink) error {
-	r, err := readPreamble(in, sink)
-	if err != nil {
-		return err
-	}
-	r.unit.File, r.until = name, until
 	return r.each(sink.Unit, sink.Place)
 }
 

@@ -1,0 +1,73 @@
+package aof
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+)
+
+// ErrBase is wrapped by the errors for a base file that lacks its end, or all of its contents.
+var ErrBase = errors.New("the base file is incomplete")
+
+// Sequence reads the append-only files of one manifest in order, and notices a base that has lost data but still
+// parses. A node would otherwise take its position from the next file, and count as complete. The rules:
+//
+//  1. A file named .rdb begins with a snapshot. The Sink checks that the snapshot is complete.
+//  2. A base of commands ends with a Place if a member of a group has written it, which shows in the epoch of the
+//     Place that begins the next file. Any other base of commands may end anywhere, and may be empty.
+//
+// The zero Sequence is ready for the first file.
+type Sequence struct {
+	// Until is a Unix time in seconds. Unless it is 0, Read returns *Late at the first later timestamp.
+	Until int64
+
+	unplaced string // the name of a base of commands, until its Place or the first entry of the next file
+}
+
+// Read is like the function Read for the next file. base says that the manifest lists it as the base.
+func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
+	first := &snapshotWatcher{Sink: sink}
+	r, err := readPreamble(in, first)
+	switch {
+	case err != nil:
+		return err
+	case first.seen:
+	case strings.HasSuffix(name, ".rdb"):
+		return fmt.Errorf("%w: %s is not a snapshot", ErrBase, name)
+	case base:
+		s.unplaced = name
+	}
+	r.unit.File, r.until = name, cmp.Or(s.Until, math.MaxInt64)
+	unit := func(u *Unit) error {
+		if !base {
+			s.unplaced = ""
+		}
+		return sink.Unit(u)
+	}
+	err = r.each(unit, func(p Place) error {
+		if s.unplaced != "" && !base && p.Epoch > 0 {
+			return ErrBase
+		}
+		s.unplaced = ""
+		return sink.Place(p)
+	})
+	if errors.Is(err, ErrBase) { // no Fault, because truncating this file would not help
+		return fmt.Errorf("%w: %s lacks its last line, the replication position", ErrBase, s.unplaced)
+	}
+	return err
+}
+
+// snapshotWatcher is a Sink that notes whether the file begins with a snapshot.
+type snapshotWatcher struct {
+	Sink
+	seen bool
+}
+
+func (w *snapshotWatcher) Snapshot(r *bufio.Reader) error {
+	w.seen = true
+	return w.Sink.Snapshot(r)
+}
