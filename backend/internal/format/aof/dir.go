@@ -146,11 +146,14 @@ func (d *Dir) persist(next Manifest, unlisted ...string) error {
 }
 
 // Continue opens the last incremental file for writing at its end. If there is none, it creates
-// one.
+// one. The files are on disk when it returns, so a Log may count their contents as durable.
 func (d *Dir) Continue() (File, int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.disk.Remove(d.tempIncr()) // a temporary file may be left over from an interrupted attempt to start the AOF
+	if err := d.syncLoaded(); err != nil {
+		return nil, 0, fmt.Errorf("cannot sync the append-only files in %s: %w. Repair the disk, or make room on it", d.path, err)
+	}
 	n := len(d.m.Incr)
 	if n == 0 {
 		f, err := d.nextIncr()
@@ -166,6 +169,21 @@ func (d *Dir) Continue() (File, int64, error) {
 	}
 	d.cfg.Log.Info(fmt.Sprintf("Opening AOF incr file %s on server start", name))
 	return f, size, nil
+}
+
+// syncLoaded syncs the files that Load reads. What a killed process has written, or an operator has copied, can be
+// read although it is not on disk yet.
+func (d *Dir) syncLoaded() error {
+	parts := d.m.loaded()
+	if len(parts) == 0 {
+		return nil
+	}
+	for _, p := range parts {
+		if err := d.disk.Sync(d.file(p.Name)); err != nil {
+			return err
+		}
+	}
+	return errors.Join(d.disk.Sync(d.ManifestName()), d.disk.SyncDir(d.path))
 }
 
 // NextIncr creates the next incremental file and adds it to the manifest. All later writes go to the

@@ -26,6 +26,8 @@ type Disk interface {
 	Truncate(name string, size int64) error
 	Rename(from, to string) error
 	Remove(name string) error
+	// Sync makes the contents of a file durable, whoever has written them.
+	Sync(name string) error
 	// SyncDir makes file creations, renames and removals in dir durable.
 	SyncDir(dir string) error
 }
@@ -113,5 +115,13 @@ func (osDisk) Truncate(name string, size int64) error {
 func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osDisk) Remove(name string) error { return os.Remove(name) }
+
+func (osDisk) Sync(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
 
 func (osDisk) SyncDir(dir string) error { return conf.SyncDir(dir) }

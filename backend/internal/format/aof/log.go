@@ -33,8 +33,8 @@ type LogConfig struct {
 	Source  Source
 	Durable *DurableOffset
 	Policy  Policy
-	// File is the last incremental file, and Size is its length in bytes. Head is written before any
-	// data from Source. File is nil if the files on disk do not contain the node's existing data. In
+	// File is the last incremental file, which Dir.Continue has synced, and Size is its length in bytes. Head is
+	// written before any data from Source. File is nil if the files on disk do not contain the node's existing data. In
 	// that case no write counts as durable until a rewrite has written a base file (see BaseWritten).
 	File File
 	Size int64

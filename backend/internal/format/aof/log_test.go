@@ -2,6 +2,7 @@ package aof_test
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -304,5 +305,30 @@ func TestCatchingUpOnManyLoops(t *testing.T) {
 	var s story
 	if err := open(t, d.Crash(nil)).Load(&s, false, nil); err != nil || len(s.told) != loops*(writes+1) { // each file begins with SELECT
 		t.Errorf("loaded %d of %d units, %v", len(s.told), loops*(writes+1), err)
+	}
+}
+
+// What a killed process has written is on disk before the next one counts it as durable.
+func TestLoadedFilesAreSynced(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(8) {
+		d := disktest.New()
+		killed, _, err := openBased(t, d).Continue()
+		if err == nil {
+			_, err = killed.Write(commands("SET a 1"))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		newLogged(t, open(t, d), d, false)
+		d = d.Crash(rand.New(rand.NewPCG(seed, 0)))
+		var s story
+		if err := open(t, d).Load(&s, false, nil); err != nil || len(s.told) != 1 {
+			t.Fatalf("after a power failure: %q, %v", s.told, err)
+		}
+		d.FailSyncs(true)
+		if _, _, err := open(t, d).Continue(); err == nil {
+			t.Fatal("files that cannot be synced were continued")
+		}
 	}
 }

@@ -332,3 +332,12 @@ func (f *file) Truncate(size int64) error {
 }
 
 func (f *file) Close() error { return nil }
+
+// Sync implements aof.Disk.
+func (d *Disk) Sync(name string) error {
+	f, _, err := d.Append(name)
+	if err != nil {
+		return err
+	}
+	return f.Sync()
+}
