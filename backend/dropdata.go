@@ -159,7 +159,11 @@ func (r *resync) mayDiscard(at protocol.Position) error {
 		own = had
 	}
 	switch {
-	case !managed, r.supersedes:
+	case !managed:
+		return nil
+	case r.supersedes:
+		m.History = nil // equal epoch numbers would suggest a common past
+		n.discarded.Abandon(m)
 		return nil
 	case at.Before(own):
 		return errOlderData
@@ -174,6 +178,7 @@ func (r *resync) mayDiscard(at protocol.Position) error {
 	case err == nil:
 	case n.upstream.MayDrop.Load():
 		n.Log.Error("Discarding writes that the master lacks without saving them, as allowed by HOLDFAST DROPDATA", "err", err)
+		n.discarded.Abandon(m)
 	default:
 		return fmt.Errorf("%w. Make room on the disk, or send the node HOLDFAST DROPDATA", err)
 	}

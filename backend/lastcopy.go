@@ -25,8 +25,11 @@ import (
 //  4. Outside a group, a master may start a new history at every restart, as a cache does, and its replicas
 //     must follow it unattended. So a replica saves what it has received from that master only until it has
 //     maxUnused directories, and a replica without data files follows even if it cannot save.
+//
+// Whatever the histories say, a replica that cannot apply its master's stream keeps its data too (persist.Unapplied).
 type lastCopy struct {
-	n *Node
+	n         *Node
+	unapplied persist.Unapplied
 
 	watchedAt atomic.Pointer[time.Time] // the last probe of sentinels that have no epoch yet; nil if there was none
 
@@ -91,6 +94,9 @@ func (c *lastCopy) supersededBy(m repl.Master) bool {
 // protect returns nil when the snapshot may replace the node's data, after saving the data if necessary.
 func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	n, cfg := c.n, c.n.Config()
+	if err := c.protectUnapplied(ctx); err != nil {
+		return err
+	}
 	o, atRisk := c.atRisk(sync)
 	waived := n.upstream.MayDrop.Load()
 	switch {
@@ -123,6 +129,24 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	default:
 		return fmt.Errorf("the master lacks this node's data, which cannot be saved in %s: %w. Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
 	}
+	return nil
+}
+
+// protectUnapplied is protect for a replica that cannot apply its master's stream. If the data cannot be saved, the
+// replica refuses the snapshot only after a command has failed: a lack of memory casts no doubt on the master.
+func (c *lastCopy) protectUnapplied(ctx context.Context) error {
+	n, cfg := c.n, c.n.Config()
+	dir, err := c.unapplied.Keep(ctx)
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	diskless := !n.SharedRole.Load().Managed && !cfg.AppendOnly && len(cfg.Save) == 0 // see rule 4
+	if !n.Fitness.Fit() && !diskless && !n.upstream.MayDrop.Load() {
+		return fmt.Errorf("this node could not apply a command, so the master's data may be wrong, and its own cannot be saved in %s: %w. "+
+			"Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
+	}
+	n.Log.Error("Replacing data that cannot be saved, although this replica could not apply its master's stream. The node's files are kept if possible",
+		"dir", dir, "err", errors.Join(err, n.keeper.KeepFiles(dir)))
 	return nil
 }
 

@@ -56,6 +56,16 @@ func (e *snapshotEngine) Pressure() float64 {
 	return min(float64(e.Feeds.Behind())/float64(limit), 1)
 }
 
+// salvageEngine also allows a snapshot of an unfit node, for persist.Unapplied.
+type salvageEngine struct{ *snapshotEngine }
+
+func (e salvageEngine) Store() (*store.Store, error) {
+	if e.scripts.dead {
+		return nil, errEnding
+	}
+	return e.State.Store, nil
+}
+
 // source takes the snapshots for full resyncs of replicas (repl.Source).
 type source Node
 

@@ -63,7 +63,7 @@ type node struct {
 }
 
 // observe starts and stops node probes and sentinel connections to match the committed state. It polls
-// a node's INFO more often while the node is down or its group is not stable.
+// a node's INFO more often while the node is down or lacks its master, or its group is not stable.
 func (l *loop) observe(state *group.State) {
 	if now := (observed{state, l.cfg, l.s.server.Timings()}); l.observed != now {
 		l.releaseRemoved(l.observed.state, state)
@@ -75,7 +75,8 @@ func (l *loop) observe(state *group.State) {
 	for name, g := range state.Groups {
 		for _, w := range l.groups[name].nodes {
 			isNewMaster := w.addr == g.Master.Addr && time.Since(g.Since).Abs() < 3*time.Second // the history needs its users
-			w.probe.ReadInfoOften(g.Phase != group.Stable || w.down || isNewMaster)
+			rejoins := w.info["master_link_status"] == "down"                                   // it may be about to discard writes
+			w.probe.ReadInfoOften(g.Phase != group.Stable || w.down || isNewMaster || rejoins)
 		}
 	}
 }
@@ -297,11 +298,24 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 	case probe.Informed:
 		w.informed(r.Text, r.At)
 		l.s.history.Outlined(m.name, conf.Node, w.addr, w.addr, w.info["holdfast_settings"])
-		l.s.history.Journaled(m.name, protocol.ParseJournal(w.info["holdfast_journal"]), g != nil && g.Master.Addr == w.addr)
+		if g != nil {
+			l.readJournal(g, w)
+		}
 	case probe.Answered:
 		l.answered(m, r)
 	}
 	l.due = l.due || news
+}
+
+// readJournal adds the journal in a node's INFO to the history, and announces the losses in it.
+func (l *loop) readJournal(g *group.Group, w *node) {
+	j := protocol.ParseJournal(w.info["holdfast_journal"])
+	l.s.history.Journaled(g.Name, j, g.Master.Addr == w.addr)
+	for _, loss := range j.Losses {
+		if reason := l.s.history.Discarded(g, w.addr, loss); reason != "" {
+			l.events.Publish(g.Name, "+possible-loss", g.Instance(g.Master.Addr)+" #"+reason)
+		}
+	}
 }
 
 // checkProcess checks whether the process of a disconnected node has exited, and records an exit in

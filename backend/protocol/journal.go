@@ -58,12 +58,14 @@ func UserEvent(at time.Time, name, before, after string) Event {
 	return e
 }
 
-// Journal is the field holdfast_journal of INFO journal: what a node has witnessed as its group's master.
+// Journal is the field holdfast_journal of INFO journal: what a node has witnessed as its group's master, and which
+// acknowledged writes it has discarded.
 type Journal struct {
 	Events  []Event           `json:"events,omitempty"`
 	Led     time.Time         `json:"led,omitzero"`      // since when it has been the master; zero if it is not
 	Users   map[string]string `json:"users,omitempty"`   // checksums, to compare with the next master's; nil if there are too many
 	UsersAt time.Time         `json:"users-at,omitzero"` // when they were computed
+	Losses  []Loss            `json:"losses,omitempty"`  // the latest ones; a node of 0.4.0 reports none
 }
 
 // String returns j as JSON.

@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/protocol"
 )
 
 // Before a node discards writes that its new master does not have, it saves them to dir/lost-<epoch>.aof. The master
@@ -18,14 +19,15 @@ import (
 // Discarded saves and counts the writes that the node rolls back because its new master lacks them.
 type Discarded struct {
 	*engine.State
-	Disk *Disk
-	AOF  *AOF
+	Disk   *Disk
+	AOF    *AOF
+	Report func(protocol.Loss) // tells the sentinels; called with the engine lock held
 
 	writes   atomic.Int64 // number of discarded commands and transactions that had changed data
 	answered atomic.Int64 // number of discarded writes that had been acknowledged to clients
 	file     atomic.Pointer[string]
 
-	answeredOffset uint64 // offset up to which replies had been sent when the node was last a master; guarded by the engine lock
+	replied protocol.Position // position up to which replies had been sent when the node was last a master; guarded by the engine lock
 }
 
 // Info returns the counters for INFO replication.
@@ -39,15 +41,18 @@ func (d *Discarded) Info() info.Discarded {
 
 // SetAnswered is called when this node stops being the master. It records the stream offset up to
 // which writes were acknowledged to clients. The engine lock is held.
-func (d *Discarded) SetAnswered(offset uint64) { d.answeredOffset = offset }
+func (d *Discarded) SetAnswered(offset uint64) {
+	d.replied = protocol.Position{Epoch: d.Stream.History().DataEpoch(), Offset: offset}
+}
 
 // DescribeTail describes the end of this node's replication stream that the new master m lacks, and
 // that this node must therefore discard. It returns nil if m has everything, or if the data never
 // belonged to a group managed by sentinels. The engine lock is held.
 func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 	h, end := d.Stream.History(), d.Stream.Offset()
-	about := &aof.DiscardedRange{ID: h.ID, Epoch: h.DataEpoch(), To: end, Answered: d.answeredUpTo(),
+	about := &aof.DiscardedRange{ID: h.ID, Epoch: h.DataEpoch(), To: end, MasterEpoch: m.Epoch,
 		Master: fmt.Sprintf("the master at %s, of epoch %d,", m.Addr, m.Epoch)}
+	about.Answered, about.LastAnswered = d.answeredUpTo()
 	known := false
 	if m.History != nil {
 		about.From, known = h.Fork(end, m.History)
@@ -58,6 +63,9 @@ func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 	case !known:
 		about.From = h.Epochs[len(h.Epochs)-1].Start
 		about.Missing = "the master's history does not reach back to the point of divergence, so some of these writes may have survived and earlier ones may be lost"
+		if about.Unsure = m.History == nil || about.Epoch < m.History.Epochs[0].Epoch; about.Unsure {
+			about.Answered = 0 // the master usually has them, so they do not count as lost
+		}
 	}
 	return about
 }
@@ -65,12 +73,43 @@ func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 // answeredUpTo returns the replication offset up to which clients may have received replies to their
 // writes. A node that has just loaded its AOF does not know which replies it sent. It then assumes a
 // reply for every write that the AOF shows as confirmed by replicas, or as needing no confirmation.
-// The caller holds the engine lock.
-func (d *Discarded) answeredUpTo() uint64 {
-	if !d.AOF.JustLoaded() {
-		return d.answeredOffset
+// lastWrite is aof.DiscardedRange.LastAnswered. The caller holds the engine lock.
+func (d *Discarded) answeredUpTo() (offset, lastWrite uint64) {
+	h := d.Stream.History()
+	if d.replied.Epoch == h.DataEpoch() { // a later master may have put other writes at these offsets
+		lastWrite = d.replied.Offset
 	}
-	return max(d.answeredOffset, d.Stream.CommitInfo().Readable(0))
+	offset = max(lastWrite, d.Stream.Acknowledged())
+	if told := d.Stream.CommitInfo(); d.AOF.JustLoaded() && told.Needed() { // otherwise the files lack the group's holders
+		offset = max(offset, told.Readable(0))
+	}
+	if end := d.Stream.Stamps().WriteEnd(); end <= offset && end > h.Epochs[0].Start { // a snapshot does not show its last write
+		lastWrite = end
+	}
+	return offset, lastWrite
+}
+
+// Abandon is called instead of Commit if the node follows m without a file of discarded writes.
+func (d *Discarded) Abandon(m repl.Master) {
+	d.Mu.Lock()
+	about := d.DescribeTail(m)
+	d.Mu.Unlock()
+	if about != nil {
+		d.report(about, 0, "")
+	}
+}
+
+// report tells the sentinels if acknowledged writes are in the range. acked is the number of those in the file.
+func (d *Discarded) report(about *aof.DiscardedRange, acked int, file string) {
+	loss := protocol.Loss{ReplID: about.ID, Epoch: about.Epoch, Master: about.MasterEpoch, File: file}
+	if about.Unsure {
+		loss.Unless = about.LastAnswered
+	}
+	if about.Epoch > 0 && (acked > 0 || about.LastAnswered > about.From) {
+		d.Mu.Lock()
+		defer d.Mu.Unlock()
+		d.Report(loss)
+	}
 }
 
 // FromBacklog copies the writes that master m lacks from the replication backlog to a new file, which
@@ -123,7 +162,7 @@ func (d *Discarded) NewFile(about *aof.DiscardedRange, at uint64) *aof.Discarded
 	return aof.NewDiscardedFile(d.Disk.FS, d.Config().Dir, *about, at)
 }
 
-// Commit syncs a file of discarded writes to disk, adds them to the counters and logs a summary.
+// Commit syncs a file of discarded writes to disk, adds them to the counters, reports acknowledged ones and logs a summary.
 func (d *Discarded) Commit(lost *aof.DiscardedFile) error {
 	name, err := lost.Commit()
 	if err != nil {
@@ -131,6 +170,7 @@ func (d *Discarded) Commit(lost *aof.DiscardedFile) error {
 	}
 	d.writes.Add(int64(lost.Writes))
 	d.answered.Add(int64(lost.Acked))
+	d.report(&lost.DiscardedRange, lost.Acked, name)
 	switch {
 	case name == "":
 		d.Log.Info("The discarded end of the replication stream contains no writes of clients: this node was ahead of its new master by the given replication offsets, but no data is lost", "from", lost.From, "to", lost.To)

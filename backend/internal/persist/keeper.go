@@ -41,6 +41,10 @@ const lookInterval = time.Second
 // KeepData writes the data in memory to a snapshot in dir, unless an earlier call has done so. The
 // node's own files would not do: they may be incomplete, or turned off.
 func (k *Keeper) KeepData(ctx context.Context, dir string) error {
+	return k.keepSnapshot(ctx, k.Snapshots, dir, func() rdb.Info { return k.Describe(k.Stream.Here()) })
+}
+
+func (k *Keeper) keepSnapshot(ctx context.Context, from *snapshot.Snapshotter, dir string, header func() rdb.Info) error {
 	defer k.Look()
 	cfg := k.Config()
 	name := filepath.Join(dir, cfg.DBFilename)
@@ -49,7 +53,7 @@ func (k *Keeper) KeepData(ctx context.Context, dir string) error {
 	}
 	temp := filepath.Join(cfg.Dir, keptTemp)
 	defer os.Remove(temp) // cleans up after an error
-	err := writeSnapshot(ctx, k.Snapshots, fileEncoder(cfg, k.Log.Warn), temp, func() rdb.Info { return k.Describe(k.Stream.Here()) })
+	err := writeSnapshot(ctx, from, fileEncoder(cfg, k.Log.Warn), temp, header)
 	if err == nil {
 		err = aof.OS.MkdirAll(dir)
 	}
@@ -141,7 +145,7 @@ func (k *Keeper) Count() int { return len(unusedDirs(k.Config().Dir)) }
 func (k *Keeper) Report(cs *protocol.Conditions) {
 	if found := k.found.Load(); found != nil && len(*found) > 0 {
 		cs.Noticef("unused-data", "the node keeps data that it does not use, and that may be the only copy, in %s. "+
-			"Restore it if you need it (holdfast cli --restore FILE --functions=false); this notice ends when you move it elsewhere", strings.Join(*found, ", "))
+			"Restore it if you need it (holdfast cli --restore FILE --functions=false, or holdfast backup restore DIR for append-only files); this notice ends when you move it elsewhere", strings.Join(*found, ", "))
 	}
 }
 

@@ -73,6 +73,17 @@ func (s *Stream) CommitInfo() *CommitInfo { return &s.commits }
 // clients. Later writes are not yet known to be acknowledged by enough replicas.
 func (s *Stream) Readable() uint64 { return s.commits.Readable(s.held()) }
 
+// Acknowledged returns the offset up to which enough replicas are known to have acknowledged the stream, so that every
+// later master must have it. A holder knows that of its own copy, also after a restart that has kept its incarnation.
+func (s *Stream) Acknowledged() uint64 {
+	t := s.commits
+	if !t.Needed() || slices.ContainsFunc(t.pairs, func(h Holders) bool { return h.N == 0 }) {
+		return t.confirmed // such a master may send a write, and fail before it stores and answers it
+	}
+	t.follows = true
+	return t.Readable(s.held())
+}
+
 // RestoreCommitInfo restores which replicas must acknowledge writes, and how far they have, from the
 // text saved in a snapshot (see CommitInfo.String). Call it after Reset. The second argument is true
 // if this node received the snapshot from a master, as its replica.

@@ -24,13 +24,16 @@ const (
 )
 
 // Add records an event of the named group, unless the history has it: entries are replayed, and changes reported again.
-func (l *Log) Add(name string, e Event) {
+// It reports whether the history has changed.
+func (l *Log) Add(name string, e Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if all, changed := e.AddTo(l.content.Events[name], keptOfSubject, keptOfKind); changed {
+	all, changed := e.AddTo(l.content.Events[name], keptOfSubject, keptOfKind)
+	if changed {
 		l.content.Events[name] = all
 		l.saveSoon()
 	}
+	return changed
 }
 
 func (l *Log) saveSoon() {

@@ -29,6 +29,12 @@ type DiscardedRange struct {
 	// Answered is the replication offset up to which clients are known to have received replies to
 	// their writes.
 	Answered uint64
+	// LastAnswered is an offset up to Answered at which a write is known to end, or 0.
+	LastAnswered uint64
+	// Unsure says that the master's history does not show whether it lacks any of the writes.
+	Unsure bool
+	// MasterEpoch is the epoch of Master.
+	MasterEpoch uint64
 }
 
 // DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a

@@ -73,6 +73,9 @@ type Snapshotter struct {
 // New returns the Snapshotter of a node.
 func New(e Engine) *Snapshotter { return &Snapshotter{engine: e, turn: make(chan struct{}, 1)} }
 
+// With returns a Snapshotter that accesses the same node through e, and takes turns with s.
+func (s *Snapshotter) With(e Engine) *Snapshotter { return &Snapshotter{engine: e, turn: s.turn} }
+
 // Busy reports whether a snapshot is being taken.
 func (s *Snapshotter) Busy() bool { return len(s.turn) > 0 }
 

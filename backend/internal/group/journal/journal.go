@@ -1,6 +1,6 @@
 // Package journal records for the group's history when a master has refused writes, and how its users have changed.
-// Only the master records, so a replicated change appears once, and a replayed one never. The journal is in memory;
-// the sentinels read it from INFO, and store it.
+// Only the master records, so a replicated change appears once, and a replayed one never. Any node records that it has
+// discarded acknowledged writes. The journal is in memory; the sentinels read it from INFO, and store it.
 package journal
 
 import (
@@ -65,6 +65,15 @@ func (j *Journal) Refused(cause string, from, until time.Time) {
 	j.add(e)
 }
 
+// Lost records a loss once, although a full resync that fails discards the same writes again.
+func (j *Journal) Lost(loss protocol.Loss) {
+	all := j.told.Losses
+	if !slices.ContainsFunc(all, func(o protocol.Loss) bool { o.At = loss.At; return o == loss }) {
+		loss.At = time.Now().UTC()
+		j.told.Losses, j.text = append(all[max(0, len(all)+1-keptOfSeries):], loss), ""
+	}
+}
+
 // UserChanged is acl.Users.OnChange. Only the net effect of a batch counts, because a reload may undo its own steps.
 func (j *Journal) UserChanged(name, before, after string) {
 	if !j.leads() {
@@ -113,7 +122,7 @@ func (j *Journal) Text() string {
 		j.omitted, j.summed = 0, time.Now()
 	}
 	if j.leads() == t.Led.IsZero() { // the role has changed
-		if *t, j.text = (protocol.Journal{Events: t.Events}), ""; j.leads() {
+		if *t, j.text = (protocol.Journal{Events: t.Events, Losses: t.Losses}), ""; j.leads() {
 			t.Led = now
 		}
 	}
@@ -123,7 +132,7 @@ func (j *Journal) Text() string {
 			t.Users[shown(name)] = max(t.Users[shown(name)], sum) // two names may be shown alike
 		}
 	}
-	if j.text == "" && (j.leads() || t.Events != nil) {
+	if j.text == "" && (j.leads() || t.Events != nil || t.Losses != nil) {
 		j.text = t.String()
 	}
 	return j.text
