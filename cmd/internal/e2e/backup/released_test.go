@@ -33,7 +33,7 @@ func TestOldReleasesInAGroupThatBacksUp(t *testing.T) {
 func TestUpgradedGroupContinuesItsBackup(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	continueBackupOf(t, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, continueBackupOf)
 }
 
 func TestUpgradedGroupContinuesTheBackupOfAnOldRelease(t *testing.T) {

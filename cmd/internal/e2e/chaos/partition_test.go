@@ -37,7 +37,7 @@ func inNetwork(t *testing.T, play func(t *testing.T, hub string)) {
 	hub := fmt.Sprintf("hf%d-%d", os.Getpid(), hubs.Add(1))
 	t.Cleanup(func() { removeNetwork(hub) })
 	testkit.Require(t, "netns", makeNetwork(hub))
-	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", "^" + t.Name() + "$", "-test.v",
+	args := []string{"netns", "exec", hub, os.Args[0], "-test.run", harness.RunPattern(t), "-test.v",
 		"-chaos.runs", strconv.Itoa(*harness.ChaosRuns), "-chaos.scenes", strconv.Itoa(*chaosScene), "-chaos.seed", strconv.FormatUint(*chaosSeed, 10)}
 	flag.Visit(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "celery.") || f.Name == "rq.path" || f.Name == "chaos.all" {

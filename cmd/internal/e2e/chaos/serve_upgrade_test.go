@@ -13,13 +13,16 @@ import (
 	"holdfast/cmd/internal/view"
 )
 
-// Three machines go from the newest release to this build one at a time, and back. The master is killed in
+// Three machines go from a release to this build one at a time, and back. The master is killed in
 // every mixture. While all run this build they back up, and a fourth joins and is removed. Neither may prevent
 // the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	released := harness.NewestRelease(t)
+	harness.EachRecentRelease(t, upgradeAndDowngradeMachines)
+}
+
+func upgradeAndDowngradeMachines(t *testing.T, released string) {
 	inNetwork(t, func(t *testing.T, hub string) {
 		all := newServers(t, hub)
 		for _, s := range all {

@@ -27,10 +27,11 @@ const (
 	ReleaseGate   Feature = 4 // feature level 2
 	AddressFence  Feature = 5 // a master refuses a former holder of the floating address
 	UserOrigins   Feature = 5 // a user remembers whether a file or a command made it
+	SiteRoles     Feature = 5 // a new pair of sites raises feature level 3
 )
 
-// versions are those of the releases that .ci/run lists, oldest first.
-var versions = []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0"}
+// versions are those of the releases that .ci/programs.sh lists, oldest first.
+var versions = []string{"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0", "0.4.0"}
 
 // oldReleases is the number of releases before 0.3.0. Only `.ci/run releases` builds them, and it runs the tests
 // that have oldReleaseMark in their names.
@@ -62,10 +63,11 @@ func releases(t *testing.T, from, to int) []string {
 	return programs
 }
 
-// NewestRelease returns the path of the holdfast executable of the last release.
-func NewestRelease(t *testing.T) string {
-	t.Helper()
-	return releases(t, len(versions)-1, len(versions))[0]
+// EachRecentRelease runs a subtest with the executable of each release since 0.3.0.
+func EachRecentRelease(t *testing.T, test func(t *testing.T, released string)) {
+	for i := oldReleases; i < len(versions); i++ {
+		t.Run(versions[i], func(t *testing.T) { test(t, releases(t, i, i+1)[0]) })
+	}
 }
 
 // OldReleases returns the executables of the releases before 0.3.0, oldest first.

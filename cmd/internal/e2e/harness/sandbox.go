@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,7 +27,7 @@ func Sandboxed(t *testing.T, play func(t *testing.T)) {
 		play(t)
 		return
 	}
-	args := []string{"-test.run", "^" + t.Name() + "$", "-test.v"}
+	args := []string{"-test.run", RunPattern(t), "-test.v"}
 	flag.Visit(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") {
 			args = append(args, "-"+f.Name+"="+f.Value.String())
@@ -47,6 +48,11 @@ func Sandboxed(t *testing.T, play func(t *testing.T)) {
 	if strings.Contains(said.String(), "--- SKIP") {
 		t.Skip("skipped in its namespaces, for the reason above")
 	}
+}
+
+// RunPattern returns the value of -run that selects only this test or subtest.
+func RunPattern(t *testing.T) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 }
 
 // MemoryGroup creates a cgroup with a memory limit and returns the path of its cgroup.procs.

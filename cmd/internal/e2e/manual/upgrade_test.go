@@ -13,8 +13,12 @@ const localProxy = "-h 127.0.0.1 -p 6380 -a SECRET "
 
 // A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
+	harness.EachRecentRelease(t, upgradeAndGoBack)
+}
+
+func upgradeAndGoBack(t *testing.T, released string) {
 	story(t, func(t *testing.T, s *site) {
-		released := harness.NewestRelease(t)
 		s.startRelease(released)
 		s.upgradeAndUseFeatures(harness.VersionOf(released) + ": proxy ")
 		s.goBackTo(released)

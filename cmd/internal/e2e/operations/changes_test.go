@@ -21,7 +21,7 @@ import (
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	followManualForChanges(t, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, followManualForChanges)
 }
 
 func TestManualForChangesFromAnOldRelease(t *testing.T) {

@@ -166,7 +166,7 @@ func TestStopDuringAReload(t *testing.T) {
 // same, and the release can take over again.
 func TestReloadUnderAReleasedParent(t *testing.T) {
 	t.Parallel()
-	reloadUnder(t, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, reloadUnder)
 }
 
 func TestReloadUnderAnOldRelease(t *testing.T) {

@@ -39,7 +39,7 @@ var upgradeOrders = []struct{ name, steps, args string }{
 // changes after each step. No write is lost, and no client sees an error.
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	upgradeAndDowngrade(t, len(upgradeOrders)-1, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, func(t *testing.T, released string) { upgradeAndDowngrade(t, len(upgradeOrders)-1, released) })
 }
 
 func TestUpgradeAndDowngradeWithOldReleases(t *testing.T) {

@@ -14,7 +14,11 @@ import (
 
 // The sites upgrade and raise their feature level one after the other, and can switch at every stage.
 func TestPairOfTheLastReleaseKeepsRunning(t *testing.T) {
-	released := harness.NewestRelease(t)
+	t.Parallel()
+	harness.EachRecentRelease(t, upgradePair)
+}
+
+func upgradePair(t *testing.T, released string) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
 		primary.program, standby.program = released, released
 		startStandby(t, primary, standby, line, sized(1, 3))
@@ -28,7 +32,7 @@ func TestPairOfTheLastReleaseKeepsRunning(t *testing.T) {
 		for _, s := range []*site{standby, primary} {
 			s.upgrade()
 			switchSites()
-			s.awaitNotice("site-unprotected", true)
+			s.awaitNotice("site-unprotected", harness.Lacks(released, harness.SiteRoles))
 			s.shell(fmt.Sprintf("%s cli -h %s -p 26379 -a %s sentinel set mymaster feature-level 3", s.program, s.ip(1), s.password()))
 			s.awaitNotice("site-unprotected", false)
 			switchSites()

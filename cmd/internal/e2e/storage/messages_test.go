@@ -12,7 +12,7 @@ import (
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
 	t.Parallel()
-	restartAfterMessages(t, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, restartAfterMessages)
 }
 
 func TestOldReleaseLoadsFilesWithoutMessages(t *testing.T) {

@@ -71,10 +71,10 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 	}
 }
 
-// The up of the newest release continues the append-only files of the current one.
+// The up of a recent release continues the append-only files of the current one.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
 	t.Parallel()
-	writeDuringDowngrade(t, harness.NewestRelease(t))
+	harness.EachRecentRelease(t, writeDuringDowngrade)
 }
 
 // The up of the first release writes only snapshots, so it leaves the append-only files stale.
