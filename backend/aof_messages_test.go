@@ -86,6 +86,7 @@ func (p *process) catchesUp(m *process) {
 
 // A replica stops anywhere among messages and writes. Its master restarts, and still lets it continue.
 func TestPartialResyncsOverOmittedMessages(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(3, 6))
 	follower := append([]string{"--replicaof", "127.0.0.1 1"}, quietLog...)
@@ -180,6 +181,7 @@ func TestFillerIsOnlyForReplicasThatKnowIt(t *testing.T) {
 
 // A node that has loaded its file gives a request its own reply, or says that it does not know.
 func TestRestartedNodeDeniesNoMessage(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		all := found(t, 3, 1, quietLog...)
@@ -218,6 +220,7 @@ func TestRestartedNodeDeniesNoMessage(t *testing.T) {
 
 // The successor has only some of the messages at the end of the old master's stream.
 func TestOldMasterRewindsOverMessages(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for _, c := range []struct{ restarts, writes bool }{{false, false}, {true, false}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {

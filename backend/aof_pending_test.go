@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // rewrittenState returns XINFO STREAM FULL without the layout in memory and the times of the consumers.
@@ -20,6 +22,7 @@ func rewrittenState(p *process, key string) string {
 }
 
 func TestRewriteKeepsPendingEntriesOfDeletedMessages(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	flags := []string{"--appendonly", "yes", "--aof-use-rdb-preamble", "no"}
 	p := begin(t, t.TempDir(), flags...).loaded()

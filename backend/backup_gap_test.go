@@ -9,6 +9,7 @@ import (
 
 // In each case, the next master has loaded its data after a write that was not yet due for an upload.
 func TestMasterThatHasJustLoadedItsDataContinuesTheBackup(t *testing.T) {
+	testkit.Long(t)
 	type group struct {
 		master, replica       *process
 		masterDir, replicaDir string

@@ -303,6 +303,7 @@ func TestWritesWithoutTimesAreAGap(t *testing.T) {
 }
 
 func TestBackupContinuesAfterARestart(t *testing.T) {
+	testkit.Long(t)
 	for _, files := range [][]string{{"--save", "3600 1"}, {"--appendonly", "yes"}} {
 		for _, managed := range []string{"yes", "no"} {
 			t.Run(files[0][2:]+", managed "+managed, func(t *testing.T) {

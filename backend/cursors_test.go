@@ -176,6 +176,7 @@ func TestNoReplayOverAFiller(t *testing.T) {
 // A long replay takes several steps, and requests behind it wait for its end. It does not count toward the output
 // limit.
 func TestLongReplay(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	m := found(t, 2, 1)[0]
 	gone := linkTo(m, protocol.Cursor{})

@@ -94,6 +94,7 @@ var debugged = []struct {
 
 // The debugger replies the same as that of redis-server, on the data and on copies.
 func TestDebuggerIsRediss(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	n, r := begin(t, t.TempDir()), redis(t)
 	for _, mode := range []string{"SYNC", "YES"} {

@@ -34,6 +34,7 @@ func (p *process) fillToRemove() {
 }
 
 func TestDiscardedWritesAreOnlyThoseOfClients(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for i := range 8 {
 		clients, restart, lazy := i&1 != 0, i&2 != 0, []string{"no", "yes"}[i/4]

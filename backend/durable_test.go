@@ -69,6 +69,7 @@ func TestDurableConfirmationsNeedADisk(t *testing.T) {
 // A master without files acknowledges only writes that are on the disk of its replica, whenever the
 // replica loses its power.
 func TestPowerCutsOfAReplicaLoseNothingConfirmed(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	luck := rand.New(rand.NewPCG(5, 6))
 	disk, a := disktest.New(), &acked{words: make(map[string]int64)}

@@ -3,6 +3,8 @@ package backend_test
 import (
 	"fmt"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 func countedMemory(t *testing.T, p *process) int64 {
@@ -17,6 +19,7 @@ func countedMemory(t *testing.T, p *process) int64 {
 
 // The old tables of keys alone exceed the new limit.
 func TestLoweredMaxmemoryKeepsWhatFits(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const fill = `for db=0,1 do redis.call('select',db) for i=1,9000 do redis.call('set',i,'v',unpack(ARGV)) end end`
 	for policy, expires := range map[string]bool{

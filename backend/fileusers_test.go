@@ -180,6 +180,7 @@ func (g *filedGroup) act(n *savingNode, action string, users []string) {
 
 // At first, all files have the user a with the password 1. SAVE stands for ACL SAVE or CONFIG REWRITE.
 func TestUsersFollowTheFiles(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, story := range map[string]string{
 		"restarts":               "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
@@ -211,6 +212,7 @@ func TestUsersFollowTheFiles(t *testing.T) {
 }
 
 func TestUsersOfASourcesFiles(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	source, standby := newFiledGroup(t, "users.acl"), newFiledGroup(t, "users.acl")
 	peer := func(g *filedGroup) protocol.SitePeer {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -33,6 +34,7 @@ func libraries(p *process) string {
 // Libraries reach replicas of both kinds, in the snapshot of a full resync and in the stream. So do
 // the changes that functions make.
 func TestFunctionsReplicate(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	kinds := map[string]func(t *testing.T) *process{
 		"node":  func(t *testing.T) *process { return begin(t, t.TempDir()) },

@@ -55,6 +55,7 @@ func (n *savingNode) awaitUsers(want string) {
 }
 
 func TestACLSaveReachesEveryNode(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	node := func() *savingNode { return newSavingNode(t, "--aclfile", "users.acl", "--appendonly", "yes") }
 	m, replica, down, late := node(), node(), node(), node()

@@ -84,6 +84,7 @@ func grown(t *testing.T, flags ...string) *process {
 
 // A clean shutdown with a save proves once what the node has.
 func TestIncarnationOutlivesACleanEnd(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, flags := range map[string][]string{
 		"snapshot":         {"--save", "3600 1000"},
@@ -170,6 +171,7 @@ func TestIncarnationOfOtherData(t *testing.T) {
 // If every write is on disk before it is confirmed, a crash loses nothing. The proof is valid until
 // one of the settings is switched off.
 func TestIncarnationOutlivesACrashWhereAllIsOnDisk(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	flags := []string{"--appendonly", "yes", "--appendfsync", "always", "--write-acks-durable", "yes"}
 	p := grown(t, flags...)

@@ -65,6 +65,7 @@ func churn(p *process, round int) {
 // Replicas of any kind may follow the holders of a group. They see its epoch records, and a
 // failover of the group is a partial resync for all of them.
 func TestRedisBelowAGroup(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	all := found(t, 2, 1)
 	m, r := all[0], all[1]
@@ -124,6 +125,7 @@ func TestFailoverWithRedis(t *testing.T) {
 // A restarted replica continues at the position in the master's stream that its file has, also if
 // the master is a redis-server.
 func TestRestartBelowRedis(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	m := redis(t)
 	dir := t.TempDir()

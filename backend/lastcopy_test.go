@@ -79,6 +79,7 @@ func (p *process) equals(m *process) {
 
 // A member with data of another origin follows its group, whatever the data's position, and keeps the data.
 func TestUnrelatedDataIsKept(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	ofGroup := func(epoch int) func(t *testing.T) string {
 		return func(t *testing.T) string {
@@ -187,6 +188,7 @@ func TestRestartedMasterDoesNotWipeReplica(t *testing.T) {
 
 // A replica follows a cache through any number of restarts, without filling its disk or needing one.
 func TestReplicaOfRestartingCache(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, want := range map[string]int{"with a disk": 3, "without": 0} {
 		t.Run(name, func(t *testing.T) {

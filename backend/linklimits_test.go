@@ -67,6 +67,7 @@ func TestLimitsDoNotCloseALink(t *testing.T) {
 }
 
 func TestFullNodeAdmitsComponents(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--maxclients", "1")
 	p.must("SET k v")

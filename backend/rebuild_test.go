@@ -16,6 +16,7 @@ import (
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
 
@@ -73,6 +74,7 @@ func rebuiltKeys(t *testing.T, snapshot string) (rdb.Info, string) {
 }
 
 func TestRebuildReplays(t *testing.T) {
+	testkit.Long(t)
 	text := appendOnlyText
 	for name, tc := range map[string]struct{ input, want string }{
 		"nothing":         {"", ""},

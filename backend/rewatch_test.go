@@ -35,6 +35,7 @@ func (c *counting) rewatches(m protocol.WatchMark, keys ...string) bool {
 
 // For every write of the command table, and every word of it as a key, the stream must agree with a live WATCH.
 func TestRewatchAgreesWithLiveWatch(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const more = `RPUSH l 2 1 | SORT l STORE a STORE b | SORT l BY store GET store STORE c | COPY l l DB 1 | COPY l db DB 0 REPLACE DB 1
 		GEOADD g 1 1 p | GEORADIUS g 1 1 1 km STORE d STOREDIST e | PFADD h a | PFCOUNT h | SET 1 v | SWAPDB 0 1 | SET sync v | FLUSHDB sync
@@ -81,6 +82,7 @@ func TestMarkIsConfirmed(t *testing.T) {
 }
 
 func TestRewatchNeedsAProof(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	all := found(t, 2, 1, "--enable-debug-command", "yes", "--repl-backlog-size", "16mb")
 	m, b := all[0], all[1]

@@ -34,6 +34,7 @@ func (p *process) replaceDataFiles(snapshot string) {
 }
 
 func TestOperatorsSnapshotChangesOnlyTheData(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name, appendOnly string

@@ -95,6 +95,7 @@ func sameReplies(t *testing.T, all []*process, lines ...string) {
 }
 
 func TestStandbyCopiesEveryType(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *process{
 		"Redis":           func(t *testing.T) *process { return redis(t) },
@@ -183,6 +184,7 @@ func TestClientsOfAStandbySeeTheSourcesWrites(t *testing.T) {
 
 // Heartbeats push the last write out of the source's backlog, and the next master still continues.
 func TestIdleStandbyWritesAlmostNothing(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	source := redis(t, "--repl-backlog-size", "16384")
 	m, r := standbyOfServer(t, source)
@@ -201,6 +203,7 @@ func TestIdleStandbyWritesAlmostNothing(t *testing.T) {
 // The standby has a heartbeat of the old master that the new one lacks. Its link is cut meanwhile, so that the heartbeat
 // arrives in one batch with the last write.
 func TestStandbyContinuesAfterAFailoverOfRedis(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -250,6 +253,7 @@ func TestStandbyAcknowledgesOnlyWhatIsConfirmed(t *testing.T) {
 }
 
 func TestStuckStandbyKeepsItsData(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		lines  []string
@@ -286,6 +290,7 @@ func TestStuckStandbyKeepsItsData(t *testing.T) {
 }
 
 func TestCopyThatDoesNotFitReplacesNothing(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for reason, lines := range map[string][]string{
 		"database 20":     {"SELECT 20", "SET k v"},
@@ -313,6 +318,7 @@ func TestCopyThatDoesNotFitReplacesNothing(t *testing.T) {
 
 // While the copy of large keys is held up, the source writes much more than the sockets hold.
 func TestWritesDuringACopyAreSpooled(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	source, all := redis(t, "--repl-diskless-sync-delay", "600"), found(t, 2, 1)
 	m := all[0]
@@ -339,6 +345,7 @@ func TestWritesDuringACopyAreSpooled(t *testing.T) {
 }
 
 func TestStandbyOfAGroup(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := found(t, 2, 1), found(t, 2, 1, "--user", "nodes on >p ~* +@all", "--masteruser", "nodes", "--masterauth", "p")
 	a[0].fill()
@@ -373,6 +380,7 @@ func TestStandbyOfAGroup(t *testing.T) {
 
 // A copy waits for its holder. The master that takes over a part of it copies again.
 func TestCopyIsPacedAndSurvivesAFailover(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const keys = 200
 	source, all := redis(t, "--repl-diskless-sync-delay", "600"), found(t, 2, 1)

@@ -122,6 +122,7 @@ func TestStandbyGetsAFenceOnlyAfterItsCommit(t *testing.T) {
 }
 
 func TestStandbyIsFedOnlyWhatIsConfirmed(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	m := begin(t, t.TempDir(), "--managed", "yes", "--rdbcompression", "no", "--write-acks-timeout", "60s").loadedAsMember()
 	m.group("", fmt.Sprintf("PROMOTE g 1 %s 1 1 holder", m.sealFor(1).RunID))
@@ -239,6 +240,7 @@ func restartGroup(t *testing.T, all []*process, epoch int) {
 }
 
 func TestStreamIsRetainedForTheStandby(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, pair := range map[string]func(m *process) protocol.StreamPoint{
 		"after a copy": func(m *process) protocol.StreamPoint {

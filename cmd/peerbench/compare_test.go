@@ -43,6 +43,7 @@ func wantTexts(t *testing.T, got string, texts ...string) {
 }
 
 func TestGroupBesideItsPeer(t *testing.T) {
+	testkit.Long(t)
 	testkit.Slow(t)
 	t.Parallel()
 	needPrograms(t, "redis-benchmark", "haproxy")
@@ -76,6 +77,7 @@ func checkLockSymbols(t *testing.T, program string) {
 }
 
 func TestMissesAndErrorsFailATrial(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	needPrograms(t, "redis-benchmark")
 	d, err := deploy(t.Context(), newContender(redistest.Path(t), "yes", (*deployment).serverAlone))
@@ -128,6 +130,7 @@ func TestLockedShareAndCeiling(t *testing.T) {
 }
 
 func TestBadFlagsAreNamed(t *testing.T) {
+	testkit.Long(t)
 	for flag, value := range map[string]string{"--loads": "set-3MB", "--appendonly": "always", "--rounds": "0", "--duration": "0s"} {
 		if _, err := peerbench(t, "group", flag, value); err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s %s: error %v", flag, value, err)

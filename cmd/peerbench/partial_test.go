@@ -5,11 +5,14 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // A relay counts what comes from the far end since it was restored, and passes on
 // nothing while it is cut.
 func TestRelay(t *testing.T) {
+	testkit.Long(t)
 	far, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

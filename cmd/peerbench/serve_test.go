@@ -75,6 +75,7 @@ func TestScaleDividesByDeliveredMessages(t *testing.T) {
 }
 
 func TestBadFlagsOfServeAreNamed(t *testing.T) {
+	testkit.Long(t)
 	for flag, value := range map[string]string{"--loads": "set-1MB", "--endpoints": "4", "--duration": "0s", "--server": "no-such-server"} {
 		if _, err := peerbench(t, "serve", flag, value); err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s %s: error %v", flag, value, err)
@@ -83,6 +84,7 @@ func TestBadFlagsOfServeAreNamed(t *testing.T) {
 }
 
 func TestServeSaysWhatItLeavesOut(t *testing.T) {
+	testkit.Long(t)
 	o := serveOptions{options: options{server: testkit.RequireProgram(t, "false")}, loads: sustainedLoads()}
 	var out bytes.Buffer
 	if err := o.adapt(t.Context(), &out); err != nil {
@@ -95,12 +97,14 @@ func TestServeSaysWhatItLeavesOut(t *testing.T) {
 }
 
 func TestBusiestProcessIsJudgedByTheTrialAlone(t *testing.T) {
+	testkit.Long(t)
 	if got := (processTimes{1: 101, 2: 8, 4: 3}).mostSince(processTimes{1: 100, 2: 2, 3: 50}); got != 6 {
 		t.Errorf("got %d, want 6", got)
 	}
 }
 
 func TestEachCoreIsOccupied(t *testing.T) {
+	testkit.Long(t)
 	d := &deployment{dir: t.TempDir()}
 	defer d.close()
 	if err := d.occupyCores(); err != nil {
@@ -120,6 +124,7 @@ func TestEachCoreIsOccupied(t *testing.T) {
 }
 
 func TestKillFamilyLeavesNoDescendant(t *testing.T) {
+	testkit.Long(t)
 	p, err := child.Start(exec.Command("sh", "-c", "sleep 60 & wait"))
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ func TestWorstHasARowForEachEvent(t *testing.T) {
 }
 
 func TestWorstFailsAnEventThatAlarmsTheSentinels(t *testing.T) {
+	testkit.Long(t)
 	d, err := deploy(t.Context(), contender{"server", redistest.Path(t), "no", (*deployment).serverAlone})
 	if err != nil {
 		t.Fatal(err)

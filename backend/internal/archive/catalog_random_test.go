@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var histories = flag.Int("histories", 3, "number of random histories for each test of the catalog")
@@ -99,6 +101,7 @@ func (s *scenario) disturb() {
 }
 
 func TestEverySecondOfARangeIsExact(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories, func(s *scenario) {
 		s.run(50)
 		c := s.load()
@@ -146,6 +149,7 @@ var damages = []func(data, other []byte, r *rand.Rand) []byte{
 }
 
 func TestALostObjectGivesTheRightDataOrAnError(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories/3, func(s *scenario) {
 		s.run(20)
 		s.unit(1, "flushdb async")
@@ -204,6 +208,7 @@ func (s *scenario) checkDamaged(name, flushed string) {
 }
 
 func TestTrueTimesAroundAWrongClock(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories*4, func(s *scenario) {
 		s.write(5)
 		s.run(10)
@@ -254,6 +259,7 @@ func TestTrueTimesAroundAWrongClock(t *testing.T) {
 }
 
 func TestPruningKeepsTheRetentionPeriod(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories, func(s *scenario) {
 		const period = 30
 		for range 6 {

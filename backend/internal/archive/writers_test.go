@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/netio/testkit"
 )
 
 // promote is succeed on a replica that has followed m. succeed alone is a start from a disk.
@@ -82,6 +83,7 @@ func (s *scenario) inCopy(check func()) {
 }
 
 func TestAFailoverIsNoSecondWriter(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories*2, func(s *scenario) {
 		for range 3 {
 			s.run(10)
@@ -122,6 +124,7 @@ func TestUndoneWritesExpireWithTheRetention(t *testing.T) {
 }
 
 func TestTwoWritersKeepEachOthersData(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories*4, func(s *scenario) {
 		s.run(10)
 		clone := &scenario{Rand: s.Rand, model: s.succeed(s.end(), s.nextEpoch())}
@@ -162,6 +165,7 @@ func TestTwoWritersKeepEachOthersData(t *testing.T) {
 }
 
 func TestCopiedDisksPruneNothingUntilDeclared(t *testing.T) {
+	testkit.Long(t)
 	eachScenario(t, *histories*2, func(s *scenario) {
 		s.run(10)
 		original := s.model

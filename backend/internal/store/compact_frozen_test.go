@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store/types"
+	"holdfast/backend/netio/testkit"
 )
 
 // between is a FrozenReader that calls itself wherever a snapshot lets commands run.
@@ -52,6 +53,7 @@ func readFrozen(value types.Frozen, note func(parts ...any)) {
 
 // A snapshot reads large values in slices, between which they are changed and compacted.
 func TestCompactionLeavesFrozenValuesAlone(t *testing.T) {
+	testkit.Long(t)
 	for seed := range *compactSeeds {
 		s := newTestStore(t)
 		c := churn{Rand: rand.New(rand.NewPCG(seed, 2)), s: s, growing: true}

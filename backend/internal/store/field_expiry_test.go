@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/store/types"
+	"holdfast/backend/netio/testkit"
 )
 
 type modelField struct {
@@ -169,6 +170,7 @@ func (m *fieldModel) compare(db *DB, key string) {
 }
 
 func TestExpiringFieldsMatchAModel(t *testing.T) {
+	testkit.Long(t)
 	for seed := range *compactSeeds {
 		m := newFieldModel(t, seed)
 		for range 2000 {
@@ -305,6 +307,7 @@ func TestFieldsStillExpireAfterCompaction(t *testing.T) {
 
 // A snapshot sees the fields and expiries of its start, while they change and expire.
 func TestSnapshotKeepsFieldExpiries(t *testing.T) {
+	testkit.Long(t)
 	for seed := range *compactSeeds {
 		m := newFieldModel(t, seed)
 		db := m.s.DB(0)

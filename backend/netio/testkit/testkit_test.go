@@ -33,11 +33,15 @@ func outcome(t *testing.T, test func(testing.TB)) string {
 
 func TestMissingProgramSkipsUnlessRequired(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
+	t.Setenv("HOLDFAST_EXCUSE", "lua,s3")
 	for _, c := range []struct{ program, required, want string }{
 		{"redis-cli", "", "skip"},
 		{"redis-cli", "python-redis", "skip"},
 		{"redis-cli", "lua,redis", "fail"},
 		{"haproxy", "haproxy", "fail"},
+		{"haproxy", "all", "fail"},
+		{"versitygw", "all", "skip"},
+		{"versitygw", "all,s3", "fail"},
 		{"/bin/sh", "redis", "pass"},
 	} {
 		t.Setenv("HOLDFAST_REQUIRE", c.required)

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 var histories = flag.Uint64("histories", 200, "random histories for each number of sentinels and quorum")
@@ -89,7 +91,7 @@ func (w *world) enlist(s *modelSentinel, cluster Ballot) {
 
 func TestModel(t *testing.T) {
 	for _, c := range []struct{ size, quorum int }{{2, 1}, {3, 1}, {3, 3}, {4, 3}, {5, 3}, {4, 2}, {5, 2}} {
-		for seed := range *histories {
+		for seed := range testkit.Histories(*histories) {
 			w := play(seed, c.size, c.quorum, decide)
 			left := slices.ContainsFunc(w.sentinels, func(s *modelSentinel) bool { return !s.Member })
 			if w.shared || left || w.clusters > c.size/max(2, c.quorum) {

@@ -654,7 +654,7 @@ func few() int {
 	if testing.Short() {
 		return *histories / 10
 	}
-	return *histories
+	return testkit.Histories(*histories)
 }
 
 // Whatever happens: every master keeps the promise, no write is answered before the holders of that moment confirmed

@@ -109,7 +109,7 @@ func TestModelLossOfAZone(t *testing.T) {
 // The invariants hold whatever happens, with zones that are lost, change or are cleared.
 func TestModelAnythingWithZones(t *testing.T) {
 	testkit.Long(t)
-	for seed := range uint64(few() / 5) {
+	for seed := range uint64(max(1, few()/5)) {
 		w := newZonedWorld(t, seed, group.Settings{WriteAcks: 1 + int(seed%2), Strict: seed%5 == 0}, randomLayout(seed))
 		w.durable, w.slowLoads = seed%4 > 1, seed%3 == 0
 		w.settle()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 )
@@ -324,7 +325,7 @@ func (w *world) play() {
 }
 
 func TestModel(t *testing.T) {
-	for seed := range uint64(*histories) {
+	for seed := range uint64(testkit.Histories(*histories)) {
 		w := newWorld(t, seed)
 		w.play()
 		w.require(w.undone == 0, "no request takes effect after one of a later holder")

@@ -27,6 +27,7 @@ import (
 
 // These tests share one real server. Each has its own prefix.
 func TestS3(t *testing.T) {
+	testkit.Long(t)
 	server := testkit.StartS3(t, "--region", "eu-test-1")
 	for name, test := range map[string]func(*testing.T, *testkit.S3){
 		"prefixes": prefixesAreSeparate, "parts": uploadsInParts, "pages": listsAndDeletesMany, "no batches": deletesWithoutBatches,

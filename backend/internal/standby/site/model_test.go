@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/standby/site"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -100,6 +101,7 @@ var (
 )
 
 func TestRandomHistories(t *testing.T) {
+	testkit.Long(t)
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
@@ -119,6 +121,7 @@ func TestRandomHistories(t *testing.T) {
 }
 
 func TestBrokenRulesAreNoticed(t *testing.T) {
+	testkit.Long(t)
 	for _, c := range []struct {
 		flaw flaw
 		kind kind

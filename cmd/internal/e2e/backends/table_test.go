@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/sessions"
 )
@@ -31,6 +32,7 @@ type row struct {
 
 // Every feature works in front of every back end and across its events, or the manual says how it differs.
 func TestFeatures(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	manual := readManual(t)
 	var running sync.WaitGroup
@@ -168,6 +170,7 @@ var linesWithoutRow = []string{
 }
 
 func TestManualHasOneLineForEachException(t *testing.T) {
+	testkit.Long(t)
 	manual, lines := readManual(t), slices.Clone(linesWithoutRow)
 	for _, r := range features {
 		if r.line != "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
@@ -42,6 +43,7 @@ const (
 // TestMeasureCost compares two default groups with the same data, of which one backs up. They take the load in turns,
 // so that both see the same machine. The test reports ratios, and does not judge them.
 func TestMeasureCost(t *testing.T) {
+	testkit.Long(t)
 	_, with, without := startPair(t)
 	measureSteady(t, with, without)
 }
@@ -49,6 +51,7 @@ func TestMeasureCost(t *testing.T) {
 // TestMeasureSnapshotAndRestore compares the same groups during scheduled snapshots, and then restores the last one with
 // the writes after it. It reports the medians of interleaved rounds.
 func TestMeasureSnapshotAndRestore(t *testing.T) {
+	testkit.Long(t)
 	s, with, without := startPair(t)
 	t.Run("snapshot", func(*testing.T) {
 		inRounds(t, "the master's CPU during a snapshot, to none", func() float64 { return measureSnapshot(t, with, without) })

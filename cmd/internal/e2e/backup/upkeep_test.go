@@ -15,6 +15,7 @@ import (
 
 // For fifteen times backup-interval, reads and heartbeats cause no upload, and each node checks the store at most once.
 func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t, groupOptions{})
 	g.clients.writeFor(0)
@@ -39,6 +40,7 @@ func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
 }
 
 func TestLaggingListingIsNoGap(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s"}})
 	var listings atomic.Int64

@@ -92,6 +92,7 @@ func TestDiscoveryNeedsThePasswordOfTheMaster(t *testing.T) {
 
 // The master is down, so only the lines that redis-sentinel has written lead to the others.
 func TestDiscoveryFromRewrittenFiles(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		f := newFleet(t, hub, 6000, 0, "")
@@ -110,6 +111,7 @@ func TestDiscoveryFromRewrittenFiles(t *testing.T) {
 }
 
 func TestDiscoveryAfterSentinelMonitor(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		f := newFleet(t, hub, 6000, 1, "requirepass secret")

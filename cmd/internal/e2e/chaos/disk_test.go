@@ -19,6 +19,7 @@ import (
 // The sentinels continue without a member whose disk is full, even the leader. It rejoins when
 // space is available.
 func TestASentinelsDiskIsFull(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c, disks := harness.DiskCluster(t, harness.Fast, "s1", "s2", "s3")
 	for _, leading := range []bool{true, false} {
@@ -46,6 +47,7 @@ func TestASentinelsDiskIsFull(t *testing.T) {
 // A replica with a full disk cannot persist a promise. If that blocks a failover, the group
 // reports it and continues when space is available.
 func TestAReplicasDiskIsFull(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c, disks := harness.DiskCluster(t, "--down-after-milliseconds 1000 --restart-after 0 --hold-timeout 60s", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})
@@ -146,6 +148,7 @@ func TestReplicasReturnToAMasterWhoseDiskIsFull(t *testing.T) {
 // A proxy that starts before the rest of the group serves as soon as the group is ready. Clients
 // that connect earlier wait.
 func TestAProxyIsStartedFirst(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	ports := harness.ClusterPorts(t)
 	opts, err := up.Parse(strings.Fields("--dir " + t.TempDir() + " " + ports))

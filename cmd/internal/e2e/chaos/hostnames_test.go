@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -55,6 +56,7 @@ func startNamedComponent(t *testing.T, kind string, port int, flags ...string) (
 // A group whose components know each other by name survives a reload and a failover after its name server
 // has fallen silent. Clients that wait in XREAD with $, and may do nothing else, get the next entry.
 func TestFailoverWithoutANameServer(t *testing.T) {
+	testkit.Long(t)
 	if os.Getenv(harness.SandboxEnv) == "" {
 		t.Parallel()
 	}

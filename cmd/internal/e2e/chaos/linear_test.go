@@ -54,6 +54,7 @@ var register = porcupine.Model{
 // TestReadsThroughOneProxyAreLinearizable checks linearizability when replicas serve the reads:
 // each client sees every result that any client of the same proxy has received.
 func TestReadsThroughOneProxyAreLinearizable(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2")
 	for run := range *harness.ChaosRuns {

@@ -120,6 +120,7 @@ func (all servers) awaitFreshReads(s *server) {
 
 // Several proxies of `holdfast up` have fresh reads, and can be reloaded as a release that refuses that value.
 func TestUpReloadsAnOldReleaseWithoutFresh(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	released, link := withoutFresh(t), filepath.Join(t.TempDir(), "holdfast")
 	install(t, link, harness.Program())

@@ -24,6 +24,7 @@ import (
 
 // Three machines with the same command line form a group in any order of start.
 func TestServeStartsInAnyOrder(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, hub string) {
 		all, random := newServers(t, hub), rand.New(rand.NewPCG(*chaosSeed, 0))

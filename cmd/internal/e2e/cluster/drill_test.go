@@ -71,6 +71,7 @@ func (e *endpoint) awaitDrained(n *clustertest.Node) {
 }
 
 func TestMasterFailsUnderLoad(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	e := startEndpoint(t)
 	if *elections {

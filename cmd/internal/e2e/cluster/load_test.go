@@ -230,6 +230,7 @@ func audit(pushes []push, list []string) (lost int, unexpected []string) {
 }
 
 func TestAuditFindsEveryFault(t *testing.T) {
+	testkit.Long(t)
 	pushes := []push{{1, ""}, {2, "UNKNOWN"}, {3, "NOTAPPLIED"}, {4, ""}}
 	for list, want := range map[string]string{
 		"1 4": "0 []", "1 2 4": "0 []", "4": "1 []", "1 4 4": "0 [4]", "1 4 2": "0 [2]", "1 3 4": "1 [3 4]",

@@ -17,6 +17,7 @@ import (
 )
 
 func TestRedisCli(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	testkit.RequireProgram(t, "redis-cli")
 	c := harness.StartCluster(t, "--read-policy master") // each command is a session of its own
@@ -72,6 +73,7 @@ func TestRedisBenchmark(t *testing.T) {
 // An application that uses the common client features survives the loss of the master without an
 // error.
 func TestGoRedisAcrossAFailover(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()

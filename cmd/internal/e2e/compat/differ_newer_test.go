@@ -21,6 +21,7 @@ const mostUnequalToRedis8 = 0.001
 // TestAnswersAsRedis8 is TestAnswersAsRedis beside Redis 8.8, at a node and through a proxy. Half of the
 // rounds concentrate on one of the data types that have gained commands since Redis 7.2.
 func TestAnswersAsRedis8(t *testing.T) {
+	testkit.Long(t)
 	reference := startRedis8(t)
 	for name, start := range map[string]func(*testing.T) string{"node": startComparedNode, "proxy": startComparedProxy} {
 		t.Run(name, func(t *testing.T) {

@@ -43,6 +43,7 @@ func TestAnswersAsRedis(t *testing.T) {
 // TestAnswersAsRedisThroughAProxy does the same with a proxy before the node: what
 // it answers itself, routes or queues has to read like the server's own reply.
 func TestAnswersAsRedisThroughAProxy(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	redistest.Path(t)
 	newDiffer(t, startComparedProxy(t)).run(*differCommands)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -21,6 +22,7 @@ var moveRounds = flag.Int("move.rounds", 2, "how often data moves from each serv
 // TestLiveMove makes a node the replica of a server that takes random writes before, during and after the
 // snapshot. The node must have the same data as a replica, and after its promotion and a reload.
 func TestLiveMove(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	t.Run("holdfast", func(t *testing.T) { moveFrom(t, startComparedNode(t), "") })
 	t.Run("newer", func(t *testing.T) {

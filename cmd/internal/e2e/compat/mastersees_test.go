@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // MONITOR shows reads, PINGs and aborted transactions too, though replicas and the proxy could answer them, and
 // nothing that the proxy asks by itself. CLIENT PAUSE holds them up.
 func TestMonitorAndPauseConcernAllRequests(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -43,6 +44,7 @@ var sessionsInMulti = map[string]string{
 // Transactions that contain connection commands return the same bytes and leave the same session
 // state as on one server, also for a restricted user.
 func TestSessionCommandsInMultiAnswerAsRedis(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	reference := redistest.Start(t).Addr
 	node := startComparedNode(t)

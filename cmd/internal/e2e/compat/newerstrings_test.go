@@ -14,6 +14,7 @@ import (
 
 // The string commands of newer servers and Valkey's names work in a running group.
 func TestNewerStringsAndValkeyNames(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, noFailover)
 	c.AwaitHealthy()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -17,6 +18,7 @@ import (
 // A write blocked by CLIENT PAUSE does not block other clients or prevent them from ending the
 // pause.
 func TestPausedWritesHoldUpTheirClientsOnly(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+noFailover+"--shared-connections 1 --read-policy master ")
 	c.AwaitHealthy()
@@ -40,6 +42,7 @@ func TestPausedWritesHoldUpTheirClientsOnly(t *testing.T) {
 
 // A transaction learns at once that the master would refuse its command.
 func TestTransactionIsRefusedWhereOneServerWouldRefuseIt(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--busy-reply-threshold 100 --read-policy master ")
 	c.AwaitHealthy()
@@ -67,6 +70,7 @@ func TestTransactionIsRefusedWhereOneServerWouldRefuseIt(t *testing.T) {
 
 // A RESP2 client redirects its invalidation messages to another client, also after a failover.
 func TestInvalidationsAreRedirected(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()

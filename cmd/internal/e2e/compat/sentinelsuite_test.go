@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -41,9 +43,10 @@ var sentinelUnits = []struct {
 // TestRedisSentinelSuite runs Redis's own Sentinel tests against Holdfast nodes and sentinels. The units
 // run in parallel, each in its own network namespace, because the suite's ports are fixed.
 func TestRedisSentinelSuite(t *testing.T) {
+	testkit.Long(t)
 	checkout := os.Getenv("HOLDFAST_REDIS_SUITE")
 	if checkout == "" {
-		t.Skip("skipped, because HOLDFAST_REDIS_SUITE names no checkout of Redis 7.2")
+		testkit.Require(t, "redis-suite", errors.New("HOLDFAST_REDIS_SUITE names no checkout of Redis 7.2"))
 	}
 	for _, unit := range sentinelUnits {
 		t.Run(unit.name, func(t *testing.T) {

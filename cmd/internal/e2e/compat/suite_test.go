@@ -3,6 +3,7 @@ package compat
 import (
 	"bufio"
 	"context"
+	"errors"
 	"flag"
 	"io"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -26,9 +28,10 @@ var leastPassed = flag.Int("suite.least", 2050, "tests of Redis's own suite that
 // built (the suite wants redis-cli and redis-benchmark); the suite's scratch
 // files go there.
 func TestRedisSuite(t *testing.T) {
+	testkit.Long(t)
 	checkout := os.Getenv("HOLDFAST_REDIS_SUITE")
 	if checkout == "" {
-		t.Skip("skipped, because HOLDFAST_REDIS_SUITE names no built checkout of Redis 7.2")
+		testkit.Require(t, "redis-suite", errors.New("HOLDFAST_REDIS_SUITE names no built checkout of Redis 7.2"))
 	}
 	for _, program := range []string{"runtest", "src/redis-cli", "src/redis-benchmark"} {
 		if _, err := os.Stat(filepath.Join(checkout, program)); err != nil {

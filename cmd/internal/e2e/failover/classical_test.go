@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 )
@@ -15,6 +16,7 @@ import (
 // Redis syntax and no proxy. When the master is killed, the sentinels log the same events as
 // Redis, a replica is promoted, the files are rewritten, and the old master returns as a replica.
 func TestClassicalArrangement(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	lab := classicalLab(t)
 	old := lab[0]

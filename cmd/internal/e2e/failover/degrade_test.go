@@ -93,6 +93,7 @@ func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
 
 // A degraded master serves as long as sentinels grant it a lease, and no longer.
 func TestALeaseEndsWithTheSentinels(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--nodes 1 --restart-after 0 --hold-timeout 2m")
 	harness.Await(t, 20*time.Second, "it serves", func() error {
@@ -118,6 +119,7 @@ func TestALeaseEndsWithTheSentinels(t *testing.T) {
 // Sentinels on the master's machine can see that its process is gone, and then do not wait for
 // its lease to expire.
 func TestADeadMastersLeaseIsNotWaitedFor(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const lease = time.Minute // the longest
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 1000 --restart-after 0 --hold-timeout 3m --lease-milliseconds "+fmt.Sprint(lease.Milliseconds()))

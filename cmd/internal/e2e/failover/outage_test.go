@@ -72,6 +72,7 @@ func TestAnOutageIsNamedAndHeals(t *testing.T) {
 // With one replica frozen and the other dead, nobody can confirm a write with
 // write-acks-policy strict; it must not be acknowledged.
 func TestWithoutReplicasNothingIsAcknowledged(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--nodes 2 --down-after-milliseconds 1000 --restart-after 0 --hold-timeout 2s "+
 		"--write-acks-policy strict --write-acks-timeout 2s")

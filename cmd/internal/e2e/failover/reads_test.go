@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Half reads, half writes: most reads are served by replicas, and none misses a
 // write that its own connection made.
 func TestReadsReachReplicasAndMissNoOwnWrite(t *testing.T) {
+	testkit.Long(t)
 	c := harness.StartCluster(t, "")
 	c.AwaitHealthy()
 	v := startLoadOf(t, c, 16, 0.5, 0)
@@ -37,6 +39,7 @@ func TestReadsReachReplicasAndMissNoOwnWrite(t *testing.T) {
 // WAIT through a proxy covers all writes of its session, on any node connection, and respects
 // its timeout.
 func TestWaitThroughAProxy(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000")
 	c.AwaitHealthy()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 	"holdfast/election/topology"
@@ -13,6 +14,7 @@ import (
 // A group setting changed at one sentinel takes effect and reaches all sentinels, including one
 // that restarts with a different value in its flags.
 func TestSettingsOfTheGroup(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--failover-timeout 9000")
 	c.AwaitHealthy()

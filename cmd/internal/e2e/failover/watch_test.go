@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
@@ -39,6 +40,7 @@ var watchCases = []struct {
 }
 
 func TestWatchSurvivesEvents(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c, a, b := startTwoProxies(t)
 	dialPeer(t, b, "ACL SETUSER app on >secret ~w* +@transaction +@string")
@@ -88,6 +90,7 @@ func TestWatchSurvivesEvents(t *testing.T) {
 
 // Busy clients meet the events at every step of a transaction. Each has its own key, so every EXEC must run, once.
 func TestWatchInFlight(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c, a, _ := startTwoProxies(t)
 	dialPeer(t, a, "CONFIG SET repl-backlog-size 8mb")

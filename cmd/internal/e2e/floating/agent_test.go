@@ -96,6 +96,7 @@ func inBothFamilies(t *testing.T, play func(*testing.T, netip.Addr)) {
 }
 
 func TestAgentProbesAndAnnounces(t *testing.T) {
+	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
 		ctx, app := t.Context(), newHost(t, 50)
 		a, b := startAgent(newHost(t, 1), addr, ""), startAgent(newHost(t, 2), addr, "")
@@ -132,6 +133,7 @@ func TestAgentProbesAndAnnounces(t *testing.T) {
 // Clients are woken as soon as the address is held. The kernel completes an IPv6 address in the background, and does
 // so late while the network's configuration changes.
 func TestHeldAddressAcceptsAtOnce(t *testing.T) {
+	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
 		a := startAgent(newHost(t, 1), addr, "")
 		a.inside(func() { listenShared(t, ":6380") })
@@ -148,6 +150,7 @@ func TestHeldAddressAcceptsAtOnce(t *testing.T) {
 
 // A client on the holder itself connects from the floating address, where no other machine can wake it.
 func TestAgentAbortsLocalClients(t *testing.T) {
+	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
 		a := startAgent(newHost(t, 1), addr, "")
 		a.inside(func() { listenShared(t, ":6380") })
@@ -206,6 +209,7 @@ func TestAgentWakesManyClients(t *testing.T) {
 }
 
 func TestAgentRefuses(t *testing.T) {
+	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
 		h, ctx := newHost(t, 1), t.Context()
 		h.run("ip addr add 192.0.2.7/32 dev lo; ip addr add 192.0.2.8/32 dev eth0 valid_lft 3600 preferred_lft 3600")

@@ -137,6 +137,7 @@ func TestObstaclesAreNamed(t *testing.T) {
 }
 
 func TestRefusedAtTheStart(t *testing.T) {
+	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
 		for line, want := range map[string]string{
 			"up --dir /run/up":                                   "use holdfast serve",

@@ -29,6 +29,7 @@ func (h *host) filter(rules string) {
 }
 
 func TestAgentWakesBehindFirewalls(t *testing.T) {
+	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
 		app, a := newHost(t, 50), startAgent(newHost(t, 1), addr, "")
 		for _, h := range []*host{app, a.host} {
@@ -66,6 +67,7 @@ func TestAgentWakesBehindFirewalls(t *testing.T) {
 }
 
 func TestAgentHidesWhileCutOff(t *testing.T) {
+	testkit.Long(t)
 	inBothFamilies(t, func(t *testing.T, addr netip.Addr) {
 		ctx, app := t.Context(), newHost(t, 50)
 		a, b := startAgent(newHost(t, 1), addr, ""), startAgent(newHost(t, 2), addr, "")
@@ -98,6 +100,7 @@ func TestAgentHidesWhileCutOff(t *testing.T) {
 }
 
 func TestAddressStaysBehindTheMachinesOwn(t *testing.T) {
+	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
 		a := startAgent(newHost(t, 1), floating4, "")
 		defer a.keep()()

@@ -27,7 +27,10 @@ const Root = "../../../.."
 // starts.
 const ProgramEnv = "HOLDFAST_TEST_PROGRAM"
 
-var program string
+var (
+	program      string
+	buildProgram = func() {} // sets program, unless the caller has named one
+)
 
 func init() {
 	flag.StringVar(&program, "program", os.Getenv(ProgramEnv), "absolute path of the holdfast executable to test; default: a new build")
@@ -47,8 +50,13 @@ func Main(m *testing.M) {
 			log.Fatal(err)
 		}
 		defer remove()
-		if program, err = build(dir); err != nil {
-			log.Fatal(err)
+		buildProgram = sync.OnceFunc(func() {
+			if program, err = build(dir); err != nil {
+				log.Fatal(err)
+			}
+		})
+		if testkit.RunsLong() { // otherwise most packages skip all tests, and need no program
+			buildProgram()
 		}
 	}
 	// The tests' clients allocate quickly and keep little. With a larger heap, the collector runs less often and
@@ -91,6 +99,7 @@ func build(dir string) (path string, err error) {
 // Program returns the path of the program under test.
 func Program() string {
 	dependOnSources()
+	buildProgram()
 	return program
 }
 

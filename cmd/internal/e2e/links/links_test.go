@@ -150,6 +150,7 @@ func newGroup(t *testing.T) (g *group, ca *groupca.CA, strict string) {
 }
 
 func TestPortsOfAGroupWithACA(t *testing.T) {
+	testkit.Long(t)
 	testkit.Slow(t)
 	g, ca, strict := newGroup(t)
 	now := time.Now()
@@ -248,6 +249,7 @@ func leaf(conn net.Conn) *x509.Certificate {
 }
 
 func TestWhomComponentsDial(t *testing.T) {
+	testkit.Long(t)
 	g, ca, strict := newGroup(t)
 	g.configure("")
 	g.start()
@@ -288,6 +290,7 @@ func TestWhomComponentsDial(t *testing.T) {
 }
 
 func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
+	testkit.Long(t)
 	testkit.Slow(t)
 	g, _, strict := newGroup(t)
 	g.configure(strict + "tls-group-optional = true\n")
@@ -333,6 +336,7 @@ func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
 }
 
 func TestACertificateIsRenewedBeforeItExpires(t *testing.T) {
+	testkit.Long(t)
 	g, ca, strict := newGroup(t)
 	g.configure(strict + "tls-group-lifetime = \"2s\"\n")
 	g.start()

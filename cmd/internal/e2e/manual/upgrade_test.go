@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
 )
@@ -13,6 +14,7 @@ const localProxy = "-h 127.0.0.1 -p 6380 -a SECRET "
 
 // A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back.
 func TestUpgrade(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, upgradeAndGoBack)
 }

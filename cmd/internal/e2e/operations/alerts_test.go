@@ -183,6 +183,7 @@ func TestAlertsFire(t *testing.T) {
 }
 
 func TestEveryAlertIsCaused(t *testing.T) {
+	testkit.Long(t)
 	var caused []string
 	for _, story := range alertStories {
 		for _, step := range story.steps {

@@ -11,6 +11,7 @@ import (
 
 // A read-only mount stands for the unit's sandbox, and user 65534 for the service's.
 func TestCheckWithTheRightsOfTheService(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	testkit.Require(t, "mount", exec.Command("unshare", "-mn", "true").Run())
 	const prepare = `set -e; exec 3<"$0"; ip link set lo up; mount -t tmpfs none /mnt; cd /mnt; mkdir -p data/node ro; cat <&3 >holdfast; chmod 755 holdfast

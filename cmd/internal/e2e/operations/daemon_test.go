@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A daemonized node keeps daemonize when it rewrites its file, which it does at every role
 // change.
 func TestDaemon(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	port, dir := freeport.Port(t), t.TempDir()
 	file, pidFile := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "pid")
@@ -59,6 +61,7 @@ func TestDaemon(t *testing.T) {
 
 // Its configuration can be read from standard input once only.
 func TestDaemonOfStandardInput(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	out, stderr, status := harness.Execute(t, time.Minute, "node", "-", "--daemonize", "yes")
 	if status != 1 || !strings.Contains(stderr, "needs a configuration file") {

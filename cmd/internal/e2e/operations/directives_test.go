@@ -27,6 +27,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -78,6 +79,7 @@ func startSingle(t *testing.T, kind, host, master string, flags ...string) (addr
 }
 
 func TestDirectivesOfTheProcess(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	eachComponent(t, func(t *testing.T, kind string) {
 		dir, admin := t.TempDir(), freeport.Addr(t)
@@ -155,6 +157,7 @@ func awaitKeepAlive(t *testing.T, addr string, seconds int) {
 }
 
 func TestProtectedModeOfEachComponent(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.Sandboxed(t, func(t *testing.T) {
 		const outside = "192.0.2.1"
@@ -175,6 +178,7 @@ func TestProtectedModeOfEachComponent(t *testing.T) {
 }
 
 func TestPasswordMayBeOptional(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	eachComponent(t, func(t *testing.T, kind string) {
 		for optional, want := range map[string]string{"yes": "PONG", "no": "NOAUTH"} {
@@ -204,6 +208,7 @@ func encryptedKey(t *testing.T, file, pass string) string {
 }
 
 func TestDirectivesOfTLS(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	eachComponent(t, func(t *testing.T, kind string) {
 		inward, outward := selfsigned.File(t, "inward"), selfsigned.File(t, "outward")
@@ -262,6 +267,7 @@ func TestDirectivesOfTLS(t *testing.T) {
 }
 
 func TestRaftPortSpeaksTLS(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	cert, raft := selfsigned.File(t, "raft"), freeport.Addr(t)
 	startSingle(t, "sentinel", "127.0.0.1", freeport.Addr(t), "--raft.tls", "yes", "--raft.listen", raft,
@@ -302,6 +308,7 @@ func closesWithin(t *testing.T, c *client.Conn, limit time.Duration) bool {
 }
 
 func TestTimeoutClosesOnlyIdleClients(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	node := startSingle(t, "node", "127.0.0.1", "", "--timeout", "1")
 	proxy := startSingle(t, "proxy", "127.0.0.1", node, "--timeout", "1")
@@ -349,6 +356,7 @@ func TestTimeoutClosesOnlyIdleClients(t *testing.T) {
 
 // CONFIG SET at one proxy applies to the clients of the other, also after the master and that proxy have died.
 func TestConfigSetReachesEveryProxy(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --restart-after 100ms --proxy.tcp-keepalive 100")
 	c.AwaitHealthy()

@@ -50,6 +50,7 @@ func psyncAsOlder(t *testing.T, addr string) error {
 
 // The first expiring field raises the level without an error, even in the middle of a script.
 func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast)
 	sentinel := c.State().Sentinels[0].Addr
@@ -121,6 +122,7 @@ func TestFeatureLevelWithOldReleases(t *testing.T) {
 // The level of 0.3.0 is refused while a sentinel, a node or a proxy of 0.2.0 remains, and the upgrade alone does
 // not raise it. Those that return after the raise are named.
 func TestGateNamesOldReleases(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const raise = "SENTINEL SET mymaster feature-level 2"
 	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
@@ -179,6 +181,7 @@ func TestGateNamesOldReleases(t *testing.T) {
 
 // While a sentinel of 0.2.0 leads, an upgraded one names it and the release that it needs.
 func TestGateNamesALeaderOfAnOldRelease(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	u := &upgrade{released: harness.NewestWithout(t, harness.ReleaseGate), installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
 	copyProgram(t, u.released, u.installed)

@@ -150,6 +150,7 @@ func (s fileSite) sentinelFiles(t *testing.T) {
 
 // A container sees a file as a mount point, which cannot be renamed, and often in a read-only directory.
 func TestRewriteOfMountedFiles(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	testkit.Require(t, "mount", exec.Command("unshare", "-rm", "true").Run())
 	for mounts, reply := range map[string]string{
@@ -173,6 +174,7 @@ func TestRewriteOfMountedFiles(t *testing.T) {
 }
 
 func TestBackupFollowsALink(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	node := startWithFiles(t, "node", t.TempDir())
 	link := filePlacements[0].write(t, t.TempDir(), "backup.rdb", "old")
@@ -188,6 +190,7 @@ func snapshotOf(magic, body string) string { return magic + body + "\xff" + stri
 
 // An intact snapshot that a node cannot load is not reported as damaged.
 func TestAdviceForIntactSnapshots(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	const moduleID = "\x45\xe2\x52\x38\xdf\x91\x2c\x03" // ReJSON-RL, version 3
 	for want, content := range map[string]string{

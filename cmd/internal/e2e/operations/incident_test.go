@@ -133,6 +133,7 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 }
 
 func TestOnlyTheJournalGetsPriorities(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for _, format := range conf.Lookup(conf.Node, "log-format").Enum {
 		for _, isJournal := range []bool{true, false} {

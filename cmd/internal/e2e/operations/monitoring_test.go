@@ -134,6 +134,7 @@ func tryGet(url string) (string, error) {
 
 // The dashboard is JSON, and Prometheus understands each of its queries.
 func TestDashboardQueries(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	raw, err := os.ReadFile(filepath.Join(monitoringDir, "dashboard.json"))
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 // The command-line tools log in to the sentinels with the same options as a proxy, and report
 // which user was rejected.
 func TestAskingAsAUserOfTheSentinels(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, fmt.Sprintf("control-port %d", freeport.Port(t)))
@@ -60,6 +61,7 @@ func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 // A sentinel that cannot authenticate to its nodes reports the missing setting, and does not
 // mistake them for plain Redis.
 func TestSentinelWithoutThePassword(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, "requirepass secret", fmt.Sprintf("control-port %d", freeport.Port(t)))

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A component that cannot listen exits immediately, names the address and says what to do.
 func TestAddressesThatCannotBeUsed(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -20,6 +21,7 @@ import (
 // directory, except for certificates that exist only in the original one. The node still finds
 // its own file and its includes.
 func TestRelativeNamesOfARedisConf(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Port(t)
 	start, certificate := filepath.Split(selfsigned.File(t, "node"))
@@ -53,6 +55,7 @@ func TestRelativeNamesOfARedisConf(t *testing.T) {
 
 // Many scripts and units start a sentinel by passing this flag to redis-server.
 func TestNodeStartsAsASentinel(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	if _, stderr, status := harness.Execute(t, time.Minute, "node", "--sentinel"); status == 0 || !strings.Contains(stderr, "a sentinel needs raft.members") {
 		t.Errorf("status %d: %s", status, stderr)

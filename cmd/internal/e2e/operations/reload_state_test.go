@@ -28,6 +28,7 @@ var clientStates = []struct{ name, setup, trigger, request, want string }{
 
 // Clients in every state move from a release to this build, and back, twice.
 func TestClientsKeepTheirStateBetweenReleases(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, moveClientsBetweenReleases)
 }

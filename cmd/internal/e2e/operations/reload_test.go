@@ -112,6 +112,7 @@ func TestReloadRunsTheProgramAtThePath(t *testing.T) {
 // systemd sends SIGTERM to every process of a unit. The process that serves after a reload gets another from
 // its parent.
 func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	for _, reloads := range []int{1, 3} {
@@ -150,6 +151,7 @@ func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
 
 // A stop may hit the new process of a reload before that can handle the signal. The proxy has not failed.
 func TestStopDuringAReload(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	p := startLinkedProxy(t, harness.Program(), "DIR/holdfast", master)
@@ -165,11 +167,13 @@ func TestStopDuringAReload(t *testing.T) {
 // After an upgrade by reload the first process is still the released program. Outcomes are reported all the
 // same, and the release can take over again.
 func TestReloadUnderAReleasedParent(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, reloadUnder)
 }
 
 func TestReloadUnderAnOldRelease(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	reloadUnder(t, harness.ReleasesWith(t, harness.Reload)[0])
 }

@@ -24,6 +24,7 @@ import (
 // SIGHUP replaces a proxy under its clients. None of them loses its connection, and what they do takes
 // effect once, also when the master dies just before a replacement.
 func TestProxyIsReplacedUnderItsClients(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	// With the strict policy, a busy machine cannot lower write-acks just before a kill.
 	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2 --write-acks-policy strict")
@@ -104,6 +105,7 @@ func dialFor(ctx context.Context, t *testing.T, addr string) func(request, want 
 // The new process reads the current configuration file. If the file is invalid, the old process
 // keeps serving.
 func TestProxyIsReplacedWithAnotherFile(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Port(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -20,6 +21,7 @@ import (
 // On SIGHUP, nodes and sentinels reload their files. Clients stay connected, new passwords apply,
 // and an invalid file changes nothing.
 func TestFilesAreReadAgain(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for part, x := range map[string]struct{ lines, fixed string }{
 		"node":     {"save = \"\"\nmanaged = \"no\"\ndatabases = %d\n", "databases"},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 )
@@ -20,6 +21,7 @@ import (
 // A unit with Type=notify runs each component: it stays in the foreground whatever daemonize says, serves
 // when systemd hears READY=1, and says STOPPING=1 when it ends.
 func TestSystemdHearsOfEachPart(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for part, flags := range map[string]string{
 		"node":     "--daemonize yes --supervised systemd",

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/client"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/selfsigned"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 	"holdfast/conf"
@@ -19,6 +20,7 @@ import (
 // A group whose components communicate only over TLS elects a master, replicates and fails over.
 // Only the proxy has a plaintext port.
 func TestAGroupByTLSAlone(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	file := selfsigned.File(t, "group")
 	dir := t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
@@ -19,6 +20,7 @@ import (
 // The first minute of a new user: one command, one endpoint, a write, a read
 // that a replica served, and nothing left behind.
 func TestUpServesAtOnceAndLeavesNothing(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	start := time.Now()
 	c := harness.StartCluster(t, "")
@@ -55,6 +57,7 @@ func TestUpServesAtOnceAndLeavesNothing(t *testing.T) {
 }
 
 func TestDataIsTiedToItsPorts(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--nodes 1 --sentinels 1")
 	c.Stop()
@@ -66,6 +69,7 @@ func TestDataIsTiedToItsPorts(t *testing.T) {
 }
 
 func TestBadInputIsNamed(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	busy := harness.StartCluster(t, "--nodes 1 --sentinels 1")
 	file := filepath.Join(t.TempDir(), "file")
@@ -111,6 +115,7 @@ func TestBadInputIsNamed(t *testing.T) {
 }
 
 func TestPasswordOfAURLIsNotQuoted(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for _, line := range []string{"health", "health --ready", "health --alive", "status", "status --sentinel", "status --proxy",
 		"check-server", "proxy --master", "proxy --sentinels", "proxy --cluster", "serve --peers", "remove", "node --replicaof", "cli -h"} {
@@ -127,6 +132,7 @@ func TestPasswordOfAURLIsNotQuoted(t *testing.T) {
 // One requirepass is enough: up gives every component what it needs to log in to the
 // others, and status and drill log in with it.
 func TestUpWithAPassword(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "--requirepass secret")
 	if _, err := harness.Do(t, time.Minute, c.Proxy(), "GET", "k"); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {

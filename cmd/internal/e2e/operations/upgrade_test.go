@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/load"
@@ -38,11 +39,13 @@ var upgradeOrders = []struct{ name, steps, args string }{
 // A released group is upgraded under load, one component after the other, and downgraded again. The master
 // changes after each step. No write is lost, and no client sees an error.
 func TestUpgradeAndDowngrade(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, func(t *testing.T, released string) { upgradeAndDowngrade(t, len(upgradeOrders)-1, released) })
 }
 
 func TestUpgradeAndDowngradeWithOldReleases(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	upgradeAndDowngrade(t, 0, harness.OldReleases(t)...)
 }

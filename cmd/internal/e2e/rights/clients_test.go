@@ -233,6 +233,7 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 }
 
 func TestAllPortsParseConnectionCommandsAlike(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t)
 	ports := map[string]conn{"node": g.admin.dial(t, g.nodes[0].Port), "sentinel": g.admin.dial(t, g.sentinel.Port),

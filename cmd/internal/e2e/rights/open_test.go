@@ -14,6 +14,7 @@ import (
 )
 
 func TestTokenOfAGroupWithoutPasswordWarns(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := &group{t: t, dir: t.TempDir(), ca: filepath.Join(t.TempDir(), "ca.pem")}
 	harness.MustRun(t, harness.Program(), "ca", "create", g.ca)

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // A reload that gives the proxy a user of its own leaves its clients their rights, and retires the links that it may
 // no longer ask about.
 func TestReloadToALimitedUser(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir, admin := t.TempDir(), login{user: "default", password: secret}
 	node := harness.NewService(t, "node", dir, freeport.Port(t), "password "+secret)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holdfast/backend/command"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -80,6 +81,7 @@ func walk(t *testing.T, where string, connect func() conn, allowed string) {
 }
 
 func TestEveryCommandAtEveryPort(t *testing.T) {
+	testkit.Long(t)
 	withBoth(t, func(t *testing.T, g *group, start func(string) proxy) {
 		p, master := start("proxy"), g.nodes[0]
 		at := func(l login, port int) func() conn { return func() conn { return l.dial(t, port) } }
@@ -122,6 +124,7 @@ func TestEveryCommandAtEveryPort(t *testing.T) {
 }
 
 func TestLinksOfOtherProxiesAreOutOfReach(t *testing.T) {
+	testkit.Long(t)
 	withBoth(t, func(t *testing.T, g *group, start func(string) proxy) {
 		p, other, master := start("one"), start("other"), g.nodes[0]
 		id := protocol.LinkID("a", "b"+protocol.LinkOwner(p.atNodes.user, p.atNodes.password))

@@ -12,6 +12,7 @@ import (
 
 // Clients notice neither a reload nor the master's crash, and nothing that the proxy sends is denied.
 func TestProxyDoesAllItsWork(t *testing.T) {
+	testkit.Long(t)
 	withBoth(t, func(t *testing.T, g *group, start func(string) proxy) {
 		p := start("proxy")
 		c, popper, reader := app.dial(t, p.Port), app.dial(t, p.Port), app.dial(t, p.Port)
@@ -72,6 +73,7 @@ func TestLongRequestEndsOneMaster(t *testing.T) {
 }
 
 func TestNarrowingAProxysUser(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t)
 	p := g.proxyWithRules("proxy", "+@holdfast +role +info +ping +select +client|id +acl|getuser")
@@ -101,6 +103,7 @@ func TestNarrowingAProxysUser(t *testing.T) {
 }
 
 func TestNodesFollowRevocation(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := startGroup(t)
 	revoked, kept := g.proxyWithToken("revoked"), g.proxyWithToken("kept")

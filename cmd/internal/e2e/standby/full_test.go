@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/redistest"
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/e2e/harness"
@@ -27,6 +28,7 @@ func overfill(t *testing.T, addr string) {
 }
 
 func TestFullCacheSwitchesSites(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	policies := strings.Fields("noeviction volatile-lru allkeys-lru volatile-lfu volatile-ttl volatile-random allkeys-lfu allkeys-random")
 	for _, policy := range sized(policies[:3], policies) {

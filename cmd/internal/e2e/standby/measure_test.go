@@ -56,6 +56,7 @@ func (s *site) loadFor(d time.Duration) *load.Result {
 // TestMeasureLag writes the time to the source every 10 ms, and reads it at the standby. Its age is an upper bound
 // of the lag that does not rely on the standby's own figure.
 func TestMeasureLag(t *testing.T) {
+	testkit.Long(t)
 	measure(t, "standby.window", func(t *testing.T, source, standby *site, _ *wan) {
 		standby.follow(source)
 		began := time.Now()
@@ -98,6 +99,7 @@ func (s *site) repeat(request func() []string, receive func(string)) (stop func(
 // TestMeasureSource compares a group that has a standby with one that has a fourth machine, and with one that has
 // neither.
 func TestMeasureSource(t *testing.T) {
+	testkit.Long(t)
 	measure(t, "standby.window", func(t *testing.T, source, standby *site, _ *wan) {
 		plain, larger := newSite(t, 2), newSite(t, 3)
 		plain.serve(3, plain, withoutSavePoints...)
@@ -155,6 +157,7 @@ func medianSeconds(all []time.Duration) float64 {
 // TestMeasureCopy times the copy from the first packet of the snapshot until the standby follows. That leaves out the
 // command's checks, whose fixed time would flatter the ratio.
 func TestMeasureCopy(t *testing.T) {
+	testkit.Long(t)
 	measure(t, "standby.keys", func(t *testing.T, source, standby *site, line *wan) {
 		var medians []float64
 		for _, keys := range []int{*measuredKeys, 10 * *measuredKeys} {

@@ -21,6 +21,7 @@ import (
 )
 
 func TestPairSwitchesAfterFailovers(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 2, 2)
 	for _, want := range []string{"1x", "1xx"} {
@@ -48,6 +49,7 @@ func TestPairSwitchesAfterFailovers(t *testing.T) {
 }
 
 func TestPairFenceEndsWaitingWriters(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
 	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+harness.Local(a.sentinel.Port), "group mymaster")
@@ -80,6 +82,7 @@ func TestPairFenceEndsWaitingWriters(t *testing.T) {
 }
 
 func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 2)
 	master, replica := b.roles()
@@ -120,6 +123,7 @@ func TestPairOutlastsASilentSource(t *testing.T) {
 }
 
 func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	began := time.Now().Truncate(time.Second)
 	a, b := startBarePair(t, 1, 1)
@@ -147,6 +151,7 @@ func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
 }
 
 func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
 	const size = 20 << 20
@@ -169,6 +174,7 @@ func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
 }
 
 func TestPairHoldsWritesAfterARestartWhilePollsFail(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
 	a.reload("appendonly yes")
@@ -184,6 +190,7 @@ func TestPairHoldsWritesAfterARestartWhilePollsFail(t *testing.T) {
 }
 
 func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	a, b := startBarePair(t, 1, 1)
 	b.takeOverFrom(a) // now each master has reached the other
@@ -219,6 +226,7 @@ func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
 }
 
 func TestPairRefusesBadRequests(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := newBareGroup(t, 1).start()
 	follow := func(addrs ...string) string {
@@ -254,6 +262,7 @@ func TestPairRefusesBadRequests(t *testing.T) {
 }
 
 func TestPairRefusesComponentsOfAnOldRelease(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	released := harness.NewestWithout(t, harness.ReleaseGate)
 	oldMaster, oldReplica, oldSentinel := newBareGroup(t, 1), newBareGroup(t, 2), newBareGroup(t, 1)
@@ -277,6 +286,7 @@ func secretFile(t *testing.T, text string) string {
 }
 
 func TestPairWithTLS(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	newCA := func() string {
 		file := filepath.Join(t.TempDir(), "ca.pem")
@@ -308,6 +318,7 @@ func TestPairWithTLS(t *testing.T) {
 }
 
 func TestPairLogsInAtAServer(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	server := redistest.Start(t, strings.Fields("--repl-diskless-sync-delay 0 --requirepass other --user copier on >secret +@all")...)
 	g := newBareGroup(t, 1, "source-user copier", "source-password-file "+secretFile(t, "secret"), "source-psync-command xsync",
@@ -319,6 +330,7 @@ func TestPairLogsInAtAServer(t *testing.T) {
 }
 
 func TestPairKeepsTheWayBack(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	server, g := redistest.Start(t, "--repl-diskless-sync-delay", "0"), newBareGroup(t, 2).start()
 	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}})

@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // The sites upgrade and raise their feature level one after the other, and can switch at every stage.
 func TestPairOfTheLastReleaseKeepsRunning(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, upgradePair)
 }

@@ -74,6 +74,7 @@ func TestCopiedDiskIsAnotherHolder(t *testing.T) {
 // A second process on a node's directory, such as a new container while the old one is stopping,
 // fails with an error that names the first process and says what to do.
 func TestSecondProcessOnADirectory(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	first := harness.NewService(t, "node", dir, freeport.Port(t), "managed yes")

@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Wherever an append-only file is truncated, a node loads the complete units or reports the
 // offset of the damage. check-aof agrees, and both can repair the last file.
 func TestCutsAreFoundAndMended(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync always "+slowSnapshots)

@@ -23,6 +23,7 @@ const slowSnapshots = "--rdb-key-save-delay 200"
 // With appendfsync always, a node that is killed at any time keeps every acknowledged write, once
 // and in order.
 func TestKilledNodesKeepWhatTheyAcknowledged(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync always "+slowSnapshots)

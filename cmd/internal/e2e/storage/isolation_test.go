@@ -62,6 +62,7 @@ func sendUnread(t *testing.T, addr string, secure *tls.Config, first, repeated s
 }
 
 func TestClientsOverALimitDoNotHarmOthers(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--node.maxclients 8")
 	c.AwaitHealthy()

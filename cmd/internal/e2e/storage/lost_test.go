@@ -119,6 +119,7 @@ func (k *killable) unanswered(writes []string) {
 // file. After a freeze it does a full resync; after a kill it truncates its append-only file and
 // does a partial resync.
 func TestReturningMasterKeepsWhatItLost(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	writes := []string{"SET only old", "RPUSH list x y", "INCR counter", "SETEX later 1000 z", "DEL both"}
 	for name, kill := range map[string]bool{"frozen": false, "killed": true} {

@@ -5,17 +5,20 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
 // Messages reach no append-only file. The group still restarts without a full resync, and a release
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, restartAfterMessages)
 }
 
 func TestOldReleaseLoadsFilesWithoutMessages(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	restartAfterMessages(t, harness.NewestWithout(t, harness.NoMessageLog))
 }

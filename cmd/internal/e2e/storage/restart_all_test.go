@@ -24,6 +24,7 @@ func wantIncrement(c *harness.Cluster, want int) {
 }
 
 func TestDefaultGroupSurvivesAKillOfEverything(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, "")
 	c.AwaitHealthy() // while write-acks is lowered, the next failover need not wait for the master
@@ -73,12 +74,14 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 
 // The up of a recent release continues the append-only files of the current one.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	harness.EachRecentRelease(t, writeDuringDowngrade)
 }
 
 // The up of the first release writes only snapshots, so it leaves the append-only files stale.
 func TestWritesOfAnOldReleaseSurviveTheNextUpgrade(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	writeDuringDowngrade(t, harness.OldReleases(t)[0])
 }

@@ -148,6 +148,7 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 
 // A master that takes minutes to save is replaced meanwhile, long before down-after.
 func TestMasterIsReplacedWhileItSaves(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := newNomads(t, client.Options{}, []string{"save 3600 1", "repl-timeout 3600"}, nil)
 	master := g.whole()
@@ -163,6 +164,7 @@ func TestMasterIsReplacedWhileItSaves(t *testing.T) {
 
 // Everything loses power, and one replica never returns. The old master's disk has every acknowledged write.
 func TestPowerCutWithOneReplicaMissing(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes"}, nil)
 	master := g.whole()
@@ -185,6 +187,7 @@ func TestPowerCutWithOneReplicaMissing(t *testing.T) {
 // The master's disk can substitute for a holder, so no holder may expose a write that this disk
 // lacks.
 func TestHolderWaitsForTheDiskOfADurableMaster(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	patience := []string{"sentinel down-after-milliseconds mymaster 10000"} // the master and the holders must stay the same
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes", "enable-debug-command yes"}, patience)

@@ -79,6 +79,7 @@ func TestTurningAppendOnlyOnLoadsTheLatestData(t *testing.T) {
 
 // The master does not repeat SELECT for a replica that continues from its snapshot.
 func TestFirstAppendOnlyFileOfAReplicaKeepsTheDatabase(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--sentinels 1 --restart-after 100ms")
 	c.AwaitHealthy()
@@ -116,6 +117,7 @@ func TestFirstAppendOnlyFileOfAReplicaKeepsTheDatabase(t *testing.T) {
 }
 
 func TestCutAppendOnlyFileWinsOverTheSnapshot(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	k := newKillable(t, "--appendfsync always")
 	k.startWith("k", "")

@@ -37,6 +37,7 @@ func (g *nomads) awaitReason(text string) {
 }
 
 func TestStoppingMasterHandsOver(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	g := newNomads(t, client.Options{}, nil, nil)
 	for range 5 { // on an overloaded machine the master's deadline can pass first
