@@ -3,7 +3,7 @@
 PREFIX ?= /usr/local
 IMAGE ?= holdfast
 
-.PHONY: build install packages image test-short test test-long lint drills chart releases simulation ci clean
+.PHONY: build install packages image test-short test test-long lint quick drills chart releases simulation ci clean
 
 # The target holdfast needs Go only if a source is newer than the program, so "sudo make install" works after "make".
 build holdfast: go.mod go.sum $(shell find backend cmd conf election proxy ! -path '*[!a-zA-Z0-9_./-]*')
@@ -36,15 +36,19 @@ test-long:
 lint:
 	.ci/run lint
 
+# Runs lint, the default tests and 150 seeds.
+quick:
+	.ci/run quick
+
 # Holds the drills to the promised pauses. It needs an idle machine.
 drills:
 	.ci/run drills
 
-# Checks the Helm chart. As root with Docker, this also runs its pods.
+# Checks the Helm chart, and runs its pods. It needs root and Docker, or HOLDFAST_EXCUSE=docker.
 chart:
 	.ci/run chart
 
-# Runs the tests with releases before 0.3.0. It needs root.
+# Runs the tests with releases before 0.3.0. It needs root, and .ci/run setup.
 releases:
 	.ci/run releases
 
@@ -52,7 +56,7 @@ releases:
 simulation:
 	.ci/run simulation $(SEEDS)
 
-# As root on Debian, this also installs the programs that the tests need.
+# Runs the stages of CI, including the one that installs programs. It needs root on Debian.
 ci:
 	.ci/run
 
