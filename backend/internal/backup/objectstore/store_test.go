@@ -134,6 +134,7 @@ func TestStoresConform(t *testing.T) {
 		conform(t, func(name string) Store { return open(t, filepath.Join(t.TempDir(), name), "") })
 	})
 	t.Run("s3", func(t *testing.T) {
+		testkit.Long(t)
 		server := testkit.StartS3(t)
 		conform(t, func(name string) Store { return open(t, server.URL(url.PathEscape(name)), server.Credentials) })
 	})
