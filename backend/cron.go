@@ -122,6 +122,7 @@ func (n *Node) everySecond() {
 		return
 	}
 	n.memory.LimitTables()
+	n.Store.AgeClocks()
 	n.forgetStreamIfDue()
 	n.watchProof.Trim()
 	n.reviewCutoff()

@@ -97,7 +97,7 @@ func (db *DB) Idle(key []byte) (seconds int64, ok bool) {
 	if e == 0 {
 		return 0, false
 	}
-	return int64(db.s.idle(db.ks.dict.Meta(e))), true
+	return int64(min(db.s.idle(db.ks.dict.Meta(e)), maxIdleSeconds)), true
 }
 
 // Frequency returns key's logarithmic access counter, for OBJECT FREQ. The result is meaningful only
@@ -116,7 +116,7 @@ func (s *Store) idle(meta uint32) uint32 { return (s.seconds() - meta) & metaClo
 // SetIdle sets the last access of key to the given number of seconds ago (RESTORE IDLETIME).
 func (db *DB) SetIdle(key []byte, seconds int64) {
 	if e := db.find(key); e != 0 {
-		db.ks.setMeta(e, metaClock, (db.s.seconds()-uint32(seconds))&metaClock)
+		db.ks.setMeta(e, metaClock, (db.s.seconds()-uint32(min(seconds, maxIdleSeconds)))&metaClock)
 	}
 }
 

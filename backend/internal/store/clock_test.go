@@ -23,8 +23,8 @@ func TestIdleTime(t *testing.T) {
 	idle(0)
 	db.SetIdle(b("k"), 1000)
 	idle(1000)
-	s.SetNow(s.Now() + (1<<24)*1000 + 5_000) // the clock has gone round
-	idle(1005)
+	db.SetIdle(b("k"), 1<<24+5)
+	idle(maxIdleSeconds)
 }
 
 func TestAccessFrequency(t *testing.T) {

@@ -34,6 +34,8 @@ type keyspace struct {
 	avgTTL int64              // running average of the keys' time to live, in ms
 	walkDB int                // index that this database had when the running snapshot began
 
+	ageCursor uint64 // scan cursor of AgeClocks
+
 	cursor  uint64 // scan cursor with which clearStep frees the keyspace after a flush
 	emptied bool   // clearStep, which frees a flushed database in steps, has freed all values
 	keys    int    // number of keys when clearStep began to free the flushed database

@@ -7,7 +7,7 @@ import "encoding/binary"
 // expiry in a huge hash converts nothing.
 const (
 	metaExpires    = 1 // lowest bit of an entry's meta field
-	generationStep = 2 // Dict.generation uses the remaining bits
+	generationStep = 2 // Dict.generation uses the remaining bits, which last 68 years at one snapshot a second
 	expirySize     = 8
 )
 
