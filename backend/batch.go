@@ -83,7 +83,7 @@ func (n *Node) beginBatch(s *session, in []byte) *commands.Ctx {
 		n.clock.announceStep()
 	}
 	if s.linkID == "" {
-		n.Mu.SetRequest(0)
+		n.Mu.ClearRequest()
 	}
 	if n.gate.lease.over || n.Confirm.NeedsLease() {
 		n.checkLease()
@@ -193,7 +193,7 @@ func (s *session) countRequest() {
 	s.senders.Next()
 	if s.linkID != "" {
 		s.request++
-		s.node.Mu.SetRequest(s.request)
+		s.node.Mu.SetRequest(s.shownLink, s.request)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/netio"
@@ -279,7 +278,7 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 	served := x.Waiting().Keys == nil
 	n.propagate(x) // replicate changes even if the client stays blocked, because XREADGROUP may have created a consumer
 	if served && s.linkID != "" {
-		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: health.RequestSeq(s.request), Reply: x.Out}, s.keeper, false)
+		n.Unit.Sign(replycache.Request{Link: s.linkID, Seq: s.request, Reply: x.Out}, s.keeper, false)
 	}
 	end := n.Unit.End()
 	n.current.woken = nil

@@ -6,7 +6,6 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/resp"
@@ -98,7 +97,7 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	s.last = h
 	n.Unit.Begin()
 	began, before := n.timing.clock, len(x.Out)
-	link, seq := s.linkID, health.RequestSeq(s.request) // saved now, because the proxy's connection may end while a slow script runs
+	link, seq := s.linkID, s.request // saved now, because the proxy's connection may end while a slow script runs
 	if s.noTouch && h.cmd.Name != "touch" {
 		n.Store.SetTouch(false)
 		n.run(s, x, h, args)

@@ -72,3 +72,10 @@ func (n *Node) ExpectDeparture() (begun func() bool) {
 	d.reported.Store(&later) // the wait clears this when it begins
 	return func() bool { return d.reported.Load() == nil }
 }
+
+// SkipRequests makes a node believe that a link has carried so many more requests.
+func (n *Node) SkipRequests(link string, count uint64) {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.links.conns[link].request += count
+}

@@ -295,3 +295,27 @@ func TestPositionThatNobodyKnows(t *testing.T) {
 	w.command("HOLDFAST HELLO 1 PROXY", "HOLDFAST LINKPOS aa 0 0 0 x")
 	w.Through(">3\r\n+hfx\r\n+READONLY\r\n")
 }
+
+// A link with a million requests a second passes 2^40 in 13 days. If the node's numbers wrapped, the proxy would find
+// no reply under its own, and send an executed write again.
+func TestRequestNumbersDoNotWrap(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	m, b := all[0], all[1]
+	c, want := m.counted("aa", 2), map[uint64]string{}
+	c.ask("SET", "n", "0")
+	begin, runID := c.at, m.runID()
+	for _, bits := range []int{31, 32, 40, 48, 53} {
+		skipped := 1<<bits - 2 - c.sent
+		m.node.SkipRequests("aa", skipped)
+		c.sent += skipped
+		for range 3 {
+			seq, reply := c.ask("INCR", "n")
+			want[seq] = reply
+		}
+	}
+	replace(t, m, b)
+	if _, got, _ := b.counted("bb", 2).position("aa", 1, begin, runID); !maps.Equal(got, want) {
+		t.Errorf("the next master has the replies %v, want %v", got, want)
+	}
+}

@@ -3,7 +3,6 @@ package backend
 import (
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
-	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl/replycache"
 )
 
@@ -20,14 +19,14 @@ func (s *session) takePipelines(in []byte) (size int) {
 	if s.keeper == nil {
 		s.keeper = new(replycache.Keeper)
 	}
-	s.keeper.Announce(*notice, health.RequestSeq(s.request), s.node.Feeds.KnowPipelines())
+	s.keeper.Announce(*notice, s.request, s.node.Feeds.KnowPipelines())
 	return size
 }
 
 // keepReply keeps x.Out[before:], the reply to the request that has just ended, if that changed nothing.
 // h is nil for an unknown command.
 func (s *session) keepReply(x *commands.Ctx, before int, h *handler, args [][]byte) {
-	k, seq := s.keeper, health.RequestSeq(s.request)
+	k, seq := s.keeper, s.request
 	if !k.Wants(seq) || s.waiting != nil || s.multi != nil || s.batch.pushed || s.refusedWith != "" {
 		return
 	}
@@ -66,7 +65,7 @@ func mayShowSecrets(c *command.Command) bool {
 
 // noteLook records the keys of a command that a script or transaction in a pipeline runs.
 func (s *session) noteLook(h *handler, args [][]byte) {
-	if k, seq := s.keeper, health.RequestSeq(s.request); k != nil && k.InPipeline(seq) {
+	if k, seq := s.keeper, s.request; k != nil && k.InPipeline(seq) {
 		addLook(k.Look(seq), s.db, h, args)
 	}
 }

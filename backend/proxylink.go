@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/internal/clients/deadproxy"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/health"
 	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/internal/role"
@@ -28,10 +29,9 @@ import (
 // slow script (freePausedLink).
 
 // proxyLinks tracks the proxy connections that have registered with HOLDFAST LINK. The engine lock
-// guards all fields except "names", "long", "dead" and "address".
+// guards all fields except "long", "dead" and "address".
 type proxyLinks struct {
 	conns   map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
-	names   health.RequestLinks
 	long    health.RequestFeed
 	dead    deadproxy.Watcher[*session]
 	address addressFence
@@ -89,7 +89,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 		other.closeProxyLink()
 	}
 	s.endProxyLink()
-	s.linkID, s.linkShared, s.request = id, shared, n.links.names.Add(id)
+	s.linkID, s.linkShared, s.request, s.shownLink = id, shared, 0, &enginelock.Link{ID: id}
 	s.linkProxy, s.linkToMaster = protocol.ProxyOfLink(id), n.Role.Kind == role.Master
 	s.keeper, s.linkGrant = nil, grant
 	n.links.conns[id] = s
@@ -223,7 +223,6 @@ func (s *session) endProxyLink() {
 		delete(s.node.links.conns, s.linkID)
 	}
 	if s.linkID != "" {
-		s.node.links.names.Remove(s.request)
 		s.node.links.dead.Remove(s)
 	}
 	s.linkID = ""
@@ -311,8 +310,9 @@ func observeLongRequests(n *Node, stop <-chan struct{}) {
 	look := time.NewTimer(pollInterval)
 	defer look.Stop()
 	for {
-		request, rested := n.Mu.Executing(), n.rest.Over()
-		if w.Look(request, &n.links.names) || time.Since(said) >= repeatEvery {
+		link, request := n.Mu.Executing()
+		rested := n.rest.Over()
+		if w.Look(link, request) || time.Since(said) >= repeatEvery {
 			said = time.Now()
 			n.links.long.Publish(w.Message())
 		}

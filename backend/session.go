@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/clients/relay"
 	"holdfast/backend/internal/clients/tracking"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl/ackgate"
 	"holdfast/backend/internal/repl/replycache"
 	"holdfast/backend/netio"
@@ -79,7 +80,8 @@ type session struct {
 	replConn  *replConn         // set if the session only represents a replication connection in CLIENT LIST
 	reported  protocol.Position // epoch and replication offset last reported to the proxy on this connection
 	lastWrite uint64            // offset just after the session's last write, for WAIT
-	request   uint64            // identifies the latest request on a proxy connection (see health.RequestLinks)
+	request   uint64            // number of the latest request on a proxy connection, starting at 1
+	shownLink *enginelock.Link  // shows that number to observeLongRequests
 
 	// posted is the number of replies that other goroutines have queued for this client and that its
 	// event loop has not sent yet. Later requests of this client must not be answered before these

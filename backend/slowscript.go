@@ -118,7 +118,7 @@ func (r *scriptRunner) run(s *session, x *commands.Ctx, h *handler, args [][]byt
 	r.wait = new(waiter)
 	s.waiting = r.wait
 	if s.linkID != "" {
-		r.Mu.SetScript(s.request)
+		r.Mu.SetScript(s.linkID, s.request)
 	}
 	s.batch.replies--
 	x.Out = append(x.Out, r.takeConsole()...)
@@ -136,7 +136,7 @@ func (r *scriptRunner) forget() {
 		r.args, r.x.Args = requestCopy{}, nil
 	}
 	if r.wait != nil {
-		r.Mu.SetScript(0)
+		r.Mu.ClearScript()
 	}
 	r.s, r.h, r.wait = nil, nil, nil
 	r.endStall()

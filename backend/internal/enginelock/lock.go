@@ -20,9 +20,9 @@ type Lock struct {
 	waits   int       // number of goroutines waiting on resumed
 	yielded bool      // a script is suspended and has released the lock
 
-	request atomic.Uint64 // number that identifies the proxy request that last took the lock; 0 for other work (see SetRequest)
-	script  atomic.Uint64 // number that identifies the proxy request whose script is suspended; 0 if there is none
-	work    atomic.Uint32 // what the lock is held for, as a Work value; Look also sets the flag bits seenWork and seenTurn in it
+	request atomic.Pointer[Link] // the link whose request last took the lock; nil for other work
+	script  atomic.Pointer[Link] // the request whose script is suspended; nil if there is none
+	work    atomic.Uint32        // what the lock is held for, as a Work value; Look also sets the flag bits seenWork and seenTurn in it
 }
 
 // Init prepares the lock. The owner calls it once, before any other method.
@@ -36,7 +36,7 @@ func (l *Lock) Lock() {
 		l.resumed.Wait()
 		l.waits--
 	}
-	l.request.Store(0)
+	l.request.Store(nil)
 	l.Begin(Upkeep)
 }
 
@@ -52,7 +52,7 @@ func (l *Lock) TryLock() bool {
 		l.mu.Unlock()
 		return false
 	}
-	l.request.Store(0)
+	l.request.Store(nil)
 	l.Begin(Upkeep)
 	return true
 }
@@ -75,24 +75,3 @@ func (l *Lock) Resume() { l.yielded = false }
 
 // Yielded reports whether a script is suspended. The caller holds the lock.
 func (l *Lock) Yielded() bool { return l.yielded }
-
-// SetRequest records which request from a proxy holds the lock, as a token from health.RequestLinks. 0
-// means any other work. Unlock does not clear the value.
-func (l *Lock) SetRequest(request uint64) { l.request.Store(request) }
-
-// SetScript records which request from a proxy has a suspended script, by its identifying number from
-// health.RequestLinks. 0 means none.
-func (l *Lock) SetScript(request uint64) { l.script.Store(request) }
-
-// Executing returns the number (from health.RequestLinks) that identifies the proxy request that the
-// node is executing, or 0 if there is none. Any goroutine may call it, and it never waits.
-func (l *Lock) Executing() uint64 {
-	if r := l.script.Load(); r != 0 {
-		return r
-	}
-	if l.mu.TryLock() {
-		l.mu.Unlock()
-		return 0
-	}
-	return l.request.Load()
-}

@@ -46,19 +46,19 @@ func TestExecuting(t *testing.T) {
 	l.Init()
 	want := func(when string, request uint64) {
 		t.Helper()
-		if got := l.Executing(); got != request {
+		if _, got := l.Executing(); got != request {
 			t.Errorf("%s: request %d, want %d", when, got, request)
 		}
 	}
 	want("free", 0)
 	l.Lock()
 	want("held by no request", 0)
-	l.SetRequest(7)
+	l.SetRequest(&Link{ID: "a"}, 7)
 	want("held by a request", 7)
 	l.Unlock()
 	want("free again", 0)
-	l.SetScript(7)
+	l.SetScript("a", 7)
 	want("its script pauses", 7)
-	l.SetScript(0)
+	l.ClearScript()
 	want("its script has ended", 0)
 }
