@@ -19,7 +19,7 @@ import (
 // inventory is all that planning knows about a group. It does not change: new knowledge makes a new inventory.
 type inventory struct {
 	terms   []Term               // the newest first
-	objects map[string][]*object // by replication id, in the order of their names
+	objects map[string][]*object // by replication id, in the order of the offsets in their names
 	keys    map[string]string    // by replication id, the public keys that the term encrypts for
 	links   []link
 	lineage lineage
@@ -49,6 +49,7 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.objects)) {
+		slices.SortStableFunc(v.objects[id], compareHighDigits)
 		v.terms = append(v.terms, v.objects[id][0].term)
 		v.last[id] = slices.MaxFunc(v.objects[id], func(a, b *object) int { return cmp.Compare(a.to, b.to) })
 	}
@@ -64,6 +65,9 @@ func newInventory(ctx context.Context, store objectstore.Store, listed []objects
 	v.findWriters()
 	return v, nil
 }
+
+// compareHighDigits completes the order of a listing. Names pad offsets to 16 digits, which 100 MB/s exceed in three years.
+func compareHighDigits(a, b *object) int { return cmp.Compare(a.from/1e16, b.from/1e16) }
 
 // readHeaders reads the links of each term from one of its segments. If that fails it tries several at once, because
 // each failure may be slow.

@@ -8,6 +8,8 @@ import (
 
 // replyRing has one place for each pending request of a client, in the order of the requests. Shards
 // answer independently, so a reply that arrives before its turn waits in its place.
+//
+// Tickets wrap. That is safe because only those of pending requests are compared, and only by their difference.
 type replyRing struct {
 	places     []replyPlace // its length is a power of two
 	head, tail uint32       // the tickets of the oldest place and of the next one to be added
