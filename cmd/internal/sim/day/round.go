@@ -30,6 +30,9 @@ func (d *day) play(r round) {
 	}
 	if r.style != storm && len(strikes) > 0 {
 		d.checkDuring(r, strikes)
+		if r.style == outage && oneIn(r.r, 2) { // the patient clients get errors, and then find a master again
+			time.Sleep(time.Until(strikes[0].from.Add(d.holdTimeout + between(r.r, time.Second, 8*time.Second))))
+		}
 	}
 	close(checked)
 	running.Wait()

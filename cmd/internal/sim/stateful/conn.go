@@ -28,6 +28,8 @@ type conn struct {
 	wire    *client.Conn
 	request []string // the latest
 	sent    time.Time
+
+	carriesOn bool // a listed error does not end the visit
 }
 
 // dial opens a connection, which uses RESP3 unless onPush is nil.
@@ -75,9 +77,11 @@ func (c *conn) receive() resp.Value {
 		log.Info("request", "client", v.name, "words", c.request, "took", time.Since(c.sent), "reply", flatten(reply), "error", err)
 	}
 	code, _, _ := strings.Cut(strings.TrimPrefix(reply.Text, "EXECABORT Transaction discarded because of: "), " ")
-	v.expect(reply.Err() == nil || slices.Contains(listedErrors, code), "%v got -%s", c.request, reply.Text)
+	v.expect(reply.Err() == nil || slices.Contains(listedErrors, code) || code == "EXECABORT" && c.carriesOn, "%v got -%s", c.request, reply.Text)
 	v.expectUnless(v.unreachable(time.Now()), !errors.Is(err, os.ErrDeadlineExceeded), "%v got no reply", c.request)
-	v.end(err)
+	if reply.Err() == nil || !c.carriesOn || v.clients.stopping.Load() {
+		v.end(err)
+	}
 	return reply
 }
 

@@ -2,7 +2,8 @@
 // tracked keys, a blocked read or a cursor.
 //
 // Each client writes its own keys, so it knows every reply in advance. After a listed error or a disconnection, it
-// begins a new visit, with new connections and keys. Whether those had a cause is left to package workload.
+// begins a new visit, with new connections and keys; only a teller carries on after an error. Whether those had a cause
+// is left to package workload.
 package stateful
 
 import (
@@ -28,6 +29,7 @@ type kind struct {
 
 var kinds = []kind{
 	{"cache", cache}, {"tail", tail}, {"jobs", jobs}, {"scan", scan}, {"wait", wait}, {"identity", identity}, {"events", events},
+	{"bank-a", bank}, {"bank-b", bank}, {"bank-c", bank}, {"bank-d", bank}, // an outage reaches few clients, each at one request
 }
 
 // Target is what the clients connect to.

@@ -14,6 +14,7 @@ type client struct {
 	w       *Workload
 	name    string
 	timeout time.Duration
+	login   command // nil if it needs none
 	resp3   bool
 	home    int  // selects its endpoint on a day with readers
 	lingers bool // it keeps a connection to a former endpoint, as a pool does after a change in the DNS

@@ -37,7 +37,7 @@ func (c *client) chooseEndpoint() string {
 
 // greet sets up the connection, and asks which proxy it has reached.
 func (c *client) greet() bool {
-	if password := c.w.target.Password; password != "" && !c.require(request(key{}, "AUTH", password)) {
+	if c.login != nil && !c.require(request(key{}, c.login...)) {
 		return false
 	}
 	if c.resp3 && !c.require(request(key{}, "HELLO", "3")) || c.db != 0 && !c.selectDB(c.db) {
@@ -115,12 +115,28 @@ func (c *client) receiveReply(o *operation) string {
 	if o.isTransaction() {
 		return c.receiveTransaction(len(o.commands))
 	}
-	return c.receive(c.timeout + o.blocksFor())
+	reply := c.receive(c.timeout + o.blocksFor())
+	if o.name() == "WATCH" && strings.HasPrefix(reply, "-") {
+		c.awaitClose(reply)
+	}
+	return reply
+}
+
+// awaitClose follows an error for WATCH or MULTI. The requests behind it would run without their guard, so the proxy
+// must not answer them.
+func (c *client) awaitClose(failure string) {
+	if v, err := c.socket.ReadFrame(c.timeout); err == nil {
+		c.hangUp(unexpectedReply(render(v, c.resp3) + " behind a WATCH or MULTI that got " + failure))
+	}
+	c.hangUp(nil)
 }
 
 // receiveTransaction returns the reply to EXEC or, if a refused command has discarded the transaction, that refusal.
 func (c *client) receiveTransaction(commands int) string {
-	if got := c.receive(c.timeout); got != "+OK" {
+	if got := c.receive(c.timeout); strings.HasPrefix(got, "-") {
+		c.awaitClose(got)
+		return got
+	} else if got != "+OK" {
 		c.hangUp(unexpectedReply(got + " for MULTI"))
 	}
 	refusal := ""

@@ -23,10 +23,14 @@ const (
 	scripts      feature = "scripts"
 	largeValues  feature = "large-values"
 	databases    feature = "databases"
+	restricted   feature = "restricted-users"
 	resp3        feature = "resp3"
 	impatience   feature = "impatience"
 	lulls        feature = "lulls"
 )
+
+// The restricted user of docs/connect.md.
+const appUser, appPassword = "app", "app-password"
 
 // Mix describes the clients of one day.
 type Mix struct {
@@ -48,7 +52,7 @@ func Draw(r *rand.Rand) Mix {
 	m := Mix{
 		seed: r.Uint64(), clients: 2 + r.IntN(7), keys: 1 + r.IntN(3), depth: 7,
 		think:  oneOf(r, 300*time.Millisecond, 300*time.Millisecond, time.Second, 4*time.Second, 10*time.Second),
-		habits: someOf(r, pipelines, transactions, scripts, largeValues, databases, resp3, impatience, lulls),
+		habits: someOf(r, pipelines, transactions, scripts, largeValues, databases, resp3, impatience, lulls, restricted),
 		policy: oneOf(r, "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"),
 	}
 	for len(m.uses) == 0 {
@@ -74,11 +78,14 @@ func (m Mix) String() string {
 
 // Settings returns the directives that the nodes need.
 func (m Mix) Settings() map[string]string {
-	if !m.has(eviction) {
-		return map[string]string{}
+	settings := map[string]string{}
+	if m.has(eviction) { // the backlog counts toward maxmemory, and so do the connections' buffers, which can exceed a megabyte
+		settings = map[string]string{"maxmemory": "3mb", "repl-backlog-size": "64kb", "maxmemory-policy": m.policy}
 	}
-	// The backlog counts toward maxmemory, and so do the connections' buffers, which can exceed a megabyte.
-	return map[string]string{"maxmemory": "3mb", "repl-backlog-size": "64kb", "maxmemory-policy": m.policy}
+	if m.has(restricted) {
+		settings["node.user"] = appUser + " on >" + appPassword + " allkeys allchannels +@all -@admin -flushall -flushdb"
+	}
+	return settings
 }
 
 func (m Mix) has(f feature) bool { return slices.Contains(m.uses, f) || slices.Contains(m.habits, f) }

@@ -80,6 +80,11 @@ func (w *Workload) newClient(role string, number int) *client {
 	c := &client{w: w, name: fmt.Sprint(role, number), timeout: w.target.patience(), generator: generator{r: r, mix: w.mix, ledger: w.ledger}}
 	c.home = int(w.mix.seed % 5)
 	c.resp3, c.lingers = c.sometimes(resp3, 2), r.IntN(3) == 0
+	if c.sometimes(restricted, 2) {
+		c.login = command{"AUTH", appUser, appPassword}
+	} else if w.target.Password != "" {
+		c.login = command{"AUTH", w.target.Password}
+	}
 	if c.sometimes(databases, 2) {
 		c.db = otherDB
 	}
