@@ -111,8 +111,8 @@ func (d *day) summary() string {
 	if d.workload != nil {
 		requests = d.workload.Requests()
 	}
-	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, %d leases, %d recalls, trace %016x",
-		time.Since(d.began).Seconds(), changes, requests, d.leases.total("grants"), d.leases.total("recalls"), kernel.Trace())
+	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, %d leases, %d recalls, trace %016x", // without skipped hours
+		(time.Since(d.began) % time.Hour).Seconds(), changes, requests, d.leases.total("grants"), d.leases.total("recalls"), kernel.Trace())
 }
 
 // say adds a line to the merged log.

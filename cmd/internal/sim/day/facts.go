@@ -149,7 +149,7 @@ func (c *chronicle) spanOf(s *strike) workload.Span {
 	if m := c.member(s.machine); s.kind.name == leave && m != nil && !slices.Contains(c.group.Machines(), s.machine) {
 		to = m.lastSeen // the operator repeats a removal that has failed
 	}
-	if s.does(silences | stalls) { // TCP doubles its pauses, so it may be silent for as long again
+	if s.does(silences|stalls) && s.kind != weeks { // TCP doubles its pauses, so it may be silent for as long again
 		to = to.Add(to.Sub(s.from))
 	}
 	return workload.Span{From: s.from, To: to}

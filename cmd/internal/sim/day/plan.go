@@ -12,6 +12,7 @@ import (
 type plan struct {
 	features
 	rounds   []round
+	ages     bool       // see addWeeks
 	r        *rand.Rand // for the standby and the backup
 	stateful *rand.Rand // for the clients of that package
 	visits   *rand.Rand // for the residence and its lag
@@ -66,6 +67,7 @@ func drawPlan(seed uint64) plan {
 		p.rounds = append(p.rounds, next)
 	}
 	p.stateful, p.visits = fork(r), fork(r)
+	p.addWeeks(fork(r))
 	return p
 }
 
@@ -158,6 +160,7 @@ func (p plan) String() string {
 		p.machines, p.witness, p.zones, p.floating, p.hasVisitors, p.calmMorning, p.standby, p.backup, p.password != "", p.latency, p.bufferSize)
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
+	fmt.Fprintf(w, "plan: weeks=%t\n", p.ages)
 	for _, r := range p.rounds {
 		for _, e := range r.events {
 			if r.siege {

@@ -37,6 +37,9 @@ var kernelEdits = []Edit{
 	prologue("runtime/debug/garbage.go", "SetMemoryLimit", "return 1<<63 - 1"),
 	prologue("runtime/debug/garbage.go", "SetGCPercent", "return 100"),
 
+	// For kernel.Skip.
+	{File: "time/time.go", Old: "sec, nsec, mono := runtimeNow()", New: "sec, nsec, mono := runtimeNow(); sec += SimSkipped"},
+
 	// Packages that note the time when they are initialized get the second before the bubble's time begins.
 	prologue("runtime/time.go", "time_runtimeNow", "if getg().bubble == nil { return 946684799, 0, 0 }"),
 }

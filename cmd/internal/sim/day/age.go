@@ -1,0 +1,48 @@
+package main
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+// weeks ages all components. To each, the others seem to have been silent for that long.
+var weeks = &kind{name: "weeks pass", scope: manyMachines, harm: silences | stalls, begin: skipWeeks}
+
+// addWeeks lets weeks pass after some rounds, on a third of the days. The event has a round of its own, because a fault
+// that lasted for weeks would excuse the rest of the day. Its length lets the commands end that were blocked across it.
+func (p *plan) addWeeks(r *rand.Rand) {
+	if p.ages = oneIn(r, 3); !p.ages {
+		return
+	}
+	var rounds []round
+	number, certain := 0, r.IntN(len(p.rounds))
+	for _, next := range p.rounds {
+		number += len(next.events)
+	}
+	for i, next := range p.rounds {
+		if rounds = append(rounds, next); i == certain || oneIn(r, 4) {
+			number++
+			e := event{number: number, kind: weeks, length: aftermath, r: fork(r)}
+			rounds = append(rounds, round{style: storm, pause: between(r, time.Second, 4*time.Second), events: []event{e}, r: fork(r)})
+		}
+	}
+	p.rounds = rounds
+}
+
+func skipWeeks(s *strike) (end func()) {
+	const week = 7 * 24
+	s.day.awaitWhole()
+	hours := week + s.r.IntN(oneOf(s.r, 7, 7, 52)*week)
+	s.from = time.Now()
+	kernel.Skip(hours)
+	s.describe("%d days everywhere", hours/24)
+	for _, g := range s.day.sites.groups { // the other site has the same excuses
+		if other := *s; g != s.group {
+			other.group, other.machine, other.to = g, g.Machines()[0], time.Now().Add(s.length)
+			s.day.strikes = append(s.day.strikes, &other)
+		}
+	}
+	return func() {}
+}
