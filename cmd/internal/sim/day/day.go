@@ -61,6 +61,7 @@ func (d *day) run() {
 	d.workload.Stop()
 	d.report(errors.Join(d.workload.Check(d.facts())...))
 	d.report(stateful.Check(d.facts()))
+	d.checkDiscarded()
 	d.report(d.sites.finish(d))
 }
 

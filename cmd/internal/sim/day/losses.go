@@ -35,6 +35,16 @@ func (d *day) losses(c *chronicle, delays workload.Spans) (losses []workload.Los
 	return losses
 }
 
+// checkDiscarded fails if only a node has noticed a loss. No event damages a file, so either the failover or the
+// node was wrong. Such an announcement excuses no lost write.
+func (d *day) checkDiscarded() {
+	for _, g := range d.sites.groups {
+		if text := g.Discarded(); text != "" && !d.acceptsLoss() {
+			d.report(fmt.Errorf("losses: +possible-loss after a failover that announced none: %s", text))
+		}
+	}
+}
+
 func (f features) acceptsLoss() bool { return f.writeAcks == 0 || f.promotion == "available" }
 
 // allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas writes its

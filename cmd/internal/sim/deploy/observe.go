@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/election/topology"
@@ -12,7 +13,7 @@ const switchLimit = 500 * time.Millisecond
 
 // observedSentinel is what the overlay adds to election.Sentinel.
 type observedSentinel interface {
-	Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64))
+	Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64, text string))
 	LeadingTerm() uint64
 }
 
@@ -29,6 +30,7 @@ type observations struct {
 	served      topology.Topology   // the last one with a master
 	beforeLoss  []topology.Topology // served, at each of losses
 	switchBegan time.Time
+	discarded   string // see Group.Discarded
 }
 
 func (o *observations) see(t *topology.Topology) {
@@ -53,8 +55,10 @@ func (o *observations) see(t *topology.Topology) {
 	}
 }
 
-func (o *observations) seeLoss(epoch uint64) {
-	if epoch > o.lossy {
+func (o *observations) seeLoss(epoch uint64, text string) {
+	if strings.Contains(text, "discarded acknowledged writes") {
+		o.discarded = text
+	} else if epoch > o.lossy {
 		o.lossy, o.losses = epoch, append(o.losses, time.Now())
 		o.beforeLoss = append(o.beforeLoss, o.served)
 	}
@@ -96,6 +100,9 @@ func (g *Group) Deposed(change int) string { return g.seen.deposed[change] }
 
 // AnnouncedLosses returns when the sentinels have chosen a master with +possible-loss.
 func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losses) }
+
+// Discarded returns the last +possible-loss that a node has caused after a failover that announced none, or "".
+func (g *Group) Discarded() string { return g.seen.discarded }
 
 // BeforeLoss returns the address and the write-acks of the last master before one of AnnouncedLosses.
 func (g *Group) BeforeLoss(announced time.Time) (master string, writeAcks int) {

@@ -2,8 +2,8 @@ package election
 
 import "holdfast/election/topology"
 
-// Observe reports a group's topologies, and the epoch of each +possible-loss. It ends with the process.
-func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64)) {
+// Observe reports a group's topologies, and the epoch and text of each +possible-loss. It ends with the process.
+func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64, text string)) {
 	<-s.running
 	s.events.Subscribe(&lossObserver{s, seeLoss})
 	for {
@@ -15,12 +15,12 @@ func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss f
 
 type lossObserver struct {
 	sentinel *Sentinel
-	see      func(epoch uint64)
+	see      func(epoch uint64, text string)
 }
 
-func (o *lossObserver) Event(group, name, _ string) {
+func (o *lossObserver) Event(group, name, text string) {
 	if name == "+possible-loss" {
-		o.see(o.sentinel.machine.State().Groups[group].Epoch)
+		o.see(o.sentinel.machine.State().Groups[group].Epoch, text)
 	}
 }
 
