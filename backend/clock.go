@@ -42,10 +42,15 @@ func (c *dataClock) reading() dataclock.Reading {
 
 // masterTime returns the master's time in Unix milliseconds. Unlike DataNow, it reads the clock.
 func (c *dataClock) masterTime() int64 {
-	now := dataclock.At(time.Now())
 	if c.Role.Kind == role.Master {
-		return now.Wall
+		return time.Now().UnixMilli()
 	}
+	return c.followedTime()
+}
+
+// followedTime is like masterTime, but may ignore a promotion until the next tick. It needs no lock.
+func (c *dataClock) followedTime() int64 {
+	now := dataclock.At(time.Now())
 	return now.Wall - c.Skew(now)
 }
 

@@ -107,7 +107,7 @@ func (n *Node) hasWork() bool {
 			return true
 		}
 	}
-	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0
+	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0 || n.accesses.own.Pending()
 }
 
 func (n *Node) everySecond() {
@@ -170,7 +170,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		}
 		expiring = expiring && n.expireSlowly(cycle, took, e)
 		n.expireOwn()
-		n.reportedReads.Apply(n.Store)
+		n.accesses.flushIfDue(n.memory.Used())
 		if n.memory.Limited() {
 			n.memory.MakeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
 		}

@@ -23,6 +23,7 @@ func (n *Node) newStore() (*store.Store, error) {
 	}
 	s.SetLimits(limits(cfg))
 	s.SetEviction(eviction(cfg))
+	s.SetAccessTime(n.clock.followedTime())
 	if o := n.scanOrder.Load(); o != nil { // reuse the hash seed that determines the SCAN order; a snapshot loaded later may replace it
 		s.SetScanOrder(*o)
 	}
@@ -36,7 +37,7 @@ func (n *Node) connectStore(s *store.Store) {
 		Changed:  n.keyChanged,
 		Added:    n.hub.eventHook(commands.NewKey, "new"),
 		Missed:   n.hub.eventHook(commands.KeyMiss, "keymiss"),
-		Accessed: n.replicaReads.Add,
+		Accessed: n.accesses.record,
 		Expired:  n.expired,
 		Evicted:  n.evicted,
 		Flushed:  n.flushed,

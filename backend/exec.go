@@ -192,6 +192,7 @@ func (n *Node) propagate(x *commands.Ctx) {
 		n.backup.NoteUnrecorded()
 		n.watchProof.NoteUnrecorded()
 	}
+	n.accesses.own.EndCommand(x.Dirty(), n.Unit.Leads && !n.muted && !e.IsResult())
 	borrow := x == &n.ctx.client && !n.InExec // the arguments need no copy if no other command runs before they are replicated
 	switch {
 	case n.muted:

@@ -38,7 +38,7 @@ func (n *Node) linkConfig() repl.LinkConfig {
 		Login:    func() (string, string) { cfg := n.Config(); return cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth) },
 		Announce: func() (string, int) { return n.Config().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
 		RunID:    n.RunID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
-		Reads: n.readsToReport, Files: files,
+		Accesses: n.accesses.own.Log, Files: files,
 		// In a failover, the replicas are redirected at the same moment as the new master is promoted,
 		// so they may connect before it is ready. They must retry soon, because writes wait for their
 		// acknowledgements.
@@ -200,15 +200,4 @@ func (f *follower) Followed() bool { return f.Feeds.Any() }
 func (f *follower) Durable() (pos uint64, ok, must bool) {
 	n, cfg := (*Node)(f), f.Settings.Config()
 	return n.aof.Durable.Synced(), cfg.AppendOnly, cfg.WriteAcksDurable
-}
-
-// readsToReport returns the next REPLCONF READS, which tells the master which keys
-// were read on this replica, or nil. It does not wait for the engine lock, which would delay
-// acknowledgements.
-func (n *Node) readsToReport() []byte {
-	if !n.Mu.TryLock() {
-		return nil
-	}
-	defer n.Mu.Unlock()
-	return n.replicaReads.Take()
 }

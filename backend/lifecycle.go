@@ -73,6 +73,7 @@ func (n *Node) Start() error {
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
 	n.Tasks.Go(n.cron)
+	n.Tasks.Go(n.accesses.applyReports)
 	n.Tasks.Go(n.observer.watchVitals)
 	n.Tasks.Go(n.joiner.Run)
 	n.Tasks.Go(func() { n.links.dead.Run(n.Tasks.Context()) })

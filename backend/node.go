@@ -32,7 +32,6 @@ import (
 	"holdfast/backend/internal/standby"
 	"holdfast/backend/internal/standby/standbyfeed"
 	"holdfast/backend/internal/store"
-	"holdfast/backend/internal/store/replicareads"
 	"holdfast/backend/netio"
 	"holdfast/conf"
 )
@@ -59,39 +58,38 @@ type Node struct {
 	Scheduler *netio.Scheduler
 
 	// These fields are safe for concurrent use, or their types document their locking.
-	life          lifecycle
-	shutdown      shutdownState
-	ports         ports
-	roles         rolechange.Manager
-	identity      identity.Identity
-	alone         onlycopy.Keeper
-	joiner        join.Joiner
-	tokens        datadir.Tokens
-	logins        componentLogins
-	upstream      upstream
-	features      *features.Gate
-	failover      failovercmd.Coordinator
-	gate          ackGate
-	dirs          persist.Dirs
-	disk          persist.Disk
-	loading       persist.Loader
-	discarded     persist.Discarded
-	keeper        persist.Keeper
-	replaced      standbyfeed.Replaced
-	feeder        standbyfeed.Feeder
-	lastCopy      lastCopy
-	backup        backup.Uploader
-	standby       standby.Coordinator
-	watchdog      health.Watchdog
-	reportedReads replicareads.Inbox
-	observer      observer
-	snapshots     *snapshot.Snapshotter
-	targets       migrate.Targets // cached MIGRATE connections
-	infoStats     atomic.Pointer[infoStats]
-	ages          repl.Ages // when each stream offset was reached, for lag metrics
-	rest          rest
-	hz            atomic.Int32                    // cron ticks per second
-	scanOrder     atomic.Pointer[store.ScanOrder] // identifies the order in which SCAN visits the keys of the current store
+	life      lifecycle
+	shutdown  shutdownState
+	ports     ports
+	roles     rolechange.Manager
+	identity  identity.Identity
+	alone     onlycopy.Keeper
+	joiner    join.Joiner
+	tokens    datadir.Tokens
+	logins    componentLogins
+	upstream  upstream
+	features  *features.Gate
+	failover  failovercmd.Coordinator
+	gate      ackGate
+	dirs      persist.Dirs
+	disk      persist.Disk
+	loading   persist.Loader
+	discarded persist.Discarded
+	keeper    persist.Keeper
+	replaced  standbyfeed.Replaced
+	feeder    standbyfeed.Feeder
+	lastCopy  lastCopy
+	backup    backup.Uploader
+	standby   standby.Coordinator
+	watchdog  health.Watchdog
+	observer  observer
+	snapshots *snapshot.Snapshotter
+	targets   migrate.Targets // cached MIGRATE connections
+	infoStats atomic.Pointer[infoStats]
+	ages      repl.Ages // when each stream offset was reached, for lag metrics
+	rest      rest
+	hz        atomic.Int32                    // cron ticks per second
+	scanOrder atomic.Pointer[store.ScanOrder] // identifies the order in which SCAN visits the keys of the current store
 
 	// The engine lock guards all fields below.
 	scripts    scriptRunner
@@ -127,7 +125,7 @@ type Node struct {
 	refusals       refusalWatch
 	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
-	replicaReads   replicareads.Sample
+	accesses       accesses
 	timing         timing
 	rates          rates
 	recentReads    info.Recent

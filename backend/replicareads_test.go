@@ -8,45 +8,113 @@ import (
 	"holdfast/backend/netio/testkit"
 )
 
-// The master evicts by when keys were last read, and so has to hear of reads at replicas, also at
-// those of a replica.
-func TestReadsAtReplicasCountAtTheMaster(t *testing.T) {
-	testkit.Slow(t)
+// sharingNodes returns a master, two replicas, and a replica of the first replica.
+func sharingNodes(t *testing.T, flags ...string) (nodes []*process) {
+	for i := range 4 {
+		nodes = append(nodes, begin(t, t.TempDir(), append([]string{"--repl-diskless-sync-delay", "0"}, flags...)...))
+		if i > 0 {
+			nodes[i].must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", nodes[i/3].port))
+			nodes[i].awaitInfo("master_link_status", "up")
+		}
+	}
+	return nodes
+}
+
+// awaitEverywhere waits until all nodes reply to the request with the number.
+func awaitEverywhere(nodes []*process, request string, want int) {
+	for i, p := range nodes {
+		p.t.Helper()
+		testkit.Eventually(p.t, fmt.Sprintf("%.80s is %d at node %d", request, want, i), func() bool { return p.must(request).Int == int64(want) })
+	}
+}
+
+func TestEveryNodeKnowsWhenKeysWereRead(t *testing.T) {
 	t.Parallel()
-	master, replica, below := begin(t, t.TempDir()), begin(t, t.TempDir()), begin(t, t.TempDir())
-	replica.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", master.port))
-	below.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", replica.port))
-	master.must("SET model value")
-	dump := master.must("DUMP model").Text
-	const old = 1_000_000 // seconds
-	restore := func(keys ...string) {
-		t.Helper()
-		for _, key := range keys {
-			if _, err := ask(t, master.data, "RESTORE", key, "0", dump, "IDLETIME", fmt.Sprint(old)); err != nil {
-				t.Fatal(err)
+	nodes := sharingNodes(t)
+	const many = 5000
+	forKeys := func(body string) string {
+		return fmt.Sprintf("local n = 0 for i = 1, %d do local k = ARGV[1] .. i %s end return n", many, body)
+	}
+	run := func(p *process, words ...string) int64 {
+		v, err := ask(t, p.data, words...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v.Int
+	}
+	nodes[0].must("SET model value")
+	dump, prefixes := nodes[0].must("DUMP model").Text, []string{"a", "b", "c", "d", "unread"}
+	for _, prefix := range prefixes {
+		run(nodes[0], "EVAL", forKeys("redis.call('RESTORE', k, 0, ARGV[2], 'IDLETIME', 100000)"), "0", prefix, dump)
+	}
+	awaitEverywhere(nodes, "DBSIZE", 1+len(prefixes)*many)
+	for i, p := range nodes {
+		run(p, "EVAL_RO", forKeys("redis.call('GET', k)"), "0", prefixes[i])
+		p.mustAll("CLIENT NO-TOUCH ON", "GET unread1", "CLIENT NO-TOUCH OFF")
+	}
+	idle := forKeys("if redis.call('OBJECT', 'IDLETIME', k) > 50000 then n = n + 1 end")
+	for i, p := range nodes {
+		for _, prefix := range prefixes[:len(nodes)] {
+			testkit.Eventually(t, fmt.Sprintf("node %d knows of the reads of %s", i, prefix), func() bool { return run(p, "EVAL_RO", idle, "0", prefix) == 0 })
+		}
+		if n := run(p, "EVAL_RO", idle, "0", "unread"); n != many {
+			t.Errorf("only %d unread keys are idle at node %d", n, i)
+		}
+	}
+}
+
+func TestEveryNodeCountsEachAccessOnce(t *testing.T) {
+	t.Parallel()
+	nodes := sharingNodes(t, "--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0", "--lfu-decay-time", "0")
+	master, long := nodes[0], strings.Repeat("k", 1<<20)
+	for _, p := range nodes {
+		p.must("SELECT 9")
+	}
+	master.mustAll("SET shared v", "SET "+long+" v")
+	want := map[string]int{"shared": 5, long: 5}
+	for i, row := range [][2]string{
+		{"SET # v", "SET # w EX 1000"}, {"SET # v", "GETEX # EX 1000"}, {"SET # v", "COPY # to REPLACE"}, {"SET # v", "BITOP ONE to #"},
+		{"SADD # 1", "SADD # 1"}, {"SADD # 1", "SUNIONSTORE to #"}, {"SADD # 1", "SORT # BY nosort STORE to"}, {"ZADD # 1 a", "ZUNIONSTORE to 1 #"},
+		{"SET # v", "EVAL redis.call('SET','to',redis.call('GET','#')) 0"},
+	} {
+		key := fmt.Sprint("row", i)
+		master.mustAll(strings.ReplaceAll(row[0], "#", key), strings.ReplaceAll(row[1], "#", key))
+		want[key] = int(master.must("OBJECT FREQ " + key).Int)
+	}
+	awaitEverywhere(nodes, "DBSIZE", len(want)+1)
+	readAtAll := func() {
+		for _, key := range []string{long, "shared"} {
+			for _, p := range nodes {
+				p.must("GET " + key)
+				want[key]++
 			}
 		}
-		testkit.Eventually(t, "the keys are everywhere", func() bool { return below.must("EXISTS "+keys[len(keys)-1]).Int == 1 })
+		awaitEverywhere(nodes, "OBJECT FREQ shared", want["shared"]) // the last access in each report
+		for key, n := range want {
+			awaitEverywhere(nodes, "OBJECT FREQ "+key, n)
+		}
 	}
-	restore("unread", "read", "readBelow", "last")
-	replica.must("GET read")
-	below.must("GET readBelow")
-	for _, key := range []string{"read", "readBelow"} {
-		testkit.Eventually(t, "the master knows that "+key+" was read", func() bool { return master.must("OBJECT IDLETIME "+key).Int < old/2 })
+	readAtAll()
+
+	// Reads during a change of master arrive over the new connections, and earlier ones are not repeated.
+	master.stop()
+	nodes = nodes[1:]
+	nodes[1].must("GET shared")
+	want["shared"]++
+	nodes[0].must("REPLICAOF NO ONE")
+	nodes[1].must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", nodes[0].port))
+	readAtAll()
+}
+
+func TestLoadedKeysAreNotIdle(t *testing.T) {
+	t.Parallel()
+	master, replica := begin(t, t.TempDir(), "--repl-diskless-sync-delay", "0"), begin(t, t.TempDir())
+	master.must("SET k v")
+	replica.must(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", master.port))
+	awaitEverywhere([]*process{replica}, "DBSIZE", 1)
+	if idle := replica.must("OBJECT IDLETIME k").Int; idle > 1000 {
+		t.Errorf("a new key has been idle for %d seconds", idle)
 	}
-	if idle := master.must("OBJECT IDLETIME unread").Int; idle < old {
-		t.Errorf("a key that nobody has read counts as read %d seconds ago", idle)
-	}
-	for _, p := range []*process{master, replica} {
-		p.must("CONFIG SET maxmemory-policy allkeys-lfu")
-	}
-	replica.must("CONFIG SET lfu-log-factor 0") // each read counts
-	master.must("SET often value")
-	testkit.Eventually(t, "the replica has the key", func() bool { return replica.must("EXISTS often").Int == 1 })
-	for range 100 {
-		replica.must("GET often")
-	}
-	testkit.Eventually(t, "the master knows how often the key was read", func() bool { return master.must("OBJECT FREQ often").Int >= 100 })
 }
 
 // A replica reads keys for writes such as COPY, which the master has counted already.

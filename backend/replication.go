@@ -180,7 +180,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		SyncDelay:  func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
 		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home()},
 		Standby:    &n.feeder,
-		Reads:      n.reportedReads.Add,
+		Accesses:   n.accesses.own.Log,
 		Reported:   func() { n.setup.CheckSoon() },
 		Resumed:    func() { n.links.assureAfterOmissions(&n.State) },
 	})

@@ -46,6 +46,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.Unit.Init(n.Stream, &n.links.replies)
 	n.watchProof.Stream, n.watchProof.Lookup = n.Stream, n.commands.replayedCommand
 	n.Confirm = repl.NewConfirm(n.gate.onAckProgress)
+	n.accesses.init(&n.State, n.tick)
 	n.Feeds = n.newFeeds()
 	n.features = features.New(&n.SharedRole, n.Feeds)
 

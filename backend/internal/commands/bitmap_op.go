@@ -172,8 +172,8 @@ func (c *Ctx) storeAndPropagateBits(result []byte) {
 		return
 	}
 	if len(result) == 0 {
-		c.Propagate(wordDel, c.Args[2])
+		c.propagateResult(wordDel, c.Args[2])
 	} else {
-		c.Propagate(wordSet, c.Args[2], result)
+		c.propagateResult(wordSet, c.Args[2], result)
 	}
 }

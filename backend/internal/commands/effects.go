@@ -5,6 +5,7 @@ package commands
 // itself are referenced without a copy.
 type Effects struct {
 	replace  bool
+	result   bool   // see IsResult
 	words    []byte // all arguments, one after the other
 	ends     []int  // end offset of each argument in the words field
 	counts   []int  // number of arguments of each command
@@ -38,7 +39,7 @@ func (e *Effects) reset() {
 		return
 	}
 	clear(e.borrowed)
-	e.replace, e.borrowed = false, e.borrowed[:0]
+	e.replace, e.result, e.borrowed = false, false, e.borrowed[:0]
 	if cap(e.words) > 64<<10 { // release the memory of a large request
 		e.words = nil
 	}
@@ -69,6 +70,9 @@ func (e *Effects) extend(words, request [][]byte) {
 
 // Replace reports whether the commands in e are replicated instead of the original request.
 func (e *Effects) Replace() bool { return e.replace }
+
+// IsResult reports whether the commands in e store a result without reading the keys from which it was computed.
+func (e *Effects) IsResult() bool { return e.result }
 
 // Each calls f for every command in order. The arguments are valid only during the call.
 func (e *Effects) Each(f func(args [][]byte)) {

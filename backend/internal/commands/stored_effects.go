@@ -14,9 +14,15 @@ const (
 	copiesOfEffect = 4
 )
 
+// propagateResult is Propagate for the first command of a result.
+func (c *Ctx) propagateResult(words ...[]byte) {
+	c.Propagate(words...)
+	c.effects.result = true
+}
+
 // propagateList replicates that key holds list and nothing else.
 func (c *Ctx) propagateList(key []byte, list *types.List) {
-	c.Propagate(deletion(c.Options.LazyServerDel), key)
+	c.propagateResult(deletion(c.Options.LazyServerDel), key)
 	n := 0
 	list.Each(0, list.Len(), types.Tail, func(element []byte) bool {
 		if n%elementsPerEffect == 0 {
@@ -30,7 +36,7 @@ func (c *Ctx) propagateList(key []byte, list *types.List) {
 
 // propagateZSet replicates that key holds z and nothing else.
 func (c *Ctx) propagateZSet(key []byte, z *types.ZSet) {
-	c.Propagate(deletion(c.Options.LazyServerDel), key)
+	c.propagateResult(deletion(c.Options.LazyServerDel), key)
 	var text [types.MaxDoubleLen]byte
 	n := 0
 	z.Each(0, z.Len(), false, func(member []byte, score float64) bool {
@@ -46,6 +52,6 @@ func (c *Ctx) propagateZSet(key []byte, z *types.ZSet) {
 // propagateNothingStored is nothingStored for a command whose result might not be empty on a replica.
 func (c *Ctx) propagateNothingStored(key []byte) {
 	if c.nothingStored(key); c.Dirty() > 0 {
-		c.Propagate(deletion(c.Options.LazyServerDel), key)
+		c.propagateResult(deletion(c.Options.LazyServerDel), key)
 	}
 }

@@ -231,6 +231,8 @@ func getex(c *Ctx) {
 		return
 	}
 	c.Out = reply
+	touched := c.Store.SetTouch(false) // the read has counted as the access
+	defer c.Store.SetTouch(touched)
 	switch {
 	case o.persist:
 		if c.DB.Persist(key) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/internal/sock"
 	"holdfast/backend/protocol"
 )
@@ -49,6 +50,8 @@ type feed struct {
 	reading     lastReport   // when the replica last said that a slow read delays it
 	allowsLease atomic.Bool  // by its latest REPLCONF LEASE
 	files       atomic.Value // the text of its latest REPLCONF FILES
+
+	accesses *accesslog.Peer // nil if the replica takes no REPLCONF ACCESSES
 
 	sending sync.Mutex // held while backlog data is sent to the replica; feed.run releases it only to wait for new data
 
@@ -121,6 +124,8 @@ func (f *feed) name() string {
 func (f *feed) run(unread []byte, q Request) {
 	f.m.cfg.Log.Info("Replica " + f.name() + " asks for synchronization")
 	stop := context.AfterFunc(f.ctx, func() { f.conn.Close() })
+	leave := f.joinAccesses()
+	defer leave()
 	listening := make(chan struct{})
 	go func() {
 		defer close(listening)
@@ -262,7 +267,7 @@ func (f *feed) write(p []byte) error {
 	return err
 }
 
-// handle executes one request from the replica. Only REPLCONF ACK, READS, READING, LEASE and FILES have an effect;
+// handle executes one request from the replica. Only REPLCONF ACK, ACCESSES, READS, READING, LEASE and FILES have an effect;
 // other REPLCONF requests are ignored. Any other command closes the connection, because its sender is
 // an ordinary client that would mistake the replication stream for replies.
 func (f *feed) handle(args [][]byte) error {
@@ -276,10 +281,11 @@ func (f *feed) handle(args [][]byte) error {
 		}
 		f.m.cfg.Log.Warn("Replica generated a reply to command '" + name + "', disconnecting it: " + f.name())
 		return errNoReplica
-	case len(args) > 2 && is(args[1], "reads"):
-		if f.m.cfg.Reads != nil {
-			f.m.cfg.Reads(args[2:])
-		}
+	case f.accesses != nil && isAccesses(args):
+		f.accesses.Receive(args[2])
+		return nil
+	case len(args) > 2 && is(args[1], "reads") && f.m.cfg.Accesses != nil:
+		f.m.cfg.Accesses.ReceiveOld(args[2:])
 		return nil
 	case len(args) > 1 && is(args[1], "reading"):
 		f.noteReading()

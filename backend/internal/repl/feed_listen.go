@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/resp"
 )
 
@@ -139,10 +140,20 @@ func (l *listener) parse() error {
 		rest = rest[n:]
 	}
 	if l.buf = l.buf[:copy(l.buf, rest)]; len(l.buf) == cap(l.buf) {
-		if len(l.buf) > resp.MaxInline && (!l.feed.member || len(l.buf) > maxReport+resp.MaxInline) {
+		if len(l.buf) > l.maxRequest() {
 			return errors.New("the replica sent an oversized request on its replication connection")
 		}
 		l.buf = slices.Grow(l.buf, len(l.buf))
 	}
 	return nil
+}
+
+func (l *listener) maxRequest() int {
+	switch {
+	case l.feed.member:
+		return max(maxReport+resp.MaxInline, accesslog.MaxMessage)
+	case l.feed.accesses != nil:
+		return accesslog.MaxMessage
+	}
+	return resp.MaxInline
 }

@@ -85,11 +85,20 @@ func (f *feed) stream() error {
 	f.setState(FeedOnline)
 	f.streams.Store(true)
 	var renewed time.Time
-	var pieces [][]byte
+	var pieces, accesses [][]byte
+	var unitEnd uint64 // where the accesses go into the stream
 	r := f.reader.Load()
 	for {
+		if accesses == nil {
+			accesses = f.takeAccesses()
+			unitEnd = max(r.Published(), r.Pos())
+		}
 		var size int
-		if pieces, size = r.Peek(pieces[:0], min(r.Published(), r.Pos()+maxWrite)); size == 0 {
+		pieces, size = r.Peek(pieces[:0], min(unitEnd, r.Pos()+maxWrite))
+		if r.Pos()+uint64(size) == unitEnd && !r.dropped() { // a dropped reader may have stopped within a unit
+			pieces, accesses = append(pieces, accesses...), nil
+		}
+		if len(pieces) == 0 {
 			if err := f.awaitStream(r); err != nil {
 				return err
 			}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/internal/store/types"
 )
 
@@ -51,10 +52,8 @@ type FeedsConfig struct {
 	// (repl-diskless-sync-delay). The second result is the number of waiting replicas at which the
 	// resync starts early; 0 means that it always waits the full time.
 	SyncDelay func() (limit time.Duration, enough int)
-	// Reads is called with the arguments of REPLCONF READS, by which a replica reports the keys that
-	// were read on it. The arguments are valid only during the call. If Reads is nil, the reports are
-	// ignored.
-	Reads func(words [][]byte)
+	// Accesses is shared with the replicas. It may be nil.
+	Accesses *accesslog.Log
 	// Resumed is called when a replica begins a partial resync. It may be nil, and must not block.
 	Resumed func()
 	// Reported is called when ReplicaInfo.Files has changed. It may be nil, and must not block.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/internal/repl/dataclock"
 )
 
@@ -34,6 +35,7 @@ type Master struct {
 
 	KnowsProgress bool   // the master supports progress reports and group membership checks (protocol.CapProgress)
 	KnowsMachines bool   // the master takes REPLCONF READING (protocol.CapMachines)
+	KnowsAccesses bool   // the master exchanges REPLCONF ACCESSES (capAccesses)
 	Group         string // ID of the master's group; "" if it has no group, or does not report it (KnowsProgress is false)
 }
 
@@ -129,10 +131,8 @@ type LinkConfig struct {
 	Setup func() Setup
 	Files Files // nil outside a group
 
-	// Reads returns the next REPLCONF READS, which tells a Holdfast master which keys were
-	// read on this replica, or nil if there is nothing to report. Once a second it is called
-	// repeatedly until it returns nil. The function itself may be nil.
-	Reads func() []byte
+	// Accesses is shared with a Holdfast master. It may be nil.
+	Accesses *accesslog.Log
 
 	// Timeout returns repl-timeout: the link disconnects if the master is silent for that long. It is
 	// called often, so that CONFIG SET takes effect.

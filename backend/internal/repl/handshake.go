@@ -89,6 +89,9 @@ func (u *upstream) introduction() step {
 	if c.Standby != nil {
 		args = append(args, "standby", c.Standby.Group)
 	}
+	if c.Accesses != nil {
+		args = append(args, "capa", capAccesses)
+	}
 	if c.Renew != nil {
 		args = append(args, "renews", "1")
 	}
@@ -211,6 +214,7 @@ func (u *upstream) introduced(reply string) error {
 		case "capa":
 			u.master.KnowsProgress = u.master.KnowsProgress || words[i+1] == protocol.CapProgress
 			u.master.KnowsMachines = u.master.KnowsMachines || words[i+1] == protocol.CapMachines
+			u.master.KnowsAccesses = u.master.KnowsAccesses || words[i+1] == capAccesses
 		case "clock":
 			u.clock = dataclock.Parse(words[i+1])
 		case "group":

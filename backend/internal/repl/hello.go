@@ -56,6 +56,7 @@ type Hello struct {
 	KnowsClock     bool                  // the replica follows its master's clock (capClock)
 	KnowsFiller    bool                  // the replica accepts fillers for omitted messages (capFiller)
 	KnowsPipelines bool                  // the replica stores the replies to overtaken requests (protocol.CapPipelines)
+	KnowsAccesses  bool                  // the replica exchanges REPLCONF ACCESSES (capAccesses)
 	Direct         bool                  // the replica must not be served by another replica (capDirect)
 }
 
@@ -159,6 +160,7 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 			next.KnowsClock = next.KnowsClock || value == capClock
 			next.KnowsFiller = next.KnowsFiller || value == capFiller
 			next.KnowsPipelines = next.KnowsPipelines || value == protocol.CapPipelines
+			next.KnowsAccesses = next.KnowsAccesses || value == capAccesses
 			next.Direct = next.Direct || value == capDirect
 		case is(name, "standby"):
 			next.Standby = value
@@ -185,6 +187,9 @@ func (h *Hello) native(out []byte, args [][]byte, runID string, own *History) []
 	}
 	if h.KnowsMachines {
 		reply += " capa " + protocol.CapMachines
+	}
+	if h.KnowsAccesses {
+		reply += " capa " + capAccesses
 	}
 	if h.KnowsMachines && h.MastersLineage != "" {
 		reply += " lineage " + h.MastersLineage

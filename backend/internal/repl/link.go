@@ -232,6 +232,9 @@ func (l *Link) attempt() error {
 	if l.cfg.Files != nil && u.master.KnowsFiles() {
 		acks.Go(func() { l.cfg.Files.Report().send(ctx, u) })
 	}
+	if l.cfg.Accesses != nil && u.master.Native {
+		acks.Go(u.joinAccesses(ctx, l.cfg.Accesses))
+	}
 	err = u.follow()
 	cancel()
 	conn.Close() // ends the write of an acknowledgement that is in progress

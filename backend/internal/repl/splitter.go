@@ -59,6 +59,9 @@ type splitter struct {
 
 	unitSetups [][]byte // the hf:setup records of the unit being parsed; they take effect at its end
 
+	cutsAccesses bool     // the input has messages that are no part of the stream (see capAccesses)
+	accesses     [][]byte // their contents, until the caller takes them
+
 	writing  bool   // the unit being parsed is a write (see Stamps)
 	writeEnd uint64 // stream offset after the last complete write
 }
@@ -150,6 +153,11 @@ func (s *splitter) next() (*Batch, error) {
 			break
 		}
 		at := s.parsed
+		if s.cutsAccesses && isAccesses(args) {
+			s.accesses = append(s.accesses, bytes.Clone(args[2]))
+			s.buf = append(s.buf[:at], s.buf[at+n:]...)
+			continue
+		}
 		s.parsed += n
 		if err := s.command(args, at); err != nil {
 			return nil, fmt.Errorf("the master's stream at offset %d: %w", s.base+uint64(at), err)

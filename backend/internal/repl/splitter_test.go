@@ -333,3 +333,24 @@ func FuzzSplitter(f *testing.F) {
 		}
 	})
 }
+
+func TestSplitterCutsOutAccesses(t *testing.T) {
+	input := encode("REPLCONF ACCESSES a", "SET k v", "REPLCONF ACCESSES b", "REPLCONF ACCESSES c", "MULTI", "DEL k", "EXEC", "REPLCONF ACCESSES d")
+	want := string(encode("SET k v", "MULTI", "DEL k", "EXEC"))
+	for size := 1; size <= len(input); size++ {
+		s, stream := newSplitter(0), ""
+		s.cutsAccesses = true
+		for at := 0; at < len(input); at += size {
+			s.push(input[at:min(at+size, len(input))])
+			if b, err := s.next(); err != nil {
+				t.Fatal(err)
+			} else if b != nil {
+				stream += string(b.Raw)
+				s.done()
+			}
+		}
+		if stream != want || s.base != uint64(len(want)) || fmt.Sprintf("%s", s.accesses) != "[a b c d]" {
+			t.Fatalf("in pieces of %d: stream %q, offset %d, accesses %s", size, stream, s.base, s.accesses)
+		}
+	}
+}

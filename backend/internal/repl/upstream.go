@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/internal/sock"
 	"holdfast/backend/netio/pace"
@@ -41,7 +42,8 @@ type upstream struct {
 	applied uint64
 	out     []byte
 
-	unconfirmed atomic.Bool // a standby has acknowledged less than it has applied
+	accesses    *accesslog.Peer // nil unless the master is a Holdfast node
+	unconfirmed atomic.Bool     // a standby has acknowledged less than it has applied
 }
 
 func newUpstream(l *Link, conn net.Conn) *upstream {
@@ -116,6 +118,7 @@ func (u *upstream) follow() error {
 		if err := u.apply(); err != nil {
 			return err
 		}
+		u.receiveAccesses()
 		period := ackPeriod
 		if !u.master.Native && (u.applied != acked || u.unconfirmed.Load()) {
 			period = plainAckPeriod
@@ -135,25 +138,8 @@ func (u *upstream) follow() error {
 			if err := u.l.enter(u.ack); err != nil {
 				return err
 			}
-			if err := u.tellReads(); err != nil {
-				return err
-			}
 		}
 	}
-}
-
-// tellReads reports to a Holdfast master which keys clients have read on this replica, for the
-// master's eviction policy. A master of an older release ignores the message.
-func (u *upstream) tellReads() error {
-	if !u.master.Native || u.l.cfg.Reads == nil {
-		return nil
-	}
-	for report := u.l.cfg.Reads(); report != nil; report = u.l.cfg.Reads() {
-		if err := u.write(report); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // apply passes the complete commands and transactions read so far to the Follower for execution. It

@@ -18,8 +18,20 @@ const (
 // accessed; otherwise it tracks when each key was last accessed.
 func (s *Store) LFU() bool { return s.evict.Order == LFU }
 
-func (s *Store) seconds() uint32 { return uint32(s.now/1000) & metaClock }
-func (s *Store) minutes() uint32 { return uint32(s.now/60_000) & 0xffff }
+func (s *Store) seconds() uint32 { return uint32(s.accessed/1000) & metaClock }
+func (s *Store) minutes() uint32 { return uint32(s.accessed/60_000) & 0xffff }
+
+// maxSetBack is how many seconds an access may lie in the future, as it does after a failover to a master whose clock is
+// behind. Without this allowance, the keys that were read last would seem the oldest.
+const maxSetBack = 24 * 60 * 60
+
+// elapsed returns now-then on a clock that wraps after mask, or 0 if then is ahead of now by at most setBack.
+func elapsed(then, now, mask, setBack uint32) uint32 {
+	if (then-now)&mask <= setBack {
+		return 0
+	}
+	return (now - then) & mask
+}
 
 // newClock returns the initial LRU time, or the initial LFU counter and decay time, for a new key.
 func (s *Store) newClock() uint32 {
@@ -29,8 +41,11 @@ func (s *Store) newClock() uint32 {
 	return s.seconds()
 }
 
-// SetTouch sets whether lookups count as accesses (CLIENT NO-TOUCH). By default they do.
-func (s *Store) SetTouch(on bool) { s.untouched = !on }
+// SetTouch sets whether lookups count as accesses (CLIENT NO-TOUCH), and returns the former setting. By default they do.
+func (s *Store) SetTouch(on bool) (was bool) {
+	was, s.untouched = !s.untouched, !on
+	return was
+}
 
 // access records an access to entry e for eviction, by updating its LRU time or LFU counter.
 func (db *DB) access(e types.Ref) {
@@ -46,25 +61,12 @@ func (db *DB) access(e types.Ref) {
 		return
 	}
 	db.ks.dict.SetMeta(e, meta&^metaClock|clock)
-	if f := db.s.Hooks.Accessed; f != nil && db.s.Follows() {
+	if f := db.s.Hooks.Accessed; f != nil && db.s.expiry != ExpiryIgnore {
 		counter := uint8(0)
-		if db.s.LFU() {
+		if db.s.LFU() && uint8(clock) > db.s.decayed(meta) {
 			counter = uint8(clock)
 		}
 		f(db.index, db.ks.dict.Key(e), counter)
-	}
-}
-
-// AccessedElsewhere records, for eviction, that key was read on a replica. counter is the key's LFU
-// counter on that replica, or 0 without an LFU policy. The key's value is not changed.
-func (db *DB) AccessedElsewhere(key []byte, counter uint8) {
-	e := db.ks.dict.Peek(key)
-	if e == 0 {
-		return
-	}
-	db.access(e)
-	if meta := db.ks.dict.Meta(e); db.s.LFU() && counter > uint8(meta) {
-		db.ks.setMeta(e, 0xff, uint32(counter))
 	}
 }
 
@@ -74,7 +76,7 @@ func (s *Store) decayed(meta uint32) uint8 {
 	if s.evict.DecayTime == 0 {
 		return uint8(meta)
 	}
-	idle := (s.minutes() - meta>>8) & 0xffff
+	idle := elapsed(meta>>8, s.minutes(), 0xffff, maxSetBack/60)
 	return uint8(max(int(meta&0xff)-int(idle)/s.evict.DecayTime, 0))
 }
 
@@ -83,12 +85,14 @@ func lfuCount(n uint8, logFactor int) uint8 {
 	if n == lfuMax {
 		return n
 	}
-	above := max(int(n)-lfuInit, 0)
-	if rand.IntN(above*logFactor+1) == 0 {
+	if rand.IntN(lfuStep(n, logFactor)) == 0 {
 		n++
 	}
 	return n
 }
+
+// lfuStep returns how many accesses it takes on average to raise the counter n.
+func lfuStep(n uint8, logFactor int) int { return max(int(n)-lfuInit, 0)*logFactor + 1 }
 
 // Idle returns how many seconds ago key was last accessed, for OBJECT IDLETIME. The result is
 // meaningless under an LFU eviction policy.
@@ -111,7 +115,7 @@ func (db *DB) Frequency(key []byte) (n int, ok bool) {
 }
 
 // idle returns the seconds since a key's last access. meta must hold an LRU time, not an LFU counter.
-func (s *Store) idle(meta uint32) uint32 { return (s.seconds() - meta) & metaClock }
+func (s *Store) idle(meta uint32) uint32 { return elapsed(meta, s.seconds(), metaClock, maxSetBack) }
 
 // SetIdle sets the last access of key to the given number of seconds ago (RESTORE IDLETIME).
 func (db *DB) SetIdle(key []byte, seconds int64) {

@@ -41,9 +41,9 @@ type Hooks struct {
 	// Missed reports that a command wanted to read the key but it does not exist. It is nil while
 	// nobody needs it.
 	Missed func(db int, key []byte)
-	// Accessed reports that a client has read the key on a replica. It is called only when the key's
-	// LRU time or LFU data changes, so with LRU at most once a second per key. counter is the key's
-	// LFU counter, or 0 under other policies.
+	// Accessed reports that a client's command, but not a replayed one, has changed the key's LRU time
+	// or LFU data. With LRU that happens at most once a second per key. counter is the key's LFU
+	// counter if the access has raised it, and otherwise 0.
 	Accessed func(db int, key []byte, counter uint8)
 	// Expired reports that the key has expired and is being deleted. The node uses this hook to add a
 	// DEL to the replication stream.
@@ -84,7 +84,8 @@ type Store struct {
 	heap      *heap
 	order     ScanOrder
 	now       int64
-	untouched bool // lookups do not count as accesses
+	accessed  int64 // the time for LRU and LFU
+	untouched bool  // lookups do not count as accesses
 	expiry    Expiry
 	hidden    uint64 // see Hidden
 	evict     Eviction
@@ -162,7 +163,10 @@ func (s *Store) SetTableLimit(bytes int64) { s.heap.arena.SetTableLimit(bytes) }
 
 // SetNow sets the time, in Unix ms, against which expiries are checked. The node calls it once per
 // command or transaction, so that no key expires in the middle of a transaction.
-func (s *Store) SetNow(ms int64) { s.now = ms }
+func (s *Store) SetNow(ms int64) { s.now, s.accessed = ms, ms }
+
+// SetAccessTime is like SetNow for a store that is about to be loaded: its keys count as new, but none expires.
+func (s *Store) SetAccessTime(ms int64) { s.accessed = ms }
 
 // SetExpiry sets what lookups do with expired keys.
 func (s *Store) SetExpiry(e Expiry) { s.expiry = e }

@@ -86,6 +86,41 @@ func (d *Dict) WarmKeys(keys [][]byte) int {
 	return len(keys)
 }
 
+// PeekBatch is the number of keys that PeekAll takes.
+const PeekBatch = 64
+
+// PeekAll is like Peek for up to PeekBatch keys. Its short loops let the cache misses overlap.
+func (d *Dict) PeekAll(keys [][]byte) (entries [PeekBatch]Ref) {
+	if d.Len() == 0 {
+		return entries
+	}
+	var buckets [PeekBatch]*Ref
+	var space [PeekBatch]int
+	open := space[:len(keys)] // the keys whose chain has more entries to compare
+	for i, key := range keys {
+		_, buckets[i] = d.home(d.hash(key))
+		open[i] = i
+	}
+	for i := range keys {
+		entries[i] = *buckets[i]
+	}
+	for len(open) > 0 {
+		for _, i := range open {
+			if e := entries[i]; e != 0 {
+				d.warmth += *(*byte)(unsafe.Add(d.a.ptr(e), entryHeader+int(d.at(e).klen)-1))
+			}
+		}
+		left := open[:0]
+		for _, i := range open {
+			if e := entries[i]; e != 0 && string(d.Key(e)) != string(keys[i]) {
+				entries[i], left = d.at(e).next, append(left, i)
+			}
+		}
+		open = left
+	}
+	return entries
+}
+
 // warmFirst prefetches the entries of the first warmBuckets of the given buckets.
 func (d *Dict) warmFirst(buckets []Ref) {
 	var chains [warmBuckets]Ref
