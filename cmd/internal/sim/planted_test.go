@@ -2,7 +2,9 @@ package sim
 
 import (
 	"flag"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,9 +17,10 @@ var planted = flag.String("planted", "", "plant the fault with this `name` in te
 
 // plantedFault is a change to the product that the simulation must notice.
 type plantedFault struct {
-	Check string // that must fail; if empty, any but a crash
-	Match string // skips the seeds in which it is unlikely to show, like the flag
-	Edit  []overlay.Edit
+	Invariant int    // of docs/internals/safety.md that it breaks; 0 for another promise
+	Check     string // that must fail; if empty, any but a crash
+	Match     string // skips the seeds in which it is unlikely to show, like the flag
+	Edit      []overlay.Edit
 }
 
 func readPlanted(t *testing.T, name string) (f plantedFault) {
@@ -47,6 +50,25 @@ func forEachPlanted(t *testing.T, pattern string, test func(*testing.T, plantedF
 
 func TestEditsFitTheProduct(t *testing.T) {
 	forEachPlanted(t, "all", func(t *testing.T, f plantedFault) { must(t, overlay.Overlay{}.Apply(moduleRoot(t), f.Edit)) })
+}
+
+func TestEveryInvariantHasAPlantedFault(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/internals/safety.md"))
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Invariants\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	count := len(regexp.MustCompile(`(?m)^\d+\. `).FindAllString(section, -1))
+	broken := map[int]bool{}
+	forEachPlanted(t, "all", func(t *testing.T, f plantedFault) {
+		if broken[f.Invariant] = true; f.Invariant > count {
+			t.Errorf("safety.md has no invariant %d", f.Invariant)
+		}
+	})
+	for i := 1; i <= count; i++ {
+		if !broken[i] {
+			t.Errorf("no file in testdata/planted has invariant = %d", i)
+		}
+	}
 }
 
 // TestPlanted looks for a seed that fails with each fault, and passes without it.

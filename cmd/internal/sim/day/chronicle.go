@@ -52,6 +52,7 @@ func (d *day) startChronicles() {
 	go func() {
 		for ; ; time.Sleep(glanceEvery) {
 			for _, c := range d.chronicles {
+				d.report(c.group.CheckEpochs())
 				c.glanceAtMembers()
 				c.glance(d.sites.choose(false))
 				if c.noteMasters() && d.workload != nil {

@@ -60,6 +60,9 @@ func drawPlan(seed uint64) plan {
 		if s == storm && p.hasVisitors && oneIn(r, 2) {
 			next.events, next.siege = drawSiege(fork(r), p.machines), true
 		}
+		if s == storm && p.machines > 1 && !next.siege && oneIn(r, 10) {
+			next.events = drawCoup(fork(r))
+		}
 		for i := range next.events {
 			number++
 			next.events[i].number = number
@@ -153,7 +156,7 @@ func (p *plan) keepOnly(numbers []string) {
 	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
 }
 
-// String describes the features, the faults that last, and those of sieges.
+// String describes the features, the faults that last, and those of sieges and coups.
 func (p plan) String() string {
 	w := new(strings.Builder)
 	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t calm=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
@@ -165,7 +168,7 @@ func (p plan) String() string {
 		for _, e := range r.events {
 			if r.siege {
 				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
-			} else if r.style != storm {
+			} else if r.style != storm || e.kind == coup {
 				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
 			}
 		}

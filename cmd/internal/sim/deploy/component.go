@@ -65,7 +65,7 @@ func (c *Component) Stop() {
 func (c *Component) Wipe() {
 	c.process.Kill()
 	c.wiped = true
-	c.machine.RemoveAll(filepath.Join(Dir, c.Name))
+	c.machine.lose(c.Name)
 }
 
 // spawn starts the component for the supervisor.
@@ -97,7 +97,7 @@ func (c *Component) launch() {
 	})
 }
 
-// run returns the exit status. The simulation damages no file, so only a full disk is a reason to fail.
+// run returns the exit status.
 func (c *Component) run(ctx context.Context) int {
 	if c.wiped = !exists(c.file()); c.wiped && len(c.Ports) > 0 { // the agent has neither
 		return 1
@@ -110,10 +110,17 @@ func (c *Component) run(ctx context.Context) int {
 	if errors.Is(err, election.ErrRemoved) {
 		return serve.ExitForGood
 	}
-	if ctx.Err() == nil && !strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
+	if ctx.Err() == nil && !c.mayFailWith(err) {
 		c.machine.group.report(fmt.Errorf("start: the %s of %s has exited: %w", c.Name, c.machine.Name, err))
 	}
 	return 1
+}
+
+// mayFailWith reports whether an exit has a cause in the day's faults: a full disk, or committed entries that were lost
+// with another sentinel's directory. The simulation damages no file.
+func (c *Component) mayFailWith(err error) bool {
+	return strings.Contains(err.Error(), syscall.ENOSPC.Error()) ||
+		c.machine.group.lostVotes && strings.Contains(err.Error(), "the leader lacks entries that this sentinel has applied")
 }
 
 func (c *Component) tellSupervisor(status int) {

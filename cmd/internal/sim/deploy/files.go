@@ -58,8 +58,19 @@ func (g *Group) CutPower() {
 func (g *Group) Remove(files ...string) {
 	for _, m := range g.machines {
 		for _, file := range files {
-			m.RemoveAll(filepath.Join(Dir, file))
+			m.lose(file)
 		}
+	}
+}
+
+// lose deletes a file or directory below Dir, or all of them for "", and notes what the checks can no longer expect.
+func (m *Machine) lose(name string) {
+	m.RemoveAll(filepath.Join(Dir, name))
+	if name == "" || name == "node" {
+		m.node, m.promised = nil, 0
+	}
+	if name == "" || name == "sentinel" {
+		m.group.lostVotes = true
 	}
 }
 

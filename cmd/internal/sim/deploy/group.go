@@ -50,11 +50,13 @@ type Group struct {
 
 	operator  *kernel.Machine
 	report    func(error)
-	machines  []*Machine // without those that were removed
-	built     int        // counts all machines
-	resized   bool       // the machines are no longer those that bootstrapped the group
-	forgotten uint64     // the last epoch before ForgetLog
-	removing  bool       // `holdfast remove` is running
+	machines  []*Machine        // without those that were removed
+	built     int               // counts all machines
+	resized   bool              // the machines are no longer those that bootstrapped the group
+	forgotten uint64            // the last epoch before ForgetLog
+	removing  bool              // `holdfast remove` is running
+	lostVotes bool              // a sentinel has lost its directory
+	owners    map[uint64]string // the run id of each epoch's master
 	seen      observations
 	users     changeLog
 	settings  changeLog
@@ -63,7 +65,7 @@ type Group struct {
 // Start boots the machines of a new group, and does not wait for them. The tools run on the operator's machine.
 // report gets the violations that are found while the group runs.
 func Start(spec Spec, operator *kernel.Machine, report func(error)) *Group {
-	g := &Group{Spec: spec, operator: operator, report: report, users: changeLog{}, settings: changeLog{}}
+	g := &Group{Spec: spec, operator: operator, report: report, owners: map[uint64]string{}, users: changeLog{}, settings: changeLog{}}
 	for i := range spec.Machines {
 		g.addMachine(spec.Witness && i == spec.Machines-1)
 	}

@@ -39,6 +39,7 @@ type Machine struct {
 	leaving    bool    // the operator has begun to remove it
 	departed   bool    // its supervisor has exited for that reason
 	removed    bool    // its unit is disabled
+	promised   uint64  // the highest epoch that its node has promised with this disk
 
 	// The latest instances, which may have ended.
 	node        *backend.Node
@@ -74,7 +75,7 @@ func (m *Machine) Boot() {
 }
 
 // Wipe deletes all data of a machine that is off.
-func (m *Machine) Wipe() { m.RemoveAll(Dir) }
+func (m *Machine) Wipe() { m.lose("") }
 
 // Backend returns the node, or nil if it does not run.
 func (m *Machine) Backend() *backend.Node {

@@ -48,6 +48,7 @@ const loopbackLatency = 20 * time.Microsecond
 type Impairment struct {
 	From, To   *Machine
 	Ports      []uint16      // of the destination
+	FromPorts  []uint16      // of the source
 	Dialer     *Process      // has opened the connection; packets of other connections overtake the delayed ones
 	Opening    bool          // the packet opens a connection
 	LargerThan int           // in bytes
@@ -70,7 +71,7 @@ func Impair(list ...Impairment) (end func()) {
 }
 
 func (i *Impairment) affects(from, to *Machine, p *packet) bool {
-	return (i.From == nil || i.From == from) && (i.To == nil || i.To == to) &&
+	return (i.From == nil || i.From == from) && (i.To == nil || i.To == to) && (i.FromPorts == nil || slices.Contains(i.FromPorts, p.from.Port())) &&
 		(i.Ports == nil || slices.Contains(i.Ports, p.to.Port())) && p.size() > i.LargerThan && (!i.Opening || p.kind == syn) &&
 		(i.Dialer == nil || p.origin != nil && p.origin.dialer == i.Dialer) && (i.Percent == 0 || rand.N(100) < i.Percent)
 }

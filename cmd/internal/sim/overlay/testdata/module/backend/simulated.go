@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
 	"holdfast/conf"
 )
 
@@ -37,6 +38,15 @@ func (n *Node) Compare(master *Node) (compared bool, difference error) {
 		n.links.replies.Compare(&master.links.replies),
 		compareLines(n.hub.cursors.log.Describe(&master.hub.cursors.log), master.hub.cursors.log.Describe(&n.hub.cursors.log)),
 	)
+}
+
+// Epochs returns the epoch that the node has promised, and the one of which it is the master, or 0. It takes no lock.
+func (n *Node) Epochs() (promised, led uint64) {
+	st := n.SharedRole.Load()
+	if st.Kind == role.Master {
+		led = st.ActedEpoch
+	}
+	return st.Epoch, led
 }
 
 // MessageLogID changes when the node has restarted, taken a new copy, discarded the end of its stream or caught up with

@@ -1,0 +1,35 @@
+package deploy
+
+import "fmt"
+
+// promisingNode is what the overlay adds to backend.Node.
+type promisingNode interface {
+	Epochs() (promised, led uint64)
+}
+
+// Promised returns the epoch that the machine's node has promised, or 0 if it does not run.
+func (m *Machine) Promised() (epoch uint64) {
+	if n := m.Backend(); n != nil {
+		epoch, _ = any(n).(promisingNode).Epochs()
+	}
+	return epoch
+}
+
+// CheckEpochs checks invariant 1 of docs/internals/safety.md against what earlier calls have seen.
+func (g *Group) CheckEpochs() error {
+	for _, m := range g.machines {
+		n := m.Backend()
+		if n == nil {
+			continue
+		}
+		promised, led := any(n).(promisingNode).Epochs()
+		switch owner := g.owners[led]; {
+		case promised < m.promised:
+			return fmt.Errorf("epochs: the promise of %s has fallen from epoch %d to %d", m.Name, m.promised, promised)
+		case led != 0 && owner != "" && owner != n.RunID:
+			return fmt.Errorf("epochs: %s is the master of epoch %d, which belongs to the process %s", m.Name, led, owner)
+		}
+		m.promised, g.owners[led] = promised, n.RunID
+	}
+	return nil
+}
