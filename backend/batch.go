@@ -179,7 +179,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 	s.countRequest()
 	n.exec(s, x, args)
 	if s.keeper != nil {
-		s.keepReply(x, before, s.last, args)
+		s.keepReply(x, before, s.last)
 	}
 	if n.blocking.readyKeys() > 0 {
 		n.serveReady()

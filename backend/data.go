@@ -128,9 +128,6 @@ func (n *Node) keyChanged(db int, key []byte) {
 	case n.applying: // the change comes from the master; its replication offset is recorded when the command ends
 		n.Unit.Keys.Touch(db, key)
 	case n.Unit.Leads: // a change that this node makes as the master
-		if keys := n.current.changes(); keys != nil {
-			keys.Add(db, key)
-		}
 		n.Unit.Keys.Touch(db, key)
 		n.Unit.EndWithout()
 	default: // a replica's own client has written, or it has evicted the key

@@ -122,7 +122,6 @@ func exec(s *session, x *commands.Ctx) {
 			x.Err(text)
 			continue
 		}
-		s.noteLook(q.h, q.args)
 		n.run(s, x, q.h, q.args)
 		if n.Unit.Keys.Pending(s.batch.waitsFor) {
 			s.waitForShown(q.h, q.args)

@@ -13,6 +13,7 @@ import (
 // the replication offset that must be confirmed before the reply is sent; 0 sends it at once. The
 // client's CLIENT REPLY mode applies. The engine lock is held.
 func (s *session) reply(b []byte, gate uint64) {
+	s.keepLateReply(b)
 	switch s.replyMode {
 	case replyOn:
 		s.send(appendWatchMark(nil, s), gate, 0)

@@ -38,7 +38,8 @@ type proxyLinks struct {
 	replies replycache.Cache
 	assured protocol.Position // position at which proxies were last told that their blocked requests had not run (assureWaiting)
 
-	notice protocol.Pipelines // reused for parsing
+	notice    protocol.Pipelines // reused for parsing
+	allowance replycache.Allowance
 
 	markedAt uint64 // the confirmed offset at the last renewWatchMarks
 	ledEpoch uint64 // the last epoch in which this process was the master; 0 if there is none

@@ -21,7 +21,7 @@ import (
 //     master that would tell it of the change.
 //  5. Only the master decides that a key has expired: it may just have extended the key's life, or its clock may be a
 //     little behind. So the replica tells the proxy to repeat there a read that has met an expired key or field.
-//     The proxy does so unless the read may be a long one.
+//     It does so on links without REACH too, whose proxy decides whether that is needed.
 
 // reachTimeout is how long the requests after HOLDFAST REACH wait for the stream.
 const reachTimeout = 50 * time.Millisecond

@@ -21,6 +21,9 @@ import (
 //     replica, which gets no such connection, needs none.
 //  3. Before such a read, it withdraws its consent, and waits until the lease has run out.
 //  4. The reply to REPLCONF RECALL ends that wait early. It needs a new connection, because the stream has no replies.
+//  5. Without that reply, the withdrawal may be lost too while the stream still arrives, so the lease may continue. Each
+//     renewal tells its proxy the end of the stream. So the replica refuses other proxies' reads while its data is newer
+//     than one lease, and repeats the recall every second. Direct clients have no other node to ask, and are served.
 
 // recallTimeout leaves time for the withdrawal to reach the master.
 const recallTimeout = protocol.MaxReadLease + 100*time.Millisecond
@@ -39,6 +42,11 @@ type leaseConsent struct {
 	given     bool
 	recalling bool
 	stalled   stalledSessions
+
+	attempts   uint64            // counts the recalls
+	unanswered bool              // the last recall has got no reply
+	applied    protocol.Position // the node's position when showsRecentData last ran
+	appliedAt  int64             // the State.Uptime at which it first found that position
 }
 
 // admit is readLease.admit at a replica. The master knows of the reads on a link that has sent HOLDFAST REACH.
@@ -49,8 +57,20 @@ func (c *leaseConsent) admit(s *session, now int64) bool {
 	c.quietAt = now + int64(protocol.LeaseQuiet)
 	if c.withdraw(); c.recalling {
 		c.stalled.add(s)
+	} else if c.unanswered && s.linkID != "" && c.Role.Kind == role.Replica && c.showsRecentData(now) {
+		s.refusedWith = laggingText
 	}
 	return !c.recalling
+}
+
+// showsRecentData reports whether the node may have applied a write within the length of a lease, from a master that
+// still counts its consent.
+func (c *leaseConsent) showsRecentData(now int64) bool {
+	if at := c.Stream.Position(); at != c.applied {
+		c.applied, c.appliedAt = at, now
+	}
+	down := c.upstream.Status().DownSince
+	return now-c.appliedAt < int64(protocol.MaxReadLease) && (down.IsZero() || time.Since(down) < protocol.MaxReadLease)
 }
 
 // noteFreshProxy applies rule 2.
@@ -69,14 +89,16 @@ func (c *leaseConsent) review() {
 	case c.Role.Kind != role.Replica: // the lease of a crashed master outlasts SEAL
 	case !c.wanted && c.Config().ReplicaAnnounced, c.recalling, c.Uptime() < c.quietAt, c.Feeds.Any(),
 		c.clients.anyListens(func(s *session) bool { return !s.native }):
-		c.withdraw()
+		if c.withdraw(); c.unanswered && !c.recalling {
+			c.beginRecall()
+		}
 	default:
 		c.set(true)
 	}
 }
 
 func (c *leaseConsent) set(given bool) {
-	c.given = given
+	c.given, c.unanswered = given, false
 	if link := c.upstream.Link(); link != nil {
 		link.AllowLease(given)
 	}
@@ -89,18 +111,30 @@ func (c *leaseConsent) withdraw() {
 	}
 	c.set(false)
 	c.recalling = true
-	master := c.Role.Master
+	c.showsRecentData(c.Uptime()) // the present data is old enough when the wait ends
+	c.beginRecall()
+}
+
+// beginRecall recalls the lease in the background. Only the result of the latest attempt counts.
+func (c *leaseConsent) beginRecall() {
+	if c.Tasks.Canceled() {
+		return
+	}
+	c.attempts++
+	master, attempt := c.Role.Master, c.attempts
 	c.Tasks.Go(func() {
-		c.recall(master)
+		answered := c.recall(master)
 		c.Mu.LockDuringScript()
 		defer c.Mu.Unlock()
-		c.recalling = false
-		c.stalled.resume()
+		if attempt == c.attempts {
+			c.recalling, c.unanswered = false, !answered
+			c.stalled.resume()
+		}
 	})
 }
 
 // recall applies rule 4.
-func (c *leaseConsent) recall(master string) {
+func (c *leaseConsent) recall(master string) (answered bool) {
 	wait := recallTimeout
 	if down := c.upstream.Status().DownSince; !down.IsZero() { // a later grant covers all that this replica has
 		wait = protocol.MaxReadLease - time.Since(down)
@@ -114,5 +148,7 @@ func (c *leaseConsent) recall(master string) {
 	}
 	if err != nil && !errors.Is(err, resp.Error("ERR syntax error")) { // the reply of 0.3.0, which has no lease
 		<-ctx.Done()
+		return false
 	}
+	return true
 }

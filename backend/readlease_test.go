@@ -418,6 +418,24 @@ func TestReplicaThatCannotRecallWaitsForTheEndOfTheLease(t *testing.T) {
 	}
 }
 
+func TestReplicaThatCannotRecallShowsOtherProxiesNoRecentWrite(t *testing.T) {
+	t.Parallel()
+	m, replica, _ := withFreshReads(t)
+	replica.must("CONFIG SET bind-source-addr ::1")
+	refuses := func() bool {
+		link := replica.after(asOtherProxy + "PING")
+		defer link.Close()
+		link.post("GET", "k")
+		link.post("ECHO", "A")
+		return strings.HasSuffix(link.Through("A"), "+LA")
+	}
+	testkit.Eventually(t, "the replica consents again", replica.node.ConsentsAfterQuiet)
+	testkit.Eventually(t, "a read after a write is refused", func() bool { m.must("INCR k"); return refuses() })
+	testkit.Eventually(t, "older data is served", func() bool { return !refuses() })
+	replica.must("CONFIG SET bind-source-addr 127.0.0.1")
+	testkit.Eventually(t, "the recall is repeated", func() bool { m.must("INCR k"); settle(t, m, replica); return !refuses() })
+}
+
 func TestReplicaAnswersWhileItsRecallHangs(t *testing.T) {
 	t.Parallel()
 	m, replica, _ := withFreshReads(t)
@@ -428,7 +446,7 @@ func TestReplicaAnswersWhileItsRecallHangs(t *testing.T) {
 
 func TestReplicaLeavesExpiredKeysToTheMaster(t *testing.T) {
 	t.Parallel()
-	m, _, link := withFreshReads(t)
+	m, replica, link := withFreshReads(t)
 	m.after("MULTI;SET live v;SET s v PX 1;RPUSH l v;PEXPIRE l 1;CLIENT PAUSE 600000 WRITE;EXEC") // the pause stops the deletion
 	refers := func(request string) bool {
 		link.post(strings.Fields(request)...)
@@ -440,6 +458,9 @@ func TestReplicaLeavesExpiredKeysToTheMaster(t *testing.T) {
 	}
 	if refers("MGET live missing") {
 		t.Error("a read without an expired key is referred")
+	}
+	if link = replica.after(asOtherProxy + "PING"); !refers("GET s") {
+		t.Error("a link without REACH is not told")
 	}
 	m.must("CLIENT UNPAUSE")
 }

@@ -122,7 +122,6 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	if !atOnce {
 		n.timing.clock = n.Uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
-	h.s.noteLook(h.found, args)
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
 	return x.Out

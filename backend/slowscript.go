@@ -238,9 +238,6 @@ func (n *Node) finishScript() {
 		s.conn.Loop().Post(s.resume)
 	}
 	if n.clients.all[s.id] == s {
-		if s.keeper != nil {
-			s.keepReply(&r.x, 0, r.h, r.args.list)
-		}
 		n.Counters.NetOut += int64(len(r.x.Out))
 		s.reply(r.x.Out, max(s.batch.waitsFor, n.gate.readIndexFor(&s.batch)))
 		s.push(pushed)

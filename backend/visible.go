@@ -126,9 +126,6 @@ func (g *ackGate) confirmedNow() uint64 {
 // touchAllKeys records that all keys have changed: a database was flushed or exchanged, or the
 // data was replaced.
 func (n *Node) touchAllKeys() {
-	if keys := n.current.changes(); keys != nil {
-		keys.AddAll()
-	}
 	if n.applying || n.Unit.Leads {
 		n.Unit.Keys.TouchAll()
 	}

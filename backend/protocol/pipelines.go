@@ -78,8 +78,8 @@ func cutNumber(b []byte, separator string) (n uint64, rest []byte, ok bool) {
 
 // A master reports one of these in place of an overtaken request's reply that it has not replicated.
 const (
-	ReplyRepeatable = "R" // the client's later writes have not changed the request's keys
-	ReplyLost       = "L" // they may have
+	ReplyRepeatable = "R" // it shows settings, not data; up to 0.4.0, also if the client's later writes left its keys alone
+	ReplyLost       = "L" // it was too large
 )
 
 // AppendOvertakenOutcomes is like AppendLinkOutcomes for a LINKPOS with the option OVERTAKEN. After the n

@@ -10,8 +10,7 @@
 //
 // A single machine needs no proof, since nobody could replace its master. Nor does a back end without epochs.
 //
-// The limit is measured with the monotonic clock, which stops while a machine is suspended. Only strong reads
-// depend on no clock.
+// The limit also passes while the machine is suspended (Elapsed). Only strong reads depend on no clock.
 package contact
 
 import (
@@ -110,7 +109,13 @@ func (k *Tracker) Age(t *topology.Topology, now time.Time) time.Duration {
 	if p.under.Newer(t) && (p.under.Epoch != t.Epoch || !p.under.Serves()) {
 		return Limit
 	}
-	return now.Sub(p.at)
+	return Elapsed(p.at, now)
+}
+
+// Elapsed returns the longer of the times that the two clocks have counted. The monotonic clock stops while the machine
+// is suspended, and the wall clock can be set back.
+func Elapsed(from, to time.Time) time.Duration {
+	return max(to.Sub(from), time.Duration(to.UnixNano()-from.UnixNano()))
 }
 
 // IsCutOff reports whether clients should use another proxy: this one has no proof, and hears no sentinel that has

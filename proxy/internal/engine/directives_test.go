@@ -160,13 +160,19 @@ func TestProxyLogsInAsItsUser(t *testing.T) {
 
 func TestMaxReplicaLagExcludesAReplica(t *testing.T) {
 	t.Parallel()
-	replica := &node{}
-	replica.lagKnown, replica.lag = true, time.Second
-	for limit, want := range map[string]bool{"999ms": false, "1s": true} {
-		if got := replica.isWithinMaxLag(startGroup(t, "--max-replica-lag", limit).p.Engine); got != want {
-			t.Errorf("a lag of 1s is within %s: %v", limit, got)
-		}
-	}
+	g, _ := readingGroup(t, "--max-replica-lag", "10m")
+	testkit.Eventually(t, "the replica counts as recent for max-replica-lag after a poll, and no longer", func() bool {
+		return g.p.sumLoops(func(l *loop) (wrong int) {
+			later := &Engine{clock: &clock{start: l.engine.clock.start}}
+			for _, minutes := range []time.Duration{9, 10} {
+				later.clock.beginTurn(time.Now().Add(minutes * time.Minute))
+				if l.nodeAt(g.b.addr).isWithinMaxLag(later) != (minutes < 10) {
+					wrong++
+				}
+			}
+			return wrong
+		}) == 0
+	})
 }
 
 // The default is longer than the wait here, so a slow attempt is repeated with a new proxy.

@@ -441,7 +441,7 @@ func TestReadIsNotSentAgainPastItsClientsOwnWrite(t *testing.T) {
 	g.s.say(1, topology.Failover, g.a, g.b)
 	g.a.kill()
 	g.promote()
-	for i, want := range []string{"-UNKNOWN outcome of GET", "o", "-UNKNOWN outcome of SET", "2"} {
+	for i, want := range []string{"-UNKNOWN outcome of GET", "-UNKNOWN outcome of GET", "-UNKNOWN outcome of SET", "2"} {
 		if got := c.receive(); !strings.HasPrefix(got, want) {
 			t.Errorf("reply %d: got %q, want %q…", i, got, want)
 		}

@@ -28,7 +28,7 @@ import (
 //  6. With the read lease (package readlease), the proxy knows the position, and a round needs no query. A lease is no
 //     proof for a proxy that is cut off, because a replaced master can renew it.
 //  7. The master repeats reads that a replica has executed so late that another proxy may have got the lease. They could
-//     show a write that the other has not seen yet. The exception is a long read, which would block the master.
+//     show a write that the other has not seen yet.
 //
 // A round begins after everything that its clients can have seen, so neither freshness.Table nor the message fence
 // is needed.
@@ -200,8 +200,7 @@ func (r *readRounds) keepKnown(nq *nodeQueue) {
 
 // areLate applies rule 7 when nq's node reports a new position. r may be nil.
 func (r *readRounds) areLate(nq *nodeQueue) bool {
-	n := nq.node
-	return r != nil && n != nil && r.hasOldReads(nq, lateAfter) && !n.hasRunLong(nq.loop.engine.clock)
+	return r != nil && nq.node != nil && r.hasOldReads(nq, lateAfter)
 }
 
 func (r *readRounds) hasOldReads(nq *nodeQueue, age uint64) (has bool) {

@@ -170,9 +170,36 @@ func TestMasterDecidesWhetherAKeyHasExpired(t *testing.T) {
 	awaitReadAtReplica(t, g.p, c, "old")
 }
 
+// noteLongRead makes the replica count as having just run a long read, for the rest of the test.
+func (g *group) noteLongRead() {
+	g.p.sumLoops(func(l *loop) int {
+		l.nodeAt(g.b.addr).longRead.seenAt = l.engine.clock.now() + uint64(time.Hour.Milliseconds())
+		return 0
+	})
+}
+
+func TestLongReadHidesNoRenewedKey(t *testing.T) {
+	t.Parallel()
+	g, c := startFreshGroup(t, "replica")
+	g.noteLongRead()
+	for _, name := range []string{"GET", "HGETALL", "SMEMBERS"} {
+		if c.do(name, "expired"); g.a.times(name+" expired") != 1 {
+			t.Errorf("the master has not repeated %s", name)
+		}
+	}
+	for _, consistency := range []string{"session", "eventual"} {
+		g, c := readingGroup(t, "--consistency", consistency, "--read-policy", "replica")
+		g.a.set(func() { g.a.data["expired"] = "extended" })
+		c.want("nil", "GET", "expired")
+		g.noteLongRead()
+		c.want("extended", "GET", "expired")
+	}
+}
+
 func TestMasterRepeatsReadsThatAReplicaAnswersLate(t *testing.T) {
 	t.Parallel()
 	g, c := startFreshGroup(t, "replica")
+	g.noteLongRead()
 	g.a.write("new")
 	g.b.set(func() {
 		g.b.reach = func() {

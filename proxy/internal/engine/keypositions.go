@@ -5,6 +5,7 @@ import (
 
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
+	"holdfast/backend/resp"
 	"holdfast/proxy/internal/freshness"
 )
 
@@ -138,4 +139,22 @@ func (r *readState) noteWaitingMove(sh *shard, waits bool) {
 // records the replication position that a replica must reach before it may serve reads of those keys.
 func (s *queuePool) keysOf(cmd *command.Command, args [][]byte) freshness.Bucket {
 	return s.shard.fresh.KeysOf(specOf(cmd).scope, s.set.key.DB, cmd, args)
+}
+
+// eachKey calls visit for each key of a request. It returns false if the affected keys cannot be
+// determined: the request names no key, is a transaction, or has an unknown command.
+func eachKey(r *resp.Requests, cmd *command.Command, frame []byte, visit func(key []byte)) bool {
+	if cmd == nil || cmd == execCommand || !cmd.HasKeys() {
+		return false
+	}
+	args, n, err := r.Next(frame)
+	if n == 0 || err != nil || !cmd.ArityOK(len(args)) {
+		return false
+	}
+	found := false
+	cmd.Keys(args, func(i int, _ command.KeyFlags) {
+		found = true
+		visit(args[i])
+	})
+	return found
 }

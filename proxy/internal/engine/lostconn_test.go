@@ -39,7 +39,7 @@ func TestInFlightRequestsTakeEffectOnce(t *testing.T) {
 	c.flush()
 	testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 7 })
 	g.b.takesOver(g.a)
-	g.b.set(func() { // it has not got the transaction, and kept no reply to SET
+	g.b.set(func() { // it has not got the transaction, and kept no reply to GET and SET
 		g.b.data["n"] = "2"
 		for _, replies := range g.b.links {
 			for seq, reply := range replies {
@@ -57,7 +57,7 @@ func TestInFlightRequestsTakeEffectOnce(t *testing.T) {
 	other.Send("INCR", "m")
 	other.flush()
 	g.promote()
-	for i, want := range []string{"2", "2", "-APPLIED reply lost: SET was executed", "OK", "QUEUED", "QUEUED", "[3 3]"} {
+	for i, want := range []string{"2", "-UNKNOWN outcome of GET", "-APPLIED reply lost: SET was executed", "OK", "QUEUED", "QUEUED", "[3 3]"} {
 		if got := c.receive(); !strings.HasPrefix(got, want) {
 			t.Errorf("reply %d: got %q, want %q…", i, got, want)
 		}
@@ -68,7 +68,7 @@ func TestInFlightRequestsTakeEffectOnce(t *testing.T) {
 	if got, want := g.b.lines("INCR", "SET"), []string{"INCR n", "INCR m"}; !slices.Equal(got, want) {
 		t.Errorf("the next master has executed %q, want %q", got, want)
 	}
-	if s := g.p.Counts(); s.Resolved != 2 || s.Unknown != 0 {
+	if s := g.p.Counts(); s.Resolved != 2 || s.Unknown != 1 {
 		t.Errorf("%d resolved, %d unknown", s.Resolved, s.Unknown)
 	}
 }
@@ -104,7 +104,7 @@ func TestRepeatedRequestsSeeNothingOfLaterOnes(t *testing.T) {
 		c.flush()
 		testkit.Eventually(t, "executed", func() bool { return len(g.a.executed()) == 6 })
 		g.b.takesOver(g.a)
-		want := []string{"-UNKNOWN outcome of GET", "-UNKNOWN outcome of SETNX", "nil", "OK", "2"}
+		want := []string{"-UNKNOWN outcome of GET", "-UNKNOWN outcome of SETNX", "-UNKNOWN outcome of GET", "OK", "2"}
 		if !applied {
 			g.b.set(func() {
 				g.b.data["k"] = "1"
@@ -127,13 +127,13 @@ func TestRepeatedRequestsSeeNothingOfLaterOnes(t *testing.T) {
 
 func TestQuestionsAboutTheConnectionSeeNoLaterWrite(t *testing.T) {
 	c := &client{}
-	later := laterWrites{c: {anyKey: 2, last: 2}}
+	later := laterWrites{c: {ofAnything: 2}}
 	for request, sees := range map[string]bool{
 		"PING": false, "CLIENT TRACKINGINFO": false, "CLIENT GETREDIR": false, "CLIENT NO-TOUCH on": false,
-		"CLIENT CACHING no": true, "DBSIZE": true, "GET k": true,
+		"CLIENT CACHING no": true, "DBSIZE": true, "GET k": true, "CONFIG GET maxmemory": false,
 	} {
 		frame := resp.AppendCommand(nil, strings.Fields(request)...)
-		if got := later.cover(&entry{client: c, cmd: command.Find(argumentsOf(frame))}, frame, 1); got != sees {
+		if got := later.follow(&entry{client: c, cmd: command.Find(argumentsOf(frame))}, 1); got != sees {
 			t.Errorf("%s: may see the later write: %v", request, got)
 		}
 	}

@@ -27,12 +27,11 @@ type node struct {
 
 	role *discovery.RoleCheck // nil unless the node has been the master as a plain Redis outside a cluster
 
-	health    freshness.Health
-	checkedAt uint64        // when the poller last set the health field, in ms since the proxy started
-	lag       time.Duration // replication lag at the last poll
-	lagKnown  bool
-	distance  freshness.Distance
-	place     route.Place
+	health      freshness.Health
+	checkedAt   uint64 // when the poller last set the health field, in ms since the proxy started
+	recentUntil uint64 // when the data that the last poll found becomes older than max-replica-lag, like checkedAt
+	distance    freshness.Distance
+	place       route.Place
 
 	knowsRounds bool   // the node had the commands for fresh reads at the latest handshake
 	lagsUntil   uint64 // the end of laggingPause, on the proxy's clock in ms
@@ -99,7 +98,7 @@ func (n *node) noteStanding(l *loop, r freshness.Replication) {
 }
 
 // isWithinMaxLag reports whether the node's data is no older than max-replica-lag.
-func (n *node) isWithinMaxLag(eng *Engine) bool { return n.lagKnown && n.lag <= eng.cfg.MaxReplicaLag }
+func (n *node) isWithinMaxLag(eng *Engine) bool { return eng.clock.coarse() < n.recentUntil }
 
 // NotePoll implements monitor.Loops.
 func (eng *Engine) NotePoll(p monitor.Poll) {
@@ -108,7 +107,7 @@ func (eng *Engine) NotePoll(p monitor.Poll) {
 
 // notePoll records the result of the monitor's periodic check of this node.
 func (n *node) notePoll(l *loop, p monitor.Poll) {
-	if n.lag, n.lagKnown = p.Lag, p.LagKnown; p.RTT > 0 {
+	if n.recentUntil = uint64(max(0, p.RecentUntil.Sub(l.engine.clock.start).Milliseconds())); p.RTT > 0 {
 		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
 		n.place.NoteRoundTrip(p.RTT)
 	}

@@ -87,7 +87,7 @@ func (qc *queueConn) holdBackReply(frame []byte) bool {
 // If replicas do not acknowledge writes in time, the data might be lost in a failover. A Holdfast
 // master then sends an "Unconfirmed" notice in place of each reply. For a write, the outcome is
 // unknown. A read is resent until a master answers it or hold-timeout expires. But a read fails if its
-// client has since written to the same keys, because the resent read would see that later write.
+// client has since sent a write (laterWrites).
 
 // unconfirmed handles the master's notice that it withholds the reply to the oldest request, because
 // replicas have not acknowledged the data in time. text is the error message for the client.

@@ -145,14 +145,15 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 	return long, request
 }
 
-// referToMaster has the master answer the oldest read at this replica, and the later ones of its client. A slow command
-// stays if the replica has just run a long read, because it could block the master.
+// referToMaster has the master answer the oldest read at this replica, which has met an expired key, and the later ones
+// of its client. Reads that need not be fresh must continue without a master. They move only after a long read, during
+// which the replica has applied no renewal of the key.
 func (nq *nodeQueue) referToMaster() {
 	if nq.leadsToMaster() || nq.fifo.inFlight() == 0 {
 		return
 	}
-	if e := nq.fifo.peek(); !specOf(e.cmd).slow || !nq.node.hasRunLong(nq.loop.engine.clock) {
-		asker := e.client
+	if nq.pool.rounds != nil || nq.node.hasRunLong(nq.loop.engine.clock) && !nq.pool.master.isDown() {
+		asker := nq.fifo.peek().client
 		nq.repeatAtMaster(func(c *client) bool { return c == asker })
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/route"
 )
 
 // requeue applies link.Lost.Decide to each request after the node queue has lost the connection qc. All requests keep
@@ -17,7 +18,7 @@ func (nq *nodeQueue) requeue(qc *queueConn, cause link.Cause) {
 	later, place, number := laterWritesIn(&old, ifSent), 0, old.answered
 	old.each(func(e *entry, frame []byte, sent bool) {
 		place++
-		r := e.facts(frame, later, place)
+		r := e.facts(later, place)
 		if r.Sent = sent; sent && !r.Local {
 			number += e.requests()
 			r.Number, r.MayKill = number, nq.mayKill(qc, e)
@@ -87,13 +88,17 @@ func (nq *nodeQueue) resolveLost() {
 		o, _ := report.Lookup(e.number())
 		return e.number() > 0 && o != link.Resend
 	})
+	resent := map[*client]bool{}
 	old.each(func(e *entry, frame []byte, _ bool) {
 		if place++; e.number() == 0 {
 			nq.fifo.push(*e, frame)
 			return
 		}
-		o, reply, why := lost.Resolve(e.facts(frame, later, place), &e.suspicion, report)
+		r := e.facts(later, place)
+		r.BehindResent = resent[e.client]
+		o, reply, why := lost.Resolve(r, &e.suspicion, report)
 		if o == link.Resend {
+			resent[e.client] = r.BehindResent || e.cmd != nil && !route.ReadsNoKeys(e.cmd) && !route.ConcernsSettings(e.cmd)
 			e.extra.lostNumber = 0
 			nq.fifo.push(*e, frame)
 			return
@@ -116,11 +121,11 @@ func (nq *nodeQueue) resolveLost() {
 }
 
 // facts describes the request at the given place of a queue to package link.
-func (e *entry) facts(frame []byte, later laterWrites, place int) link.Request {
+func (e *entry) facts(later laterWrites, place int) link.Request {
 	return link.Request{
 		Cmd: e.cmd, Number: e.number(), Commands: e.requests(), Abandoned: e.client == nil, Own: e.kind == kindOwn, Local: e.kind == kindLocalReply,
 		Read: e.kind == kindRead, MayChange: e.mayHaveChanged(), Watched: e.extra != nil && e.extra.exec.Watched && !e.extra.exec.Guard.Resumable(),
-		Followed: later.follow(e, place), Covered: later.cover(e, frame, place),
+		Followed: later.follow(e, place),
 	}
 }
 
@@ -141,7 +146,7 @@ func (s *stats) outcomeReply(o link.Outcome, e *entry, why string) []byte {
 	case link.ReplyTooLarge:
 		counter, text = &s.Resolved, "APPLIED reply lost: %s was executed, and its reply was too large to be kept when %s"
 	case link.Overwritten:
-		text += ", and a later write of this client may have changed its keys"
+		text += ", and a later write of this client may have taken effect"
 	case link.Suspected:
 		counter, text = &s.NotApplied, "NOTAPPLIED %s has changed nothing and is not sent to another node: %s"
 	}

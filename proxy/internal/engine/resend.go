@@ -58,7 +58,7 @@ func (r *resend) outcome(q *fifo) link.Outcome {
 	switch e := q.peek(); {
 	case e.extra != nil && e.extra.exec.Watched: // the next connection would run the transaction without its WATCH
 		return link.WatchBroken
-	case r.later.cover(e, q.firstFrame(), int(q.popped()-r.from)+1):
+	case r.later.follow(e, int(q.popped()-r.from)+1):
 		return link.Overwritten
 	}
 	return link.Resend

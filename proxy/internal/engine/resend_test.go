@@ -33,7 +33,7 @@ func requestsOf(q fifo) (requests []string) {
 
 func TestRefusedReadIsNotResentBehindItsClientsWrite(t *testing.T) {
 	for executesLater, want := range map[bool][]link.Outcome{
-		true:  {link.Resend, link.Overwritten, link.Resend, link.Resend, link.Resend},
+		true:  {link.Resend, link.Overwritten, link.Overwritten, link.Resend, link.Resend},
 		false: slices.Repeat([]link.Outcome{link.Resend}, 5),
 	} {
 		var q fifo

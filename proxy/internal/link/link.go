@@ -10,7 +10,7 @@
 //  2. A request that modified data gets the reply that the node stored.
 //  3. A request that modified nothing also gets the stored reply if a later write of its client has
 //     overtaken it. Otherwise it is resent, if its command has no other side effects and
-//     it cannot see such a write. An EXEC whose WATCH cannot be continued is reported as not executed.
+//     no such write took effect. An EXEC whose WATCH cannot be continued is reported as not executed.
 //  4. If the node has no information about a request, the outcome is unknown.
 //  5. The node's information must cover the whole time for which the requests were in flight. For a
 //     client in a blocking command, the node reports periodically that it is still blocked, so only the

@@ -18,7 +18,7 @@ const (
 	ReplyTooLarge                // the request took effect, but its reply was too large for the master to store
 	WatchBroken                  // an EXEC that is not executed, because its WATCH was lost with the connection: the reply is null
 	Unknown                      // the request may or may not have taken effect: -UNKNOWN
-	Overwritten                  // the request is not resent, because it could see a later write of its client: -UNKNOWN
+	Overwritten                  // the request is not resent, because a later write of its client may have taken effect: -UNKNOWN
 	Suspected                    // the request had no effect, but is suspected of crashing masters: -NOTAPPLIED
 )
 
@@ -35,8 +35,9 @@ type Request struct {
 	MayChange bool             // it is a write, or a blocking command that writes, such as BLPOP
 	Watched   bool             // it is an EXEC after a WATCH that the next connection cannot continue
 	Followed  bool             // it reads keys, and a later write of its client may have taken effect
-	Covered   bool             // that write may have changed the same keys
 	MayKill   bool             // it may have been executing, rather than blocked or paused
+
+	BehindResent bool // an earlier request of its client is resent, and may then show newer data than a stored reply
 }
 
 // Lost is a connection that has ended. Decide is called for each of its requests at once, and Resolve for the Pending
@@ -67,7 +68,7 @@ func (l *Lost) Decide(r Request, s *Suspicion) (o Outcome, why string) {
 		l.asks = true // a Holdfast master can be asked, so the request becomes Pending
 	case r.MayChange: // nobody can tell, as with a plain Redis
 		return Unknown, BeforeReply(l.Addr)
-	case r.Read && r.Covered:
+	case r.Read && r.Followed:
 		return Overwritten, BeforeReply(l.Addr)
 	}
 	return l.suspect(r, s) // always Pending for a master; a replica's read is resent, unless it is Suspected
@@ -103,39 +104,34 @@ func (p Report) Lookup(number uint64) (Outcome, []byte) {
 	return Resend, nil
 }
 
-// overtaken returns the reply that the master has stored because a later write has overtaken r. Without one, it reports
-// whether r could see such a write if it were resent. The master knows the keys that were really read and changed. If
-// it says nothing, the keys in the requests have to do.
-func (p Report) overtaken(r Request) (reply []byte, seesWrite bool) {
+// overtaken returns the reply that the master has stored because a later write has overtaken r, or nil.
+func (p Report) overtaken(r Request) []byte {
 	if p.Outcomes == nil || route.ReadsNoKeys(r.Cmd) {
-		return nil, r.Covered
+		return nil
 	}
-	switch o, _ := p.Lookup(r.Number); {
-	case o == ReplyTooLarge && r.Read: // the read deleted an expired key
-		return nil, r.Followed
-	case string(p.Outcomes.Overtaken[r.Number]) == protocol.ReplyLost:
-		return nil, r.Followed
-	case string(p.Outcomes.Overtaken[r.Number]) == protocol.ReplyRepeatable:
-		return nil, false
+	reply := p.Outcomes.Overtaken[r.Number]
+	if string(reply) == protocol.ReplyLost || string(reply) == protocol.ReplyRepeatable {
+		return nil
 	}
-	return p.Outcomes.Overtaken[r.Number], r.Covered
+	return reply
 }
 
 // Resolve returns the outcome of a Pending request, with either the stored reply or the reason for an error reply.
 func (l *Lost) Resolve(r Request, s *Suspicion, p Report) (o Outcome, reply []byte, why string) {
 	o, reply = p.Lookup(r.Number)
-	stored, seesWrite := p.overtaken(r)
+	stored := p.overtaken(r)
 	repeatable := !r.MayChange || o == Resend && LeavesTrace(r.Cmd, l.Hello) // it is certain to have had no effect
+	outdated := r.BehindResent && repeatable
 	switch suspicion := l.convict(r, s, p.RunID); {
-	case o == Executed:
+	case o == Executed && !outdated:
 		return o, reply, ""
-	case len(stored) > 0:
+	case len(stored) > 0 && !outdated:
 		return Overtaken, stored, ""
 	case o == ReplyTooLarge && !r.Read:
 		return o, nil, "the connection to " + l.Addr + " was lost"
 	case suspicion != "" && repeatable: // it ran long on a master that died, or was in flight at two deaths
 		return Suspected, nil, suspicion
-	case seesWrite:
+	case r.Followed:
 		return Overwritten, nil, BeforeReply(l.Addr)
 	case o == Resend && r.Watched:
 		return WatchBroken, nil, ""

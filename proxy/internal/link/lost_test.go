@@ -36,8 +36,8 @@ func request(t *testing.T, description string) Request {
 			r.Watched = true
 		case "followed":
 			r.Followed = true
-		case "covered":
-			r.Followed, r.Covered = true, true
+		case "behind":
+			r.BehindResent = true
 		default:
 			t.Fatalf("unknown word %q", word)
 		}
@@ -59,8 +59,7 @@ func TestDecide(t *testing.T) {
 		{"set", Pending, Unknown, Resend, true},
 		{"blpop", Pending, Unknown, Resend, true},
 		{"get", Pending, Pending, Resend, false},
-		{"get followed", Pending, Pending, Resend, true},
-		{"get covered", Pending, Overwritten, Resend, true},
+		{"get followed", Pending, Overwritten, Resend, true},
 		{"exec watched", Pending, Unknown, WatchBroken, true},
 		{"exec watched unsent", WatchBroken, WatchBroken, WatchBroken, false},
 		{"exec watched pending", Resend, Resend, Resend, false},
@@ -103,7 +102,7 @@ func TestResolve(t *testing.T) {
 		{"incr", "too large", ReplyTooLarge},
 		{"incr", "too old", Unknown},
 		{"incr", "nothing", Unknown},
-		{"incr covered", "no effect", Overwritten},
+		{"incr followed", "no effect", Overwritten},
 		{"exec watched", "executed", Executed},
 		{"exec watched", "no effect", WatchBroken},
 		{"publish", "no effect", Unknown},
@@ -112,11 +111,16 @@ func TestResolve(t *testing.T) {
 		{"get", "nothing", Resend},
 		{"get", "too large", Resend},
 		{"get followed", "too large", Overwritten},
-		{"get followed", "no effect", Resend},
+		{"get followed", "no effect", Overwritten},
 		{"get followed", "reply lost", Overwritten},
-		{"get covered", "overtaken", Overtaken},
-		{"get covered", "repeatable", Resend},
-		{"get covered", "nothing", Overwritten},
+		{"get followed", "overtaken", Overtaken},
+		{"get followed", "repeatable", Overwritten},
+		{"get", "repeatable", Resend},
+		{"get", "reply lost", Resend},
+		{"get behind", "overtaken", Resend},
+		{"get behind", "executed", Resend},
+		{"incr behind", "executed", Executed},
+		{"get followed", "nothing", Overwritten},
 	} {
 		got, reply, _ := lostNode(Dropped).Resolve(request(t, c.request), new(Suspicion), Report{"next", reports[c.report]})
 		if got != c.want || (got == Executed || got == Overtaken) != (string(reply) == ":1") {

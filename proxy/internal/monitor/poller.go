@@ -18,11 +18,12 @@ import (
 // Poll is what a node has answered to a poll. Only Replication is set for a master.
 type Poll struct {
 	freshness.Replication
-	OfReplica bool
-	Lag       time.Duration // the age of the replica's data, if LagKnown
-	LagKnown  bool
-	Health    freshness.Health
-	Recovered bool // the replica serves reads again
+	OfReplica   bool
+	Lag         time.Duration // the age of the replica's data, if LagKnown
+	LagKnown    bool
+	RecentUntil time.Time // until then, the replica's data is certain to be within max-replica-lag
+	Health      freshness.Health
+	Recovered   bool // the replica serves reads again
 }
 
 // poller asks a shard's master and then each replica for its replication state, and tells the loops how old
@@ -244,8 +245,12 @@ func (o *poller) takeReplica(n *polledNode, a pollAnswer) {
 	if !a.heard() {
 		a.RTT = 0
 	}
-	o.m.publish(Poll{Replication: a.Replication, OfReplica: true, Lag: lag, LagKnown: known, Health: s, Recovered: returns})
+	until := o.lags.CompleteAt(a.Replication).Add(o.maxLag())
+	o.m.publish(Poll{Replication: a.Replication, OfReplica: true, Lag: lag, LagKnown: known, RecentUntil: until, Health: s, Recovered: returns})
 }
+
+// maxLag returns max-replica-lag, or the least lag that the polls can prove.
+func (o *poller) maxLag() time.Duration { return max(o.m.cfg.MaxReplicaLag, 2*o.fastPeriod) }
 
 // judge updates a replica's latency and lag tracking with the poll result a, and returns the replica's
 // health.
@@ -256,7 +261,7 @@ func (o *poller) judge(n *polledNode, a pollAnswer) freshness.Health {
 	}
 	s := freshness.Healthy
 	if a.ReplID != "" {
-		s = o.lags.Health(n.completeAt, max(o.m.cfg.MaxReplicaLag, 2*o.fastPeriod))
+		s = o.lags.Health(n.completeAt, o.maxLag())
 	}
 	switch {
 	case !a.heard():

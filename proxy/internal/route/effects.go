@@ -37,3 +37,9 @@ var prerequisites = words(`select auth hello reset quit multi discard watch clie
 func IsPrerequisite(cmd *command.Command) bool {
 	return cmd != nil && ClassOf(cmd) >= SessionControl && prerequisites[cmd.Full] // the class spares most commands the lookup
 }
+
+// ConcernsSettings reports whether a command shows or changes no data, but users, settings or their logs. A master
+// does not replicate such replies, because they may contain secrets. cmd may be nil.
+func ConcernsSettings(cmd *command.Command) bool {
+	return cmd != nil && cmd.Parent != nil && (cmd.Parent.Name == "acl" || cmd.Parent.Name == "config" || cmd.Parent.Name == "slowlog")
+}

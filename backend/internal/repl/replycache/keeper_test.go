@@ -4,24 +4,18 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/protocol"
 )
 
 // play runs the steps of one link through a Keeper, and returns what a replica would report. The steps are
-// a notice, "small", "large KEY", "huge KEY", "script KEY" (large, and may write) and "write KEY". The key
-// * stands for all keys.
+// a notice, "write", and the replies "small", "large" and "huge". "spend" uses up the allowance, and "wait" lets a
+// second pass.
 func play(t *testing.T, steps string) string {
-	var k Keeper
+	k := Keeper{Allowance: new(Allowance)}
 	var replica Cache
 	seq := uint64(0)
-	add := func(s *KeySet, key string) {
-		if s != nil && key == "*" {
-			s.AddAll()
-		} else if s != nil && key != "" {
-			s.Add(0, []byte(key))
-		}
-	}
 	for step := range strings.SplitSeq(steps, ", ") {
 		kind, arg, _ := strings.Cut(step, " ")
 		if kind == "notice" || kind == "off" {
@@ -32,19 +26,25 @@ func play(t *testing.T, steps string) string {
 			k.Announce(n, seq, kind == "notice")
 			continue
 		}
+		if kind == "spend" {
+			k.Allowance.spend(maxKept)
+			continue
+		}
+		if kind == "wait" {
+			k.Allowance.Refill(time.Second)
+			continue
+		}
 		seq++
-		reply := []byte("+" + kind + strings.Repeat(" ", map[string]int{"large": 3000, "script": 3000, "huge": maxReply}[kind]))
+		reply := []byte("+" + kind + strings.Repeat(" ", map[string]int{"small": 2000, "large": 3000, "huge": maxReply}[kind]))
 		switch {
 		case kind == "write":
-			add(k.Changes(), arg)
 			replica.Add(&Request{Link: "a", Seq: seq}, at(seq))
 			replica.AddOvertaken(k.Overtake(seq))
-		case k.Wants(seq) && !k.KeepSmall(seq, reply):
-			add(&k.Look(seq).KeySet, arg)
-			if k.Look(seq).MayWrite = kind == "script"; !k.HasRoom(len(reply)) {
-				reply = nil
-			}
-			k.KeepLarge(seq, reply)
+		case !k.Wants(seq):
+		case k.Copies(seq, len(reply), false):
+			k.Keep(seq, reply)
+		default:
+			k.Keep(seq, []byte(protocol.ReplyLost))
 		}
 	}
 	var all []string
@@ -56,26 +56,18 @@ func play(t *testing.T, steps string) string {
 
 func TestWriteCarriesTheRepliesThatItOvertakes(t *testing.T) {
 	for steps, want := range map[string]string{
-		"notice 0, small, write a":                                             "",
-		"notice 0 1-3, write a, write b, small":                                "",
-		"notice 0 1-4, small, small, write a, write a":                         "1+small 2+small",
-		"notice 0 2-3, small, small, write a":                                  "2+small",
-		"notice 0 1-2 3-4, write a, small, write a, write a":                   "",
-		"notice 0, small, small, notice 1 +1-1, write a":                       "2+small",
-		"notice 0 1-2, script a, write b":                                      "1+script",
-		"notice 0 1-2, large a, write b":                                       "1R",
-		"notice 0 1-2, large a, write a":                                       "1R 1+large",
-		"notice 0 1-4, large a, write b, write a, write a":                     "1R 1+large",
-		"notice 0 1-2, large a, write *":                                       "1R 1+large",
-		"notice 0 1-2, large *, write b":                                       "1R 1+large",
-		"notice 0 1-2, large *, write":                                         "1R",
-		"notice 0 1-3, huge a, write b, write a":                               "1R 1L",
-		"notice 0 1-2, large a, write b, write a":                              "1R",
-		"notice 0 1-2, large a, write b, notice 1 +1-1, write a":               "1R",
-		"notice 0 1-2, large a, write b, off 0 +1-2, small, write a":           "1R 1+large",
-		"off 0 1-2, small, write a":                                            "",
-		"notice 0 1-2 3-4, large a, write b, large c, write a":                 "1R 3R",
-		"notice 0, large a, small, notice 0 1-2 +3-3, small, write a, write a": "3+small 1R 2+small 1+large",
+		"notice 0, small, write":                                         "",
+		"notice 0 1-3, write, write, small":                              "",
+		"notice 0 1-4, small, small, write, write":                       "1+small 2+small",
+		"notice 0 2-3, small, small, write":                              "2+small",
+		"notice 0 1-2 3-4, write, small, write, write":                   "",
+		"notice 0, small, small, notice 1 +1-1, write":                   "2+small",
+		"notice 0 1-3, large, write, write":                              "1+large",
+		"notice 0 1-3, huge, small, write":                               "1L 2+small",
+		"spend, notice 0 1-4, small, large, small, write":                "1+small 2L 3+small",
+		"spend, notice 0 1-4, large, write, wait, large, write":          "1L 3+large",
+		"off 0 1-2, small, write":                                        "",
+		"notice 0, large, small, notice 0 1-2 +3-3, small, write, write": "3+small 1L 2+small",
 	} {
 		if got := play(t, steps); got != want {
 			t.Errorf("%s: got %q, want %q", steps, got, want)
@@ -87,7 +79,7 @@ func TestReportsAreBoundedAndDisplaceNoWrite(t *testing.T) {
 	var k Keeper
 	k.Announce(protocol.Pipelines{}, 0, true)
 	for seq := uint64(1); k.Wants(seq); seq++ {
-		if k.KeepSmall(seq, make([]byte, 1000)); seq > maxKept/1000 {
+		if k.Keep(seq, make([]byte, 1000)); seq > 2*maxKept/1000 {
 			t.Fatal("the Keeper has no bound")
 		}
 	}

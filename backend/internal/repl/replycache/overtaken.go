@@ -2,7 +2,7 @@ package replycache
 
 // The cache also holds the reports on overtaken requests (see Keeper) that came with the writes of a link.
 // They have limits of their own, so that they never displace the reply to a write. A node may lack any of
-// them, as long as it has all later ones of the link: a later report can revoke protocol.ReplyRepeatable.
+// them, as long as it has all later ones of the link: a master of 0.4.0 can revoke protocol.ReplyRepeatable.
 // Snapshots leave them out.
 const (
 	maxOvertakenBytes     = 16 << 20

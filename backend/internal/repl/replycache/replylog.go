@@ -21,20 +21,15 @@ func (r *replyLog) size() int { return len(r.buf) - r.start }
 
 // add appends a copy of a reply. It reuses the room of dropped entries before it grows the
 // buffer.
-func (r *replyLog) add(seq uint64, reply []byte) { r.addJoined(seq, reply, nil) }
-
-// addJoined is like add for an entry that is given in two parts.
-func (r *replyLog) addJoined(seq uint64, head, tail []byte) {
-	size := len(head) + len(tail)
+func (r *replyLog) add(seq uint64, reply []byte) {
+	size := len(reply)
 	if r.start > len(r.buf)/2 && cap(r.buf)-len(r.buf) < size+2*binary.MaxVarintLen64 {
 		r.buf = r.buf[:copy(r.buf, r.live())]
 		r.start = 0
 	}
 	r.buf = binary.AppendUvarint(r.buf, seq)
 	r.buf = binary.AppendUvarint(r.buf, uint64(size))
-	if r.buf = append(r.buf, head...); len(tail) > 0 {
-		r.buf = append(r.buf, tail...)
-	}
+	r.buf = append(r.buf, reply...)
 	r.n++
 }
 

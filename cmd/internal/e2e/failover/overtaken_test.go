@@ -25,7 +25,7 @@ var (
 		"EVAL_RO return~redis.call('get',ARGV[1]) 0 #big", "FCALL peek 0 #k",
 		"EVAL redis.call('select',1)~return~redis.call('get',KEYS[1]) 1 #far",
 		"EXISTS #k; MULTI; GET #k; GET #big; EXEC", "EXISTS #k; MULTI; DEL #new; EXEC", // a leading MULTI would wait for an ACL query
-		"SET #k 9 NX", "DEL #new", "LPOP #new", "SETNX #k 9; PING; GET #k",
+		"SET #k 9 NX", "DEL #new", "LPOP #new", "SETNX #k 9; PING; GET #k", "BLPOP #new 0.01",
 		"CONFIG GET maxmemory", "LPUSH #k x", "NOSUCHCOMMAND", "EVALSHA 0000000000000000000000000000000000000000 0",
 	}
 	overtakes = []string{
@@ -35,7 +35,7 @@ var (
 		"EVAL redis.call('select',1)~redis.call('incr',KEYS[1]) 1 #far",
 		"MULTI; INCR #k; RPUSH #new 1; EXEC", "FLUSHDB", "PUBLISH #channel m", "SPUBLISH #channel m",
 	}
-	// A reply above 64 KB is not kept. Its request is repeated if the write leaves its keys alone.
+	// A reply above 64 KB is not kept. Its request gets an error, although the write leaves its keys alone.
 	hugeReplies = []string{
 		"MGET #big #big #big #big; EVAL redis.call('set',KEYS[1],1) 2 #other #big",
 		"EVAL return~redis.call('mget',ARGV[1],ARGV[1],ARGV[1],ARGV[1]) 0 #big; MULTI; INCR #k; EXEC",
@@ -68,6 +68,10 @@ func (p *pipeliner) receive(requests string) (replies []string) {
 		v, err := p.conn.Receive(p.t.Context())
 		if err != nil && v.Kind != '-' {
 			p.t.Fatalf("%s: %v", requests, err)
+		}
+		if strings.HasPrefix(v.Text, "UNKNOWN ") {
+			replies = append(replies, "UNKNOWN")
+			continue
 		}
 		replies = append(replies, fmt.Sprintf("%c%.150s", v.Kind, describeReply(v)))
 	}
@@ -148,6 +152,9 @@ func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
 	var want [][]string
 	for _, p := range clients {
 		want = append(want, p.receive(p.requests))
+	}
+	for i := range hugeReplies {
+		want[i][0] = "UNKNOWN"
 	}
 
 	for _, fault := range []string{"broken links", "killed master"} {

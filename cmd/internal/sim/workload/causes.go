@@ -99,12 +99,10 @@ func (c checker) lacksReplies(m Reign) bool {
 	return c.target.NoPreamble && !m.Loaded.IsZero() || slices.ContainsFunc(slices.Concat(c.operations, c.visits), omitted)
 }
 
-// overtaken reports whether a write that was pipelined behind o may have touched its key. For a transaction, and a
-// request without keys, the proxy has to assume so.
+// overtaken reports whether a write that was pipelined behind o may have taken effect.
 func (c checker) overtaken(o *operation) bool {
-	opaque := func(o *operation) bool { return o.isTransaction() || o.key == key{} || o.key.use == subscriptions }
 	return slices.ContainsFunc(c.operations, func(w *operation) bool {
-		return w.conn == o.conn && o.sent < w.sent && w.sent < o.ended && w.mayHaveWritten() && (w.key == o.key || opaque(o) || opaque(w))
+		return w.conn == o.conn && o.sent < w.sent && w.sent < o.ended && w.mayHaveWritten()
 	})
 }
 

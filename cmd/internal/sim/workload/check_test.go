@@ -101,6 +101,7 @@ func TestCheck(t *testing.T) {
 	}{
 		{"concurrent writes", calm, "a1 0 5 SET k u = +OK | b1 1 6 SET k v = +OK | a1 7 8 GET k = u", ""},
 		{"reordered pipeline", calm, "a1 0 5 SET k u = +OK | a1 1 6 SET k v = +OK | a1 7 8 GET k = u", noOrder},
+		{"read sees a response to the write behind it", eventual, "a1 0 50 GET k = v | a1 1 51 SET l u = +OK | b1 5 6 GET l = u | b1 7 8 SET k v = +OK", noOrder},
 		{"read sees the write behind it", eventual, "a1 0 5 GET k = v | a1 1 6 SET k v = +OK", noOrder},
 		{"another request's reply", failover, "a1 0 1 SET k u = :1", noOrder},
 		{"write executed twice", failover, "a1 0 1 INCRBY k 3 = :6", noOrder},
@@ -117,7 +118,7 @@ func TestCheck(t *testing.T) {
 		{"session at the same proxy", session, overwritten + "a2 102 103 GET k = u", noOrder},
 		{"session goes back", session, overwritten + "b1 102 103 GET k = v | b2 104 105 GET k = u", noOrder},
 		{"eventual within the lag", eventual, overwritten + "a1 900 901 GET k = u", ""},
-		{"eventual beyond the lag", eventual, overwritten + "a1 3000 3001 GET k = u", noOrder},
+		{"eventual beyond the lag", eventual, overwritten + "a1 1200 1201 GET k = u", noOrder},
 		{"just cut off", cutOff, overwritten + "b1 4000 4001 GET k = u", ""},
 		{"cut off without the master", alone, overwritten + "b1 4000 4001 GET k = u", noOrder},
 		{"long cut off", cutOff, overwritten + "b1 6000 6001 GET k = u", noOrder},

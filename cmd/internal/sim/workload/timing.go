@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	replicaLag  = 1500 * time.Millisecond // max-replica-lag, and two of the polls by which a proxy measures it
-	cutOffGrace = 5 * time.Second         // for which a fresh read may come from a replaced master
+	maxReplicaLag = time.Second
+	replicaLag    = 1500 * time.Millisecond // max-replica-lag, and two of the polls by which a proxy measures it
+	cutOffGrace   = 5 * time.Second         // for which a fresh read may come from a replaced master
 )
 
 // step is something that takes effect on a key at one moment between earliest and latest.
@@ -61,6 +62,8 @@ func (c checker) earliestEffect(o *operation) instant {
 	switch {
 	case !o.isRead():
 		return t
+	case c.target.Consistency == "eventual":
+		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-maxReplicaLag))
 	case c.target.readsMayLag():
 		t = slices.Concat(c.CutOffs, c.SilentMasters).reachBack(endpoint, t)
 		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-replicaLag))
@@ -78,7 +81,7 @@ func (c checker) earliestEffect(o *operation) instant {
 // when the next holder of the floating address has answered.
 func (c checker) latestEffect(o *operation) instant {
 	if o.reply != "" && o.errorCode() != "UNKNOWN" {
-		return o.ended
+		return c.overtakenAt(o)
 	}
 	fenced := never
 	for _, next := range c.operations {
@@ -87,6 +90,23 @@ func (c checker) latestEffect(o *operation) instant {
 		}
 	}
 	return fenced
+}
+
+// overtakenAt returns when a client first saw a SET that was pipelined behind o, or else when o ended. This orders a
+// pipeline's requests for different keys.
+func (c checker) overtakenAt(o *operation) instant {
+	at := o.ended
+	for _, w := range c.operations {
+		if w.conn != o.conn || w.sent <= o.sent || o.ended <= w.sent || w.name() != "SET" || !w.answered() || c.mayHaveLost(w) {
+			continue
+		}
+		for _, r := range c.operations {
+			if r.key == w.key && r.reply == w.commands[0][2] && w.sent < r.ended {
+				at = min(at, r.ended)
+			}
+		}
+	}
+	return at
 }
 
 func (c checker) atLaterHolder(next, old *connection) bool {
