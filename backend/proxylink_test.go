@@ -324,3 +324,15 @@ func TestSharedLinkLeavesAPausedWriteBehind(t *testing.T) {
 		t.Errorf("INCR is answered %q", got)
 	}
 }
+
+func TestWriteCarriesTheReplyOfAPopThatTimedOut(t *testing.T) {
+	t.Parallel()
+	m := found(t, 2, 1)[0]
+	link := m.counted("a", 2)
+	link.command("HOLDFAST PIPELINES 0 1-2")
+	link.ask("BLPOP", "jobs", "0.001")
+	link.ask("SET", "idle", "1")
+	if _, got := m.counted("b", 2).ask("HOLDFAST", "LINKPOS", "a", "0", "1", "0", m.runID(), "OVERTAKEN"); !strings.Contains(got, "*-1") {
+		t.Errorf("LINKPOS reports %q", got)
+	}
+}

@@ -25,7 +25,7 @@ var (
 		"EVAL_RO return~redis.call('get',ARGV[1]) 0 #big", "FCALL peek 0 #k",
 		"EVAL redis.call('select',1)~return~redis.call('get',KEYS[1]) 1 #far",
 		"EXISTS #k; MULTI; GET #k; GET #big; EXEC", "EXISTS #k; MULTI; DEL #new; EXEC", // a leading MULTI would wait for an ACL query
-		"SET #k 9 NX", "DEL #new", "LPOP #new", "SETNX #k 9; PING; GET #k", "BLPOP #new 0.01",
+		"SET #k 9 NX", "DEL #new", "LPOP #new", "SETNX #k 9; PING; GET #k",
 		"CONFIG GET maxmemory", "LPUSH #k x", "NOSUCHCOMMAND", "EVALSHA 0000000000000000000000000000000000000000 0",
 	}
 	overtakes = []string{
