@@ -102,6 +102,7 @@ func TestModel(t *testing.T) {
 }
 
 func TestModelDetectsBrokenRules(t *testing.T) {
+	testkit.Long(t)
 	for name, breakRule := range map[string]func(*view){
 		"a minority bootstraps": func(v *view) { v.needed-- },
 		"a vote expires while its candidate is silent": func(v *view) {

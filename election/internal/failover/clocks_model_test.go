@@ -1,10 +1,15 @@
 package failover
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/backend/netio/testkit"
+)
 
 // However a master is replaced, a replica with a wrong clock succeeds it only if the other is gone or has
 // less data.
 func TestModelReplicaWithAWrongClock(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		replace func(w *world, master, right *modelNode)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -153,6 +154,7 @@ func TestModelRecoversWithoutNodesThatDiedEarlier(t *testing.T) {
 
 // A node returns and syncs writes. After a power cut, a block snapshot brings the master's cutoff back.
 func TestModelRolledBackCutoff(t *testing.T) {
+	testkit.Long(t)
 	for _, kind := range []string{"holder", "spare", "priority 0"} {
 		t.Run(kind, func(t *testing.T) {
 			for seed := range uint64(6) {
@@ -265,6 +267,7 @@ func TestModelLaterPowerCut(t *testing.T) {
 }
 
 func TestModelCatchesBrokenCutoffs(t *testing.T) {
+	testkit.Long(t)
 	for _, f := range []fault{feedsPastCutoff, omitsOffset, omitsReceivers, hidesLaterRoles, trustsCopiedDirs} {
 		loses := func(seed uint64) (lost bool) {
 			defer func() {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/internal/group"
 )
 
@@ -181,6 +182,7 @@ func TestModelFaultsInTwoSteps(t *testing.T) {
 }
 
 func TestModelCatchesBrokenFiles(t *testing.T) {
+	testkit.Long(t)
 	for f, files := range map[fault]modelFiles{repliesBeforeWriting: logs, recordsWithoutSync: logs, hidesPowerCuts: logs, trustsAnyFile: snapshots} {
 		breaks := func(seed uint64) (came violation) {
 			defer func() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -98,6 +99,7 @@ func (w *world) checkBackup(m *modelNode) {
 }
 
 func TestModelCatchesBrokenBackups(t *testing.T) {
+	testkit.Long(t)
 	for _, f := range []fault{uploadsUnconfirmed, releasesUnstored} {
 		caught := false
 		for seed := uint64(1); seed < 300 && !caught; seed += 3 { // these seeds have write-acks 1

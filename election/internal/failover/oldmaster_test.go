@@ -3,6 +3,7 @@ package failover
 import (
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -30,6 +31,7 @@ func TestRestartedMaster(t *testing.T) {
 
 // The master that a restored log names has become a replica since, and lacks the last writes.
 func TestModelRestartedMasterOfOutdatedLog(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(6) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
 		w.durable = true

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -267,6 +268,7 @@ func TestModelLeasedReads(t *testing.T) {
 
 // Each rule of the read lease is needed. The search begins at a seed that is known to show it.
 func TestModelCatchesStaleLeasedReads(t *testing.T) {
+	testkit.Long(t)
 	for f, first := range map[fault]uint64{leaseFromGrant: 6, leaseToTheEnd: 21, ignoresGrant: 181, ignoresMaster: 0, ignoresReplicas: 0,
 		readsAtOnce: 0, leaseInAnyEpoch: 117, takesLateGrant: 15, takesLateReply: 10, admitsWrites: 0, admitsQueries: 232,
 		stepsDownAtOnce: 0, readsWhileSealed: 6} {

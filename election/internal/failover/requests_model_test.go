@@ -174,6 +174,7 @@ func TestModelRequestsRunAtMostOnce(t *testing.T) {
 
 // Each rule that closes a link is needed: without it, a write takes effect twice.
 func TestModelCatchesDoubledRequests(t *testing.T) {
+	testkit.Long(t)
 	for _, f := range []fault{keepsQueriedLink, keepsOldLinks, datesLinksLate} {
 		t.Run(string(f), func(t *testing.T) {
 			t.Parallel()

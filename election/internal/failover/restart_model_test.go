@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/internal/group"
 )
 
@@ -41,6 +42,7 @@ func killAll(nodes ...*modelNode) {
 
 // After a power cut the old master counts if its disk is complete, and only then.
 func TestModelPowerCut(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(12) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1, Strict: seed%2 == 0})
 		w.durable = true
@@ -65,6 +67,7 @@ func TestModelPowerCut(t *testing.T) {
 
 // The master dies while one replica needs a full resync that takes long.
 func TestModelBarrierAndLongResync(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(8) {
 		strict := seed%2 == 0
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1, Strict: strict})
@@ -92,6 +95,7 @@ func TestModelBarrierAndLongResync(t *testing.T) {
 
 // The choice waits for a loading node that alone may have the last writes.
 func TestModelChoiceWaitsForLoadingNode(t *testing.T) {
+	testkit.Long(t)
 	for seed := range uint64(8) {
 		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
 		w.durable = true

@@ -99,6 +99,7 @@ func (w *world) untilReplaced(master *modelNode) {
 // A node that feeds no replica is chosen as the master: by a switchover, once more after a false alarm, or because
 // an attempt to replace it has failed. It is given up at its barrier.
 func TestModelChosenMasterFeedsNobody(t *testing.T) {
+	testkit.Long(t)
 	t.Parallel()
 	for seed := range uint64(12) {
 		w := patientWorld(t, seed, seed%2 > 0)

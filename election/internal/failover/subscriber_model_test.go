@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
@@ -179,6 +180,7 @@ func TestModelSubscriberAndFreshReads(t *testing.T) {
 
 // Each rule is needed: without it, a message is missed or arrives twice, or a read is stale.
 func TestModelCatchesGapsAndStaleReads(t *testing.T) {
+	testkit.Long(t)
 	for f, harm := range map[fault]string{sendsUnconfirmed: "would receive message", resumesAfterLoss: "missed message", readsAtOnce: "fresh read"} {
 		t.Run(string(f), func(t *testing.T) {
 			t.Parallel()

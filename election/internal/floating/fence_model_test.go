@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
 
@@ -105,6 +106,7 @@ func (w *world) loseEntries() {
 }
 
 func TestModelNeedsEachRuleOfTheFence(t *testing.T) {
+	testkit.Long(t)
 	for _, rule := range []string{"a master refuses", "a master learns before it serves", "a loss of entries ends all grants"} {
 		undone := 0
 		for seed := uint64(0); seed < 200 && undone == 0; seed++ {
