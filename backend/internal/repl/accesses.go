@@ -64,8 +64,8 @@ func (u *upstream) joinAccesses(ctx context.Context, log *accesslog.Log) (send f
 
 // receiveAccesses passes on the messages that the splitter has cut out of the input.
 func (u *upstream) receiveAccesses() {
-	for _, content := range u.cut.accesses {
-		u.accesses.Receive(content)
+	for _, m := range u.cut.accesses {
+		u.accesses.Receive(m)
 	}
 	u.cut.accesses = nil
 }

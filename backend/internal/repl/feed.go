@@ -282,7 +282,7 @@ func (f *feed) handle(args [][]byte) error {
 		f.m.cfg.Log.Warn("Replica generated a reply to command '" + name + "', disconnecting it: " + f.name())
 		return errNoReplica
 	case f.accesses != nil && isAccesses(args):
-		f.accesses.Receive(args[2])
+		f.accesses.Receive(accesslog.Copy(args[2]))
 		return nil
 	case len(args) > 2 && is(args[1], "reads") && f.m.cfg.Accesses != nil:
 		f.m.cfg.Accesses.ReceiveOld(args[2:])

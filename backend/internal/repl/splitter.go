@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"holdfast/backend/internal/repl/accesslog"
 	"holdfast/backend/internal/repl/dataclock"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/resp"
@@ -59,8 +60,8 @@ type splitter struct {
 
 	unitSetups [][]byte // the hf:setup records of the unit being parsed; they take effect at its end
 
-	cutsAccesses bool     // the input has messages that are no part of the stream (see capAccesses)
-	accesses     [][]byte // their contents, until the caller takes them
+	cutsAccesses bool                 // the input has messages that are no part of the stream (see capAccesses)
+	accesses     []accesslog.Received // these messages, until the caller takes them
 
 	writing  bool   // the unit being parsed is a write (see Stamps)
 	writeEnd uint64 // stream offset after the last complete write
@@ -154,7 +155,7 @@ func (s *splitter) next() (*Batch, error) {
 		}
 		at := s.parsed
 		if s.cutsAccesses && isAccesses(args) {
-			s.accesses = append(s.accesses, bytes.Clone(args[2]))
+			s.accesses = append(s.accesses, accesslog.Copy(args[2]))
 			s.buf = append(s.buf[:at], s.buf[at+n:]...)
 			continue
 		}

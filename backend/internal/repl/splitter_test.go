@@ -349,8 +349,8 @@ func TestSplitterCutsOutAccesses(t *testing.T) {
 				s.done()
 			}
 		}
-		if stream != want || s.base != uint64(len(want)) || fmt.Sprintf("%s", s.accesses) != "[a b c d]" {
-			t.Fatalf("in pieces of %d: stream %q, offset %d, accesses %s", size, stream, s.base, s.accesses)
+		if stream != want || s.base != uint64(len(want)) || len(s.accesses) != 4 {
+			t.Fatalf("in pieces of %d: stream %q, offset %d, %d messages", size, stream, s.base, len(s.accesses))
 		}
 	}
 }

@@ -31,7 +31,7 @@ func arguments(message []byte) [][]byte {
 
 func deliver(from, to *Peer) {
 	for m := from.Message(); m != nil; m = from.Message() {
-		to.Receive(arguments(m)[0])
+		to.Receive(Copy(arguments(m)[0]))
 	}
 }
 

@@ -44,9 +44,15 @@ func (p *Peer) Leave() {
 	l.trim()
 }
 
-// Receive takes the argument of the peer's REPLCONF ACCESSES, and does not retain it.
-func (p *Peer) Receive(content []byte) {
-	e := newEntry(content, nil)
+// Received is a peer's REPLCONF ACCESSES.
+type Received entry
+
+// Copy returns the message with the given argument, which it does not retain.
+func Copy(content []byte) Received { return Received(newEntry(content, nil)) }
+
+// Receive takes the peer's next message.
+func (p *Peer) Receive(m Received) {
+	e, content := entry(m), m.report
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	if p.had == nil {
