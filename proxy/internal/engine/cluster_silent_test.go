@@ -45,11 +45,9 @@ func TestClusterWithSilentMaster(t *testing.T) {
 	t.Run("requests in flight end if a failed master is not replaced", func(t *testing.T) {
 		r := &routing{Cluster: nodes, a: nodes.Masters()[0]}
 		r.proxy, r.addr = startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "1s")
-		c, tag := connect(t, r.addr), r.tag(t, r.a)
-		slot := r.Slot(tag)
-		testkit.Eventually(t, "the client is admitted", func() bool { return c.do("AUTH", "app", "pw") == "OK" && c.do("GET", tag) == "nil" })
-		blocked, watcher := connect(t, r.addr), connect(t, r.addr)
-		testkit.Eventually(t, "the key is watched", func() bool { return watcher.do("WATCH", tag) == "OK" })
+		tag := r.tag(t, r.a)
+		c, slot := prepared(t, r.addr, "AUTH app pw,GET "+tag), r.Slot(tag)
+		blocked, watcher := connect(t, r.addr), prepared(t, r.addr, "WATCH "+tag)
 		sendTagged(blocked, tag, "BLPOP #l 1000")
 		awaitBlockedAt(t, r.a, 1)
 		r.freezeLayout()

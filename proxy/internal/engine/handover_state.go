@@ -31,7 +31,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	}
 	if c.tx.inMulti {
 		s.Transaction = &reload.Transaction{
-			CheckedByMaster: c.tx.checkedByMaster, Aborted: c.tx.aborted, Writes: c.tx.writes,
+			CheckedByMaster: c.tx.checkedByMaster, Aborted: c.tx.aborted, Writes: c.tx.writes, HasOwnError: c.tx.hasOwnError,
 			Commands: c.tx.commands, Bytes: c.tx.bytes, Frames: slices.Clone(c.tx.frames), FrameCount: c.tx.frameCount,
 		}
 	}
@@ -115,7 +115,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 func (t *transaction) restore(s *reload.Client, c *client) {
 	if m := s.Transaction; m != nil {
 		*t = transaction{
-			inMulti: true, checkedByMaster: m.CheckedByMaster, aborted: m.Aborted, writes: m.Writes,
+			inMulti: true, checkedByMaster: m.CheckedByMaster, aborted: m.Aborted, writes: m.Writes, hasOwnError: m.HasOwnError,
 			commands: m.Commands, bytes: m.Bytes, frames: m.Frames, frameCount: m.FrameCount, keys: freshness.AnyKey,
 		}
 	}

@@ -331,7 +331,7 @@ func (qc *queueConn) loginFailed(text string) {
 	}
 	for nq.fifo.len() > 0 {
 		e := *nq.fifo.peek()
-		ownError := e.isPrerequisite() && e.kind != kindLocalReply && !qc.handshake.answers(e.client, nq.fifo.firstFrame(), text)
+		ownError := e.isPrerequisite() && e.kind != kindLocalReply && !qc.handshake.answers(&e, nq.fifo.firstFrame(), text)
 		nq.fifo.pop()
 		if e.client == nil {
 			e.giveUpOwn()

@@ -78,6 +78,9 @@ func (nq *nodeQueue) target() route.Target {
 // push queues a request. It is sent at the end of the current event handler or loop iteration.
 func (nq *nodeQueue) push(e entry, frame []byte) {
 	nq.prepareScripts(e.cmd, frame)
+	if nq.dedicated && !nq.set.rights.all && nq.fifo.len() > 0 && nq.fifo.last().cmd == unwatchCommand {
+		e.barrier = true // a denied UNWATCH ends the connection, which would leave this request's outcome unknown
+	}
 	if !nq.ready() {
 		nq.beginHold(&e, len(frame))
 	}

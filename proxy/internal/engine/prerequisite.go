@@ -58,7 +58,7 @@ func dropDependents(c *client) {
 	c.leaving = true
 	if c.current != nil && c.current.dedicated {
 		c.discardDedicated()
-		c.pending = 1
+		c.pending, c.awaitsAnswer = 1, false // a dropped request may have suspended the client
 	}
 }
 
@@ -76,12 +76,14 @@ func (t *transaction) notePrerequisite(cmd *command.Command, args [][]byte) {
 	}
 }
 
-// answers reports whether the error that has ended the handshake is also Redis's reply to c's request, as when both are
+// answers reports whether the error that has ended the handshake is also Redis's reply to e's request, as when both are
 // a SELECT of a database that does not exist. A password that has changed since the client's login is no such error.
-func (h *handshake) answers(c *client, request []byte, text string) bool {
+func (h *handshake) answers(e *entry, request []byte, text string) bool {
+	c := e.client
 	if strings.HasPrefix(text, "NOAUTH ") {
 		return !c.access.authenticated
 	}
 	name, _ := firstBulks(request)
-	return is(name, h.lastStep) || c.lastCommand != nil && strings.EqualFold(c.lastCommand.Name, h.lastStep)
+	isHello := is(name, "AUTH") && c.lastCommand == command.Named("hello") // changeSession sends only its login
+	return is(name, h.lastStep) || isHello && h.lastStep == "HELLO"
 }

@@ -67,6 +67,8 @@ func TestPrerequisiteWithoutMasterClosesTheClient(t *testing.T) {
 		{"PING", "WATCH k,GET k,MULTI", "-UNAVAILABLE"},
 		{"PING", "CLIENT TRACKING ON", "-UNAVAILABLE"},
 		{"WATCH k", "WATCH l,MULTI", "-UNAVAILABLE"},
+		{"PING", "WATCH k,XREAD BLOCK 0 STREAMS s $", "-UNAVAILABLE"},
+		{"WATCH k", "WATCH l,MULTI,SELECT 3", "-UNAVAILABLE"},
 		{"WATCH k", "SELECT 3", "-UNAVAILABLE"},
 		{"WATCH k", "HELLO 3", "-UNAVAILABLE"},
 		{"MULTI,SELECT 3", "EXEC", "-UNAVAILABLE"},
@@ -120,6 +122,7 @@ func TestRefusedPrerequisiteClosesTheClient(t *testing.T) {
 		{"--cluster-rehearsal refuse", "WATCH a", "PING", "WATCH b,MULTI", "-CROSSSLOT"},
 		{"--requirepass own", "AUTH u p,WATCH k", "PING", "AUTH own", "-ERR the user cannot"},
 		{"", "MULTI,SELECT 3", "PING", "SCRIPT DEBUG no,EXEC", "-ERR SCRIPT DEBUG"},
+		{"", "PING", "PING", "CLIENT TRACKING ON REDIRECT 1", "-ERR CLIENT TRACKING"},
 		{"", "AUTH u p", newPassword, "SELECT 3", "-WRONGPASS"},
 		{"", "AUTH u p", newPassword, "WATCH k,MULTI", "-WRONGPASS"},
 		{"", "AUTH u p", newPassword, "MULTI", "-WRONGPASS"},
@@ -163,6 +166,7 @@ func TestRestrictedTransactionsAgreeWithRedis(t *testing.T) {
 	t.Parallel()
 	for _, x := range []struct{ rights, maxmemory, pipeline string }{
 		{"-unwatch", "0", "WATCH k,MULTI,DISCARD,SET k 1,WATCH l,MULTI,GET k,EXEC"},
+		{"-unwatch", "0", "RPUSH q job,WATCH k,MULTI,DISCARD,BLPOP q 0"},
 		{"-multi", "0", "GET l,MULTI,SET k 1,EXEC"},
 		{"-flushall", "1", "MULTI,DEL k,EXEC"},
 	} {

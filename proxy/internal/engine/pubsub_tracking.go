@@ -66,15 +66,17 @@ func (x *trackingChange) serveDedicated(args [][]byte) bool {
 	case !pass:
 		return done
 	case x.to == nil:
+	case c.pending > 0: // an earlier prerequisite could fail during the search for the target
+		return false
 	case c.pinnedPool().shard.masterIsNative(), c.loop.engine.source.GroupID() != "": // the master, even one not reached yet, is a Holdfast node: given REDIRECT 0, it sends invalidations on this connection even in RESP2
 		x.words[x.targetAt] = "0"
-	case c.pending == 0 && !c.access.queryUnanswered && !c.queues.anyMaster().ready(): // connect first, to learn whether the master is a Holdfast node
+	case !c.access.queryUnanswered && !c.queues.anyMaster().ready(): // connect first, to learn whether the master is a Holdfast node
 		c.ask(c.queues.anyMaster(), true, func([]byte) {}, "PING")
 		return false
 	case c.proto() == 3:
 		x.dropRedirect()
 	default:
-		return c.reply(appendError("ERR CLIENT TRACKING with REDIRECT needs RESP3, because the master is not a Holdfast node"))
+		return refuse(c, trackingCommand, appendError("ERR CLIENT TRACKING with REDIRECT needs RESP3, because the master is not a Holdfast node"))
 	}
 	return x.findTarget(x.send)
 }

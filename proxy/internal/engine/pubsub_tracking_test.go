@@ -19,7 +19,7 @@ func TestInvalidationsOfAnotherClient(t *testing.T) {
 		told, reader := connect(t, addr), connect(t, addr)
 		id := told.do("CLIENT", "ID")
 		told.want("[subscribe __redis__:invalidate 1]", "SUBSCRIBE", "__redis__:invalidate")
-		if got := reader.do("CLIENT", "TRACKING", "ON", "REDIRECT", id); !strings.HasPrefix(got, "-ERR CLIENT TRACKING with REDIRECT needs RESP3") {
+		if got := connect(t, addr).do("CLIENT", "TRACKING", "ON", "REDIRECT", id); !strings.HasPrefix(got, "-ERR CLIENT TRACKING with REDIRECT needs RESP3") {
 			t.Errorf("in RESP2: %q", got)
 		}
 		reader.do("HELLO", "3")
