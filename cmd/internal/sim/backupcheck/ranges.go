@@ -33,10 +33,11 @@ func nextSecond(at time.Time) time.Time {
 }
 
 // skipsMonth reports whether the simulation has skipped more than a month between two ranges. The backup takes an upload
-// that is so late for a clock that was set, and lists no time until the next write.
-func skipsMonth(end, next time.Time) bool {
+// that is so late for a clock that was set, and lists no time until the next write. covered is where the gap begins to count.
+func skipsMonth(end, covered, next time.Time) bool {
+	const margin = 30 * time.Second
 	return slices.ContainsFunc(kernel.Skipped, func(p kernel.Period) bool {
-		return p.To.Sub(p.From) >= 30*24*time.Hour && end.Before(p.To) && next.After(p.From) && next.Sub(p.To) < 30*time.Second
+		return p.To.Sub(p.From) >= 30*24*time.Hour && end.Before(p.To) && p.From.Sub(covered) < margin && next.After(p.From) && next.Sub(p.To) < margin
 	})
 }
 
@@ -46,7 +47,7 @@ func (b *Backup) checkCoverage(ranges []check.Range) (err error) {
 	var previous check.Range
 	var offset uint64 // unknown before the first range, whose predecessor may have expired
 	for _, r := range ranges {
-		if r.From.Sub(covered) > time.Second && !skipsMonth(previous.To, r.From) && !b.retained.ExcusesGap(offset, covered, r.From) {
+		if r.From.Sub(covered) > time.Second && !skipsMonth(previous.To, covered, r.From) && !b.retained.ExcusesGap(offset, covered, r.From) {
 			return fmt.Errorf("the backup has a gap between %s and %s", covered.Format(time.TimeOnly), r.From.Format(time.TimeOnly))
 		}
 		if previous = r; r.To.After(covered) {
