@@ -60,6 +60,10 @@ func releases(t *testing.T, from, to int) []string {
 	if slices.Contains(programs, "") {
 		testkit.Require(t, feature, errors.New("HOLDFAST_RELEASED does not reach back to "+versions[from]))
 	}
+	for _, program := range programs {
+		_, err := os.Stat(program)
+		testkit.Require(t, feature, err)
+	}
 	return programs
 }
 
