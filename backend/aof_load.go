@@ -43,6 +43,7 @@ func (n *Node) startFromLog(snapshot string, found bool) error {
 			head, err = n.aof.Create()
 		}
 	case n.aof.Dir().Exists():
+		n.keeper.Detach(n.aof.Dir())
 		head, err = n.loadLog()
 	default:
 		head, err = n.aof.Create()

@@ -72,7 +72,7 @@ func ignoresReplayErrors(cfg *conf.NodeConfig) bool { return cfg.PropagationErro
 // returns the error that it was given. torn means that a transaction was applied only in part. The
 // replication offset does not advance.
 func (f *follower) diverge(why error, torn bool) error {
-	f.Fitness.SetFault(&fitness.Fault{Reason: why.Error(), Torn: torn})
+	f.Fitness.SetFault(&fitness.Fault{Reason: why.Error(), Torn: torn, Memory: errors.Is(why, errReplayMemory)})
 	f.Feeds.DropAll("this node could not apply its master's stream")
 	// Keep the data now, because a restart would forget the fault. The full resync tries again, and reports an error.
 	f.Tasks.Go(func() { _, _ = f.lastCopy.unapplied.Keep(f.Tasks.Context()) })

@@ -22,7 +22,8 @@ func (p *process) files(pattern string) []string {
 	return names
 }
 
-// No reader accepts a member's base or snapshot that lacks its end, and none changes it.
+// No reader accepts a member's base or snapshot that lacks its end, and none changes it. A base of commands may end
+// after any command.
 func TestShortenedFileIsRefused(t *testing.T) {
 	t.Parallel()
 	for pattern, flags := range map[string][]string{
@@ -49,8 +50,18 @@ func TestShortenedFileIsRefused(t *testing.T) {
 				if err := os.Truncate(file, int64(size)); err != nil {
 					t.Fatal(err)
 				}
+				if filepath.Ext(file) == ".aof" && size > 0 && size < len(whole) && whole[size-1] == '\n' && strings.Contains("*#", string(whole[size])) {
+					if whole[size] == '#' { // a rewind can leave this
+						for reader, err := range readByTools(t, m, file) {
+							if err != nil {
+								t.Errorf("without the last line, %s returns %v", reader, err)
+							}
+						}
+					}
+					continue
+				}
 				results := readByTools(t, m, file)
-				if size < len(whole) && (size < 11 || size > len(whole)-11 || bytes.HasPrefix(whole[size-1:], []byte("\n*")) || whole[size] == '#') {
+				if size < len(whole) && (size < 11 || size > len(whole)-11) {
 					results["the node"] = run(t, append([]string{"--dir", m.dir}, flags...)...)
 				}
 				for reader, err := range results {
@@ -115,7 +126,6 @@ func TestReplicaKeepsItsDataIfItCannotApply(t *testing.T) {
 			"an unknown command": appendOnlyText("LATER"),
 			"half a transaction": appendOnlyText("MULTI; SET other 1; SADD key a; EXEC"),
 			"a missing database": appendOnlyText("SELECT 99; SET key 2"),
-			"no command at all":  "*1\r\n$x\r\n",
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -257,5 +267,84 @@ func TestLossToUnrelatedMasterIsReported(t *testing.T) {
 	m.followed(t, empty)
 	if got := m.losses(); len(got) != 1 || got[0].ReplID != id || got[0].Unless == 0 {
 		t.Errorf("it reports %+v", got)
+	}
+}
+
+func TestLossBeforeUnconfirmedWriteIsReported(t *testing.T) {
+	t.Parallel()
+	all, empty := found(t, 3, 2), begin(t, t.TempDir(), "--managed", "yes")
+	m, r := all[0], all[1]
+	m.must("SET mine 1")
+	m.must("SET mine 2")
+	all[2].stop()
+	confirmed := uint64(m.offset())
+	m.wrote("SET unconfirmed 1")
+	settle(t, m, r)
+	replace(t, m, empty)
+	r.followed(t, empty)
+	if got := r.losses(); len(got) != 1 || got[0].Unless == 0 || got[0].Unless > confirmed {
+		t.Errorf("it reports %+v", got)
+	}
+}
+
+// A master that needs no confirmation may fail after it has sent a write, and before it answers.
+func TestRestartedReplicaAssumesNoLoss(t *testing.T) {
+	t.Parallel()
+	all := found(t, 3, 0, "--appendonly", "yes")
+	m, successor, r := all[0], all[1], all[2]
+	m.lease(1, time.Hour)
+	settle(t, m, successor, r)
+	replace(t, m, successor)
+	m.must("SET lost 1")
+	settle(t, m, r)
+	r.stop()
+	r = begin(t, r.dir, "--appendonly", "yes").loadedAsMember()
+	r.followed(t, successor)
+	if got := r.losses(); len(got) != 0 {
+		t.Errorf("it reports %+v", got)
+	}
+}
+
+func TestKeptFilesDoNotChangeAfterRestart(t *testing.T) {
+	t.Parallel()
+	m := newScriptedMaster(t, emptySnapshot)
+	r, _ := m.replica("--appendonly", "yes")
+	r.awaitNewBase()
+	m.send("LATER")
+	r.awaitReport("unused-unfit-")
+	r.stop()
+	r = begin(t, r.dir, "--appendonly", "yes").loaded()
+	r.must("SET key afterwards")
+	r.stop()
+	if kept, err := os.ReadFile(r.files("unused-unfit-*/*.incr.aof")[0]); err != nil || bytes.Contains(kept, []byte("afterwards")) {
+		t.Errorf("the copy has %q, %v", kept, err)
+	}
+}
+
+func TestEmptyStaleBaseDoesNotBlockNewerSnapshot(t *testing.T) {
+	t.Parallel()
+	p := found(t, 2, 1, "--appendonly", "yes")[0]
+	p.must("CONFIG SET appendonly no")
+	p.must("SET key 1")
+	p.must("SAVE")
+	p.stop()
+	if err := os.Truncate(p.files("*/*.base.rdb")[0], 0); err != nil {
+		t.Fatal(err)
+	}
+	if got := begin(t, p.dir, "--appendonly", "yes").loadedAsMember().info("db0"); !strings.HasPrefix(got, "keys=1,") {
+		t.Errorf("it has %s", got)
+	}
+}
+
+func TestUnfitCopiesDoNotUseUpTheLimitOfOthers(t *testing.T) {
+	t.Parallel()
+	m := newScriptedMaster(t, emptySnapshot)
+	r, _ := m.replica()
+	for i := range 3 {
+		r.makeDir(fmt.Sprint("unused-unfit-", i, "/file"))
+	}
+	m.failsOn(r, "*1\r\n$x\r\n") // the replica stays fit, and its master's offset goes back
+	if kept := r.files("unused-data-*"); len(kept) != 1 {
+		t.Errorf("the node keeps %q", kept)
 	}
 }

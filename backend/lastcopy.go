@@ -132,8 +132,7 @@ func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	return nil
 }
 
-// protectUnapplied is protect for a replica that cannot apply its master's stream. If the data cannot be saved, the
-// replica refuses the snapshot only after a command has failed: a lack of memory casts no doubt on the master.
+// protectUnapplied is protect for a replica that cannot apply its master's stream.
 func (c *lastCopy) protectUnapplied(ctx context.Context) error {
 	n, cfg := c.n, c.n.Config()
 	dir, err := c.unapplied.Keep(ctx)
@@ -141,7 +140,7 @@ func (c *lastCopy) protectUnapplied(ctx context.Context) error {
 		return ctx.Err()
 	}
 	diskless := !n.SharedRole.Load().Managed && !cfg.AppendOnly && len(cfg.Save) == 0 // see rule 4
-	if !n.Fitness.Fit() && !diskless && !n.upstream.MayDrop.Load() {
+	if !diskless && !n.upstream.MayDrop.Load() {
 		return fmt.Errorf("this node could not apply a command, so the master's data may be wrong, and its own cannot be saved in %s: %w. "+
 			"Make room on the disk, or send the node HOLDFAST DROPDATA", dir, err)
 	}

@@ -128,6 +128,8 @@ func (n *Node) beginRewind(m repl.Master, cancel context.CancelFunc) *rewind {
 		return nil
 	case !a.Complete() || a.Err() != nil || !a.JustLoaded():
 		return nil
+	case !n.Fitness.Fit(): // a full resync follows anyway, and persist.Unapplied may have linked the files
+		return nil
 	case n.saves.Busy() || a.Rewriting() || n.Stopped || n.Loading.Load():
 		return nil
 	}

@@ -87,10 +87,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.discarded = persist.Discarded{State: state, Disk: &n.disk, AOF: &n.aof, Report: n.journal.Lost}
 	deps := persist.Deps{State: state, Disk: &n.disk, Snapshots: n.snapshots, Describe: n.snapshotHeader}
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
-	n.lastCopy.unapplied = persist.Unapplied{
-		Keeper: &n.keeper, Salvage: n.snapshots.With(salvageEngine{(*snapshotEngine)(n)}),
-		Stalled: func() bool { return n.upstream.Status().Stalled },
-	}
+	n.lastCopy.unapplied = persist.Unapplied{Keeper: &n.keeper, Salvage: n.snapshots.With(salvageEngine{(*snapshotEngine)(n)})}
 	n.saves.Keeper = &n.keeper
 	n.saves.Init(deps)
 	n.backup.Deps = backup.Deps{

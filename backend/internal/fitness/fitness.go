@@ -32,6 +32,7 @@ type State struct {
 type Fault struct {
 	Reason  string
 	Torn    bool              // a part of a transaction was applied
+	Memory  bool              // the command failed for lack of memory, which casts no doubt on the master's data
 	Dropped bool              // the node has freed its data for a full resync, so the data is missing rather than wrong
 	Had     protocol.Position // replication position of the data before it was freed; the node must not load a snapshot older than this
 }

@@ -43,10 +43,8 @@ func stateOf(info rdb.Info) fileState {
 // readLog finds the replication position at the end of the append-only files, without executing their
 // commands. If the base file is in RDB format, it reads only that file's header.
 func (f Files) readLog() (log logState, err error) {
-	var files aof.Sequence
-	hasBase := f.Log.Manifest().Base != nil
 	for i, path := range f.Log.Paths() {
-		modified, err := f.read(path, func(r io.Reader) error { return files.Read(r, path, i == 0 && hasBase, &log) })
+		modified, err := f.read(path, func(r io.Reader) error { return aof.Read(r, &log) })
 		if err != nil && !errors.Is(err, errSkipFile) && !errors.Is(err, aof.ErrTruncated) {
 			return log, err
 		}

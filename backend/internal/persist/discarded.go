@@ -52,7 +52,13 @@ func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 	h, end := d.Stream.History(), d.Stream.Offset()
 	about := &aof.DiscardedRange{ID: h.ID, Epoch: h.DataEpoch(), To: end, MasterEpoch: m.Epoch,
 		Master: fmt.Sprintf("the master at %s, of epoch %d,", m.Addr, m.Epoch)}
-	about.Answered, about.LastAnswered = d.answeredUpTo()
+	about.Acknowledged, about.LastAnswered = d.acknowledgedUpTo()
+	about.Answered = about.Acknowledged
+	if told := d.Stream.CommitInfo(); d.AOF.JustLoaded() && told.Needed() { // otherwise the files lack the group's holders
+		// A restarted node does not know which replies were sent. The counter assumes one for each write that needed no
+		// confirmation, but that is no evidence of a loss.
+		about.Answered = max(about.Answered, told.Readable(0))
+	}
 	known := false
 	if m.History != nil {
 		about.From, known = h.Fork(end, m.History)
@@ -63,26 +69,21 @@ func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 	case !known:
 		about.From = h.Epochs[len(h.Epochs)-1].Start
 		about.Missing = "the master's history does not reach back to the point of divergence, so some of these writes may have survived and earlier ones may be lost"
-		if about.Unsure = m.History == nil || about.Epoch < m.History.Epochs[0].Epoch; about.Unsure {
+		about.Unsure = m.History == nil || about.Epoch < m.History.Epochs[0].Epoch || d.Stream.Stamps().WriteEnd() <= about.From
+		if about.Unsure {
 			about.Answered = 0 // the master usually has them, so they do not count as lost
 		}
 	}
 	return about
 }
 
-// answeredUpTo returns the replication offset up to which clients may have received replies to their
-// writes. A node that has just loaded its AOF does not know which replies it sent. It then assumes a
-// reply for every write that the AOF shows as confirmed by replicas, or as needing no confirmation.
-// lastWrite is aof.DiscardedRange.LastAnswered. The caller holds the engine lock.
-func (d *Discarded) answeredUpTo() (offset, lastWrite uint64) {
+// acknowledgedUpTo returns Acknowledged and LastAnswered of aof.DiscardedRange. The caller holds the engine lock.
+func (d *Discarded) acknowledgedUpTo() (offset, lastWrite uint64) {
 	h := d.Stream.History()
 	if d.replied.Epoch == h.DataEpoch() { // a later master may have put other writes at these offsets
 		lastWrite = d.replied.Offset
 	}
 	offset = max(lastWrite, d.Stream.Acknowledged())
-	if told := d.Stream.CommitInfo(); d.AOF.JustLoaded() && told.Needed() { // otherwise the files lack the group's holders
-		offset = max(offset, told.Readable(0))
-	}
 	if end := d.Stream.Stamps().WriteEnd(); end <= offset && end > h.Epochs[0].Start { // a snapshot does not show its last write
 		lastWrite = end
 	}
@@ -95,17 +96,38 @@ func (d *Discarded) Abandon(m repl.Master) {
 	about := d.DescribeTail(m)
 	d.Mu.Unlock()
 	if about != nil {
-		d.report(about, 0, "")
+		d.searchBacklog(about)
+		d.report(about, "")
 	}
 }
 
-// report tells the sentinels if acknowledged writes are in the range. acked is the number of those in the file.
-func (d *Discarded) report(about *aof.DiscardedRange, acked int, file string) {
+// searchBacklog looks for the last acknowledged write, if unacknowledged ones follow it.
+func (d *Discarded) searchBacklog(about *aof.DiscardedRange) {
+	var tail *repl.Tail
+	d.Mu.Lock()
+	if d.Stream.Stamps().WriteEnd() > about.Acknowledged {
+		tail = d.Stream.Tail(about.LastAnswered)
+	}
+	d.Mu.Unlock()
+	if tail == nil {
+		return
+	}
+	defer tail.Close()
+	at := tail.From
+	_ = aof.Units(tail, tail.DB, func(u *aof.Unit) error { // what precedes an error still counts
+		at += u.Size()
+		about.Note(u, at)
+		return nil
+	})
+}
+
+// report tells the sentinels if the master lacks an acknowledged write, or if only they can tell.
+func (d *Discarded) report(about *aof.DiscardedRange, file string) {
 	loss := protocol.Loss{ReplID: about.ID, Epoch: about.Epoch, Master: about.MasterEpoch, File: file}
 	if about.Unsure {
 		loss.Unless = about.LastAnswered
 	}
-	if about.Epoch > 0 && (acked > 0 || about.LastAnswered > about.From) {
+	if about.Epoch > 0 && (loss.Unless > 0 || about.LastAnswered > about.From) {
 		d.Mu.Lock()
 		defer d.Mu.Unlock()
 		d.Report(loss)
@@ -170,7 +192,10 @@ func (d *Discarded) Commit(lost *aof.DiscardedFile) error {
 	}
 	d.writes.Add(int64(lost.Writes))
 	d.answered.Add(int64(lost.Acked))
-	d.report(&lost.DiscardedRange, lost.Acked, name)
+	if lost.Unsure { // the file covers only the last epoch
+		d.searchBacklog(&lost.DiscardedRange)
+	}
+	d.report(&lost.DiscardedRange, name)
 	switch {
 	case name == "":
 		d.Log.Info("The discarded end of the replication stream contains no writes of clients: this node was ahead of its new master by the given replication offsets, but no data is lost", "from", lost.From, "to", lost.To)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,6 +91,22 @@ func (k *Keeper) KeepFiles(dir string) error {
 	return preserve(dir, files...)
 }
 
+// Detach replaces the preserved links to the files of log by copies. A node that restarts before its full resync
+// continues those files, and may truncate them. A snapshot never changes, so it stays linked.
+func (k *Keeper) Detach(log *aof.Dir) {
+	for _, dir := range unusedDirs(k.Config().Dir) {
+		for _, live := range log.Paths() {
+			kept := filepath.Join(dir, filepath.Base(live))
+			if filepath.Ext(live) == ".rdb" || !os.SameFile(statOrNil(live), statOrNil(kept)) {
+				continue
+			}
+			if err := copyFile(live, kept); err != nil {
+				k.Log.Warn("Cannot copy a preserved file, so it will change with the append-only file. Copy it elsewhere", "file", kept, "err", err)
+			}
+		}
+	}
+}
+
 // NoteSnapshot records that the snapshot file, as it is now, is known: the node is starting with it, or
 // has just written it.
 func (k *Keeper) NoteSnapshot(path string) {
@@ -138,8 +155,8 @@ func (k *Keeper) Look() {
 	})
 }
 
-// Count returns the number of directories with preserved files.
-func (k *Keeper) Count() int { return len(unusedDirs(k.Config().Dir)) }
+// Count returns the number of directories with preserved files, except those of Unapplied, which has its own limit.
+func (k *Keeper) Count() int { return len(slices.DeleteFunc(unusedDirs(k.Config().Dir), isUnapplied)) }
 
 // Report adds a notice that names the preserved files, if there are any.
 func (k *Keeper) Report(cs *protocol.Conditions) {

@@ -20,12 +20,14 @@ const (
 	maxUnapplied = 3
 )
 
+func isUnapplied(dir string) bool { return strings.HasPrefix(filepath.Base(dir), unappliedPrefix) }
+
 // Unapplied preserves the data of a replica that cannot apply its master's stream. The master may be the one whose data
-// is wrong, and the full resync that follows would then destroy the good copy. It is safe for concurrent use.
+// is wrong, and the full resync that follows would then destroy the good copy. A replica that only lacks memory keeps
+// nothing, because it may need the disk for that resync. Unapplied is safe for concurrent use.
 type Unapplied struct {
 	Keeper  *Keeper
 	Salvage *snapshot.Snapshotter // also takes snapshots of an unfit node
-	Stalled func() bool           // reports whether replication has stopped before a command, as for lack of memory
 
 	mu sync.Mutex // held during Keep, so that a full resync waits for a copy that has begun
 }
@@ -36,16 +38,17 @@ type Unapplied struct {
 func (u *Unapplied) Keep(ctx context.Context) (dir string, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	k, root := u.Keeper, u.Keeper.Config().Dir
-	if _, dropped := k.Fitness.Dropped(); dropped || k.Fitness.Fit() && !u.Stalled() {
+	k := u.Keeper
+	if fault := k.Fitness.Fault(); fault == nil || fault.Dropped || fault.Memory {
 		return "", nil
 	}
+	root := k.Config().Dir
 	k.AOF.Flush()
 	k.Mu.Lock()
 	dir = filepath.Join(root, fmt.Sprintf("%s%.12s-%d", unappliedPrefix, k.Stream.History().ID, k.Stream.Offset()))
 	inFiles := k.AOF.Complete() && k.AOF.Writer().Pos() == k.Stream.Offset()
 	k.Mu.Unlock()
-	others := slices.DeleteFunc(unusedDirs(root), func(d string) bool { return d == dir || !strings.HasPrefix(filepath.Base(d), unappliedPrefix) })
+	others := slices.DeleteFunc(unusedDirs(root), func(d string) bool { return d == dir || !isUnapplied(d) })
 	switch {
 	case len(others) >= maxUnapplied:
 		k.Log.Warn("This replica cannot apply its master's stream. Not keeping its data, because earlier copies are still there. "+

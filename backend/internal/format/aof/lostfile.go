@@ -26,15 +26,25 @@ type DiscardedRange struct {
 	// Missing is a message for the operator that explains why some discarded writes cannot be saved,
 	// or why the offset From is unknown. It is "" if all discarded writes are saved.
 	Missing string
-	// Answered is the replication offset up to which clients are known to have received replies to
-	// their writes.
+	// Answered is the replication offset up to which clients may have received replies to their writes.
 	Answered uint64
-	// LastAnswered is an offset up to Answered at which a write is known to end, or 0.
+	// Acknowledged is the offset up to which writes are known to have been answered or confirmed.
+	Acknowledged uint64
+	// LastAnswered is an offset up to Acknowledged at which a write is known to end, or 0.
 	LastAnswered uint64
 	// Unsure says that the master's history does not show whether it lacks any of the writes.
 	Unsure bool
 	// MasterEpoch is the epoch of Master.
 	MasterEpoch uint64
+}
+
+// Note updates LastAnswered for a unit that ends at the given offset, and reports whether a client wrote it.
+func (r *DiscardedRange) Note(u *Unit, end uint64) (isWrite bool) {
+	isWrite = slices.ContainsFunc(u.Commands, isClientWrite) && !slices.ContainsFunc(u.Commands, isSourcePosition)
+	if isWrite && end <= r.Acknowledged {
+		r.LastAnswered = max(r.LastAnswered, end)
+	}
+	return isWrite
 }
 
 // DiscardedFile saves the writes that a node discards to the file dir/lost-<epoch>.aof. It is a
@@ -47,7 +57,7 @@ type DiscardedRange struct {
 type DiscardedFile struct {
 	DiscardedRange
 	Writes   int  // number of commands and transactions in the file
-	Acked    int  // number of writes in the file for which a client is known to have received a reply
+	Acked    int  // number of writes in the file for which a client may have received a reply
 	Changes  bool // the discarded range changes data, even if only by expiry
 	Messages bool // the discarded range has messages, which the file omits
 	FromDB   int  // the database that the stream has selected at From, if the writes come from the backlog
@@ -97,7 +107,7 @@ func (f *DiscardedFile) Unit(u *Unit) error {
 	f.position += u.Size()
 	f.Messages = f.Messages || slices.ContainsFunc(u.Commands, isMessage) || u.Omitted > 0
 	f.Changes = f.Changes || slices.ContainsFunc(u.Commands, changesData)
-	if !slices.ContainsFunc(u.Commands, isClientWrite) || slices.ContainsFunc(u.Commands, isSourcePosition) {
+	if !f.Note(u, f.position) {
 		return nil
 	}
 	f.Writes++

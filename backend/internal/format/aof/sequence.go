@@ -17,15 +17,15 @@ var ErrBase = errors.New("the base file is incomplete")
 // parses. A node would otherwise take its position from the next file, and count as complete. The rules:
 //
 //  1. A file named .rdb begins with a snapshot. The Sink checks that the snapshot is complete.
-//  2. A base of commands ends with a Place if a member of a group has written it, which shows in the epoch of the
-//     Place that begins the next file. Any other base of commands may end anywhere, and may be empty.
+//  2. A base of commands may end anywhere, because Dir.CutAt can remove its closing Place. It may also be empty, unless
+//     a member of a group has written it, which shows in the epoch of the Place that begins the next file.
 //
 // The zero Sequence is ready for the first file.
 type Sequence struct {
 	// Until is a Unix time in seconds. Unless it is 0, Read returns *Late at the first later timestamp.
 	Until int64
 
-	unplaced string // the name of a base of commands, until its Place or the first entry of the next file
+	empty string // the name of a base of commands, until the first entry of any file
 }
 
 // Read is like the function Read for the next file. base says that the manifest lists it as the base.
@@ -39,24 +39,22 @@ func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
 	case strings.HasSuffix(name, ".rdb"):
 		return fmt.Errorf("%w: %s is not a snapshot", ErrBase, name)
 	case base:
-		s.unplaced = name
+		s.empty = name
 	}
 	r.unit.File, r.until = name, cmp.Or(s.Until, math.MaxInt64)
 	unit := func(u *Unit) error {
-		if !base {
-			s.unplaced = ""
-		}
+		s.empty = ""
 		return sink.Unit(u)
 	}
 	err = r.each(unit, func(p Place) error {
-		if s.unplaced != "" && !base && p.Epoch > 0 {
+		if s.empty != "" && !base && p.Epoch > 0 {
 			return ErrBase
 		}
-		s.unplaced = ""
+		s.empty = ""
 		return sink.Place(p)
 	})
 	if errors.Is(err, ErrBase) { // no Fault, because truncating this file would not help
-		return fmt.Errorf("%w: %s lacks its last line, the replication position", ErrBase, s.unplaced)
+		return fmt.Errorf("%w: %s is empty, although a member of a group wrote it", ErrBase, s.empty)
 	}
 	return err
 }
