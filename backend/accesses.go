@@ -52,19 +52,20 @@ func (a *accesses) applyReports() {
 			continue
 		}
 		for records := report.Records(); len(records) > 0; {
-			records = a.applyStep(records, report.Time())
+			records = a.applyStep(report, records)
 		}
 	}
 }
 
-func (a *accesses) applyStep(records accesslog.Records, at int64) (rest accesslog.Records) {
+func (a *accesses) applyStep(report accesslog.Report, records accesslog.Records) (rest accesslog.Records) {
 	a.Mu.Lock()
 	defer a.Mu.Unlock()
 	if a.Stopped {
 		return nil
 	}
 	a.tick()
-	batch := a.Store.AccessedElsewhere(at)
+	batch := a.Store.AccessedElsewhere(report.Time())
+	batch.Levels = report.Old()
 	for left := max(len(records)-accessStep, 0); len(records) > left; {
 		if db, key, counter, ok := records.Next(); ok {
 			batch.Add(db, key, counter)

@@ -143,9 +143,14 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	if h.session != nil {
 		h.session(s, x)
 	} else {
+		touches := x.Store.Touches()
 		h.data(x)
 		if n.memory.Wanted > 0 {
 			n.memory.Retry(x, h.data, before, x == &n.ctx.client)
+		}
+		if x.Store.Touches() == touches && x.Dirty() == 0 && h.cmd.Has(command.Write) {
+			// A write usually counts its access when it changes the key. As in Redis, a refused one counts too.
+			h.cmd.Keys(args, func(i int, _ command.KeyFlags) { x.DB.Access(args[i]) })
 		}
 		if x.CutShort() {
 			x.RefuseReply(before)

@@ -81,6 +81,15 @@ func TestEveryNodeCountsEachAccessOnce(t *testing.T) {
 		master.mustAll(strings.ReplaceAll(row[0], "#", key), strings.ReplaceAll(row[1], "#", key))
 		want[key] = int(master.must("OBJECT FREQ " + key).Int)
 	}
+	for i, request := range []string{
+		"SET # w NX", "SETNX # w", "MSETNX # w", "MSETEX 1 # w NX", "SET # w IFEQ x", "SET # w NX GET", "DELIFEQ # x", "EXPIRE # 1000 XX",
+		"SETBIT # 0 0", "RENAME # #", "RENAMENX # to", "RENAMENX to #", "COPY to #", "PERSIST #",
+		"GETSET # w", "SET # w GET", "SET # w XX", "SET # w IFEQ v", "SET # w IFEQ v GET",
+	} {
+		key := fmt.Sprint("once", i)
+		master.mustAll("SET "+key+" v", strings.ReplaceAll(request, "#", key))
+		want[key] = 6
+	}
 	awaitEverywhere(nodes, "DBSIZE", len(want)+1)
 	readAtAll := func() {
 		for _, key := range []string{long, "shared"} {

@@ -181,6 +181,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home()},
 		Standby:    &n.feeder,
 		Accesses:   n.accesses.own.Log,
+		Now:        n.clock.followedTime,
 		Reported:   func() { n.setup.CheckSoon() },
 		Resumed:    func() { n.links.assureAfterOmissions(&n.State) },
 	})

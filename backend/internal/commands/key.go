@@ -96,7 +96,7 @@ func randomkey(c *Ctx) {
 }
 
 func rename(c *Ctx) {
-	if c.DB.Has(c.Args[1]) && string(c.Args[1]) == string(c.Args[2]) || c.renamed() {
+	if string(c.Args[1]) == string(c.Args[2]) && c.DB.Rename(c.Args[1], c.Args[2]) == nil || c.renamed() {
 		c.OK()
 	}
 }
@@ -204,6 +204,7 @@ func copyKey(c *Ctx) {
 		return
 	}
 	if !c.DB.Exists(from) || !replace && dst.Has(key) {
+		dst.Access(key)
 		c.Int(0)
 		return
 	}

@@ -104,6 +104,7 @@ func getset(c *Ctx) {
 	if _, ok := c.replyString(c.Args[1], 0); !ok {
 		return
 	}
+	defer c.Store.SetTouch(c.Store.SetTouch(false)) // the read has counted as the access
 	if c.setString(c.Args[1], c.Args[2], store.NoExpire, "set", at) {
 		c.Propagate(wordSet, c.Args[1], c.Args[2])
 	}

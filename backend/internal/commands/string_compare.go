@@ -87,6 +87,7 @@ func (c *Ctx) maySet(key []byte, o *setOptions) (passes bool, problem string) {
 	if !c.DB.Has(key) { // unlike Get, this does not count as a keyspace miss
 		return !o.comparison.wantsEqual(), ""
 	}
+	defer c.Store.SetTouch(c.Store.SetTouch(false)) // the write or its refusal counts as the access
 	value, _, err := c.DB.Get(key)
 	if err != nil {
 		return false, err.Error()

@@ -150,6 +150,7 @@ func set(c *Ctx) {
 		if _, ok := c.replyString(key, 0); !ok {
 			return
 		}
+		defer c.Store.SetTouch(c.Store.SetTouch(false)) // the read has counted as the access
 	}
 	passes, problem := c.maySet(key, &o)
 	switch {
@@ -231,8 +232,7 @@ func getex(c *Ctx) {
 		return
 	}
 	c.Out = reply
-	touched := c.Store.SetTouch(false) // the read has counted as the access
-	defer c.Store.SetTouch(touched)
+	defer c.Store.SetTouch(c.Store.SetTouch(false)) // the read has counted as the access
 	switch {
 	case o.persist:
 		if c.DB.Persist(key) {

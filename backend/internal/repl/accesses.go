@@ -11,11 +11,14 @@ import (
 //  1. A master sends them only to a replica that has sent capAccesses, and only between two units of the stream.
 //  2. The replica cuts them out of its input, so they have no offset, and reach neither its backlog nor its files.
 //  3. A report follows the writes that were published before it, so the replica has the keys that it names.
+//  4. They are no sign of life, because a node whose replication is stuck still sends them.
 const capAccesses = "accesses"
 
 func isAccesses(args [][]byte) bool {
 	return len(args) == 3 && is(args[0], "replconf") && is(args[1], "accesses")
 }
+
+func isOldAccesses(args [][]byte) bool { return len(args) > 2 && is(args[1], "reads") }
 
 // joinAccesses makes the replica a peer of the access log, if it supports that.
 func (f *feed) joinAccesses() (leave func()) {

@@ -42,7 +42,7 @@ type feed struct {
 	sent   chan error             // receives the result when the snapshot transfer is done with the connection
 	acked  chan struct{}          // closed when the replica's first REPLCONF ACK arrives
 	state  atomic.Pointer[FeedState]
-	heard  atomic.Int64 // when data last arrived from the replica, in Unix nanoseconds
+	heard  atomic.Int64 // when the replica last sent anything but accesses, in Unix nanoseconds
 
 	receiver string      // the replica's name in a cutoff; "" if no cutoff applies to it
 	streams  atomic.Bool // the resync is over, so every further write checks the cutoff
@@ -284,8 +284,8 @@ func (f *feed) handle(args [][]byte) error {
 	case f.accesses != nil && isAccesses(args):
 		f.accesses.Receive(accesslog.Copy(args[2]))
 		return nil
-	case len(args) > 2 && is(args[1], "reads") && f.m.cfg.Accesses != nil:
-		f.m.cfg.Accesses.ReceiveOld(args[2:])
+	case isOldAccesses(args) && f.m.cfg.Accesses != nil:
+		f.m.cfg.Accesses.ReceiveOld(f.m.cfg.Now(), args[2:])
 		return nil
 	case len(args) > 1 && is(args[1], "reading"):
 		f.noteReading()

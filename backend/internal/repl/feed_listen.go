@@ -21,6 +21,8 @@ const (
 	delegationCheck = 50 * time.Millisecond
 	// maxPollReads is how often the event loop reads from one replica before it serves its clients again.
 	maxPollReads = 64
+	// maxIdleInput is the size of the largest buffer that a listener keeps after the request that needed it.
+	maxIdleInput = 1 << 20
 )
 
 // EventLoop can read acknowledgements in place of a goroutine. netio.Loop implements it.
@@ -41,6 +43,7 @@ type listener struct {
 	parser  resp.Requests
 	buf     []byte // received bytes that do not form a complete request yet
 	filled  bool   // the last read filled buf, so TLS may have kept input that epoll does not report
+	timed   bool   // the read deadline has been set since the replica was last heard
 	quick   int    // number of consecutive reads that each came less than delegationCheck after the previous read
 }
 
@@ -64,7 +67,8 @@ func (f *feed) listen(unread []byte) error {
 // await waits for input for up to repl-timeout, and handles it.
 func (l *listener) await() error {
 	f := l.feed
-	if !f.hello.Old { // a replica that sent SYNC never acknowledges
+	if !l.timed && !f.hello.Old { // a replica that sent SYNC never acknowledges
+		l.timed = true
 		_ = f.conn.SetReadDeadline(time.Now().Add(f.m.cfg.Timeout()))
 	}
 	queued := *f.state.Load() == FeedWait
@@ -72,6 +76,7 @@ func (l *listener) await() error {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return err
 	case f.member && queued && *f.state.Load() != FeedOnline:
+		l.timed = false
 		return nil // not a timeout: the replica is silent because it is waiting for this master to finish another snapshot
 	}
 	f.timedOut()
@@ -116,16 +121,21 @@ func (l *listener) receive(read func([]byte) (int, error)) error {
 		return nil
 	}
 	l.buf = l.buf[:len(l.buf)+n]
+	return l.parse()
+}
+
+// hear notes a sign of life from the replica.
+func (l *listener) hear() {
 	now := time.Now().UnixNano()
 	if l.quick++; time.Duration(now-l.feed.heard.Swap(now)) > delegationCheck {
 		l.quick = 0
 	}
-	return l.parse()
+	l.timed = false
 }
 
 // parse handles the complete requests in the buffer, and makes room for more input.
 func (l *listener) parse() error {
-	rest := l.buf
+	rest, heard := l.buf, false
 	for {
 		args, n, err := l.parser.Next(rest)
 		if err != nil {
@@ -134,10 +144,17 @@ func (l *listener) parse() error {
 		if n == 0 {
 			break
 		}
+		if !heard && !isAccesses(args) && !isOldAccesses(args) {
+			heard = true
+			l.hear()
+		}
 		if err := l.feed.handle(args); err != nil {
 			return err
 		}
 		rest = rest[n:]
+	}
+	if cap(l.buf) > maxIdleInput && len(rest) < min(len(l.buf), maxIdleInput/2) {
+		l.buf, l.parser = make([]byte, len(rest), len(rest)+1<<10), resp.Requests{} // the parser refers to the buffer
 	}
 	if l.buf = l.buf[:copy(l.buf, rest)]; len(l.buf) == cap(l.buf) {
 		if len(l.buf) > l.maxRequest() {

@@ -54,6 +54,8 @@ type FeedsConfig struct {
 	SyncDelay func() (limit time.Duration, enough int)
 	// Accesses is shared with the replicas. It may be nil.
 	Accesses *accesslog.Log
+	// Now returns the time by which keys expire, in Unix ms. It may be nil if Accesses is.
+	Now func() int64
 	// Resumed is called when a replica begins a partial resync. It may be nil, and must not block.
 	Resumed func()
 	// Reported is called when ReplicaInfo.Files has changed. It may be nil, and must not block.

@@ -141,12 +141,15 @@ func (s *splitter) filled(n int) {
 // next parses the buffered input and returns the complete commands and transactions in it, or nil if
 // there are none. After applying a batch, the caller must call s.done before calling next again.
 func (s *splitter) next() (*Batch, error) {
-	for s.parsed < len(s.buf) {
-		if s.buf[s.parsed] == ' ' { // part of a filler
+	gap := 0 // bytes after s.parsed that were cut out; what follows them moves only once
+	for s.parsed+gap < len(s.buf) {
+		input := s.buf[s.parsed+gap:]
+		if input[0] == ' ' { // part of a filler
+			s.buf[s.parsed] = ' '
 			s.parsed++
 			continue
 		}
-		args, n, err := s.req.Next(s.buf[s.parsed:])
+		args, n, err := s.req.Next(input)
 		if err != nil {
 			return nil, fmt.Errorf("the master's stream at offset %d: %w", s.base+uint64(s.parsed), err)
 		}
@@ -156,13 +159,20 @@ func (s *splitter) next() (*Batch, error) {
 		at := s.parsed
 		if s.cutsAccesses && isAccesses(args) {
 			s.accesses = append(s.accesses, accesslog.Copy(args[2]))
-			s.buf = append(s.buf[:at], s.buf[at+n:]...)
+			gap += n
 			continue
+		}
+		if gap > 0 {
+			copy(s.buf[at:], input[:n])
+			args, _, _ = s.req.Next(s.buf[at : at+n])
 		}
 		s.parsed += n
 		if err := s.command(args, at); err != nil {
 			return nil, fmt.Errorf("the master's stream at offset %d: %w", s.base+uint64(at), err)
 		}
+	}
+	if gap > 0 {
+		s.buf = append(s.buf[:s.parsed], s.buf[s.parsed+gap:]...)
 	}
 	if len(s.buf)-s.whole > s.maxUnit {
 		return nil, fmt.Errorf("the master's stream at offset %d: a command or transaction exceeds %d bytes", s.base+uint64(s.whole), s.maxUnit)
@@ -171,6 +181,14 @@ func (s *splitter) next() (*Batch, error) {
 		return nil, nil
 	}
 	return s.deliver(), nil
+}
+
+// arrived returns the offset up to which the stream has arrived. It is valid after s.next.
+func (s *splitter) arrived() uint64 {
+	if s.cutsAccesses && accesslog.MayBeMessage(s.buf[s.parsed:]) {
+		return s.base + uint64(s.parsed)
+	}
+	return s.base + uint64(len(s.buf))
 }
 
 // command processes the command args, which occupies s.buf[at:s.parsed].

@@ -28,15 +28,16 @@ const plainAckPeriod = 50 * time.Millisecond
 
 // upstream is one connection to a master. One goroutine reads from it.
 type upstream struct {
-	l      *Link
-	conn   net.Conn
-	in     io.Reader  // reads from conn
-	ahead  *readAhead // nil unless Loaded.Spool was set
-	master Master
-	clock  dataclock.Reading // the master's time in its reply to the handshake
-	from   ResumePoint       // the position that PSYNC asks for
-	sync   Sync              // describes the full resync, if the master has asked for one
-	cut    splitter          // splits the stream into commands and transactions; also buffers the handshake
+	l       *Link
+	conn    net.Conn
+	in      io.Reader  // reads from conn
+	ahead   *readAhead // nil unless Loaded.Spool was set
+	master  Master
+	clock   dataclock.Reading // the master's time in its reply to the handshake
+	from    ResumePoint       // the position that PSYNC asks for
+	sync    Sync              // describes the full resync, if the master has asked for one
+	cut     splitter          // splits the stream into commands and transactions; also buffers the handshake
+	arrived uint64            // the last result of cut.arrived
 	// applied is the stream offset up to which this replica has executed the master's commands.
 	// Link.applyLock guards the fields applied and out.
 	applied uint64
@@ -94,11 +95,15 @@ func (u *upstream) read(p []byte, d time.Duration) (int, error) {
 	_ = u.conn.SetReadDeadline(time.Now().Add(d))
 	n, err := u.in.Read(p)
 	if n > 0 {
-		u.l.set(func(s *LinkStatus) { s.LastIO = time.Now() })
+		if !u.cut.cutsAccesses { // otherwise only apply can tell whether the input counts
+			u.noteInput()
+		}
 		return n, nil
 	}
 	return 0, err
 }
+
+func (u *upstream) noteInput() { u.l.set(func(s *LinkStatus) { s.LastIO = time.Now() }) }
 
 func (u *upstream) write(p []byte) error {
 	_ = u.conn.SetWriteDeadline(time.Now().Add(u.l.cfg.Timeout()))
@@ -115,8 +120,14 @@ func (u *upstream) follow() error {
 	ticked := heard    // time of the last periodic acknowledgement (apply and AckNow send extra ones)
 	acked := u.applied // the offset in that acknowledgement
 	for {
+		before := u.arrived
 		if err := u.apply(); err != nil {
 			return err
+		}
+		if u.arrived != before {
+			heard = time.Now()
+		} else if time.Since(heard) > u.l.cfg.Timeout() {
+			return errors.New("timeout: no data nor PING received")
 		}
 		u.receiveAccesses()
 		period := ackPeriod
@@ -125,13 +136,8 @@ func (u *upstream) follow() error {
 		}
 		// The deadline of the read also serves as the timer of the periodic acknowledgement.
 		err := u.fill(max(pace.Until(period), time.Millisecond))
-		switch {
-		case err == nil:
-			heard = time.Now()
-		case !errors.Is(err, os.ErrDeadlineExceeded):
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
-		case time.Since(heard) > u.l.cfg.Timeout():
-			return errors.New("timeout: no data nor PING received")
 		}
 		if pace.Passed(ticked, period) {
 			ticked, acked = time.Now(), u.applied
@@ -149,6 +155,10 @@ func (u *upstream) apply() error {
 	b, err := u.cut.next()
 	if err != nil {
 		return &refusal{err, true}
+	}
+	if end := u.cut.arrived(); end != u.arrived {
+		u.arrived = end
+		u.noteInput()
 	}
 	if b == nil {
 		return nil

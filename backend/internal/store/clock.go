@@ -47,11 +47,22 @@ func (s *Store) SetTouch(on bool) (was bool) {
 	return was
 }
 
+// Touches returns how many lookups have counted as accesses.
+func (s *Store) Touches() uint64 { return s.touches }
+
+// Access counts an access to key if it exists. Unlike Touch, it counts no hit or miss, and deletes no expired key.
+func (db *DB) Access(key []byte) {
+	if e := db.ks.dict.Peek(key); e != 0 {
+		db.access(e)
+	}
+}
+
 // access records an access to entry e for eviction, by updating its LRU time or LFU counter.
 func (db *DB) access(e types.Ref) {
 	if db.s.untouched {
 		return
 	}
+	db.s.touches++
 	meta := db.ks.dict.Meta(e)
 	clock := db.s.seconds()
 	if db.s.LFU() {

@@ -9,6 +9,8 @@ import (
 // Accesses counts, for eviction, what Hooks.Accessed has reported on another node. It looks up several keys at once,
 // so that their cache misses overlap.
 type Accesses struct {
+	Levels bool // the counters are the other node's current ones, whether or not they have risen
+
 	s        *Store
 	ago      int64 // seconds
 	db, n    int
@@ -46,11 +48,18 @@ func (a *Accesses) Flush() {
 		}
 		switch meta := ks.dict.Meta(e); {
 		case s.LFU() && a.ago < lfuHorizon:
-			ks.setMeta(e, metaClock, s.minutes()<<8|uint32(lfuMerge(s.decayed(meta), a.counters[i], s.evict.LogFactor)))
+			ks.setMeta(e, metaClock, s.minutes()<<8|uint32(a.merge(s.decayed(meta), a.counters[i])))
 		case !s.LFU() && a.ago < int64(s.idle(meta)):
 			ks.setMeta(e, metaClock, (s.seconds()-uint32(a.ago))&metaClock)
 		}
 	}
+}
+
+func (a *Accesses) merge(n, theirs uint8) uint8 {
+	if a.Levels {
+		return max(lfuCount(n, a.s.evict.LogFactor), theirs)
+	}
+	return lfuMerge(n, theirs, a.s.evict.LogFactor)
 }
 
 // lfuMerge returns the counter n after the accesses that it takes, on average, to raise another node's counter by one

@@ -57,3 +57,12 @@ func TestKeysStayRecentUnderASlowerClock(t *testing.T) {
 		}
 	}
 }
+
+func TestUnchangedLevelIsNoRise(t *testing.T) {
+	s := newTestStore(t)
+	s.SetEviction(Eviction{Order: LFU, LogFactor: 1 << 23})
+	a := Accesses{s: s, Levels: true}
+	if same, higher := a.merge(250, 250), a.merge(5, 100); same != 250 || higher != 100 {
+		t.Errorf("counters %d and %d", same, higher)
+	}
+}

@@ -84,8 +84,9 @@ type Store struct {
 	heap      *heap
 	order     ScanOrder
 	now       int64
-	accessed  int64 // the time for LRU and LFU
-	untouched bool  // lookups do not count as accesses
+	accessed  int64  // the time for LRU and LFU
+	untouched bool   // lookups do not count as accesses
+	touches   uint64 // see Touches
 	expiry    Expiry
 	hidden    uint64 // see Hidden
 	evict     Eviction

@@ -52,7 +52,7 @@ var exceptions = map[string]Class{
 	"wait":    Block, "waitaof": Block,
 
 	"scan": Scan, "hscan": Scan, "sscan": Scan, "zscan": Scan,
-	// TOUCH must run on the master, because access times are not replicated.
+	// TOUCH runs on the master, which evicts keys and would learn of an access at a replica only later.
 	"touch": MasterRead,
 	// PFCOUNT may store the cardinality, so a Holdfast replica refuses it to a proxy.
 	"pfcount": MasterRead,

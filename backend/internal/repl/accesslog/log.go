@@ -39,10 +39,18 @@ type entry struct {
 	from    *Peer
 }
 
+const messageStart = "*3\r\n$8\r\nREPLCONF\r\n$8\r\nACCESSES\r\n$"
+
+// MayBeMessage reports whether the incomplete request b can still turn out to be a peer's message.
+func MayBeMessage(b []byte) bool {
+	n := min(len(b), len(messageStart))
+	return string(b[:n]) == messageStart[:n]
+}
+
 // newEntry copies the concatenation of head and tail into a message.
 func newEntry(head, tail []byte) entry {
 	size := len(head) + len(tail)
-	prefix := []byte("*3\r\n$8\r\nREPLCONF\r\n$8\r\nACCESSES\r\n$" + strconv.Itoa(size) + "\r\n")
+	prefix := []byte(messageStart + strconv.Itoa(size) + "\r\n")
 	message := bytes.Join([][]byte{prefix, head, tail, []byte("\r\n")}, nil)
 	return entry{message: message, report: message[len(prefix):][:size]}
 }
@@ -61,7 +69,7 @@ func (s serials) note(i id) {
 
 // New returns an empty log. It calls wake, which must not block, when there is a report for Log.Local.
 func New(wake func()) *Log {
-	l := &Log{origin: rand.Uint64(), latest: serials{}}
+	l := &Log{origin: rand.Uint64() &^ oldOrigin, latest: serials{}}
 	l.Local = &Peer{log: l, wake: wake, had: serials{}}
 	l.peers = []*Peer{l.Local}
 	return l

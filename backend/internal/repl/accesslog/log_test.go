@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"holdfast/backend/resp"
 )
@@ -111,9 +112,38 @@ func TestOldMessages(t *testing.T) {
 	p := replica.JoinOld(ignore)
 	read(replica, "k")
 	words := arguments(p.Message())
-	master.ReceiveOld(words)
+	master.ReceiveOld(42, words)
+	if r := master.entries[0].report; r.Time() != 42 || !r.Old() || replica.entries[0].report.Old() {
+		t.Errorf("time %d, old: %v", r.Time(), r.Old())
+	}
 	if got := fmt.Sprintf("%s %s", words, arrived(master)); got != "[3 7 k] [k]" {
 		t.Error(got)
+	}
+}
+
+func TestOldMessagesAreBounded(t *testing.T) {
+	records, p, now := bytes.Repeat(Records{}.add(0, []byte("k"), 0), 5000), new(Peer), time.Now()
+	for _, c := range []struct {
+		pause time.Duration
+		keys  int
+	}{{0, 4096}, {0, 0}, {time.Second / 2, 2048}, {time.Hour, 4096}} {
+		now = now.Add(c.pause)
+		out := p.oldMessages(records, now)
+		if keys, commands := bytes.Count(out, []byte("k")), bytes.Count(out, []byte("READS")); keys != c.keys || commands != keys/oldKeysAtOnce {
+			t.Errorf("after %v: %d keys in %d commands", c.pause, keys, commands)
+		}
+	}
+}
+
+func TestLargeCommandIsReportedOnlyIfNotRepeated(t *testing.T) {
+	for changes, want := range []int{3, 0} {
+		r := Recorder{Log: sharedLog()}
+		for range 5 {
+			r.Add(0, 0, make([]byte, reportSize), 0)
+		}
+		if r.EndCommand(changes, true); len(r.Log.entries) != want {
+			t.Errorf("%d reports after %d changes", len(r.Log.entries), changes)
+		}
 	}
 }
 

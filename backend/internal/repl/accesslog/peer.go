@@ -4,17 +4,19 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"time"
 )
 
 // Peer is the other end of a replication connection. Both ends send REPLCONF ACCESSES: first a greeting, which lists the
 // latest report that they have of each origin, and then the reports that the other's greeting did not cover.
 type Peer struct {
-	log      *Log
-	wake     func()
-	greeting []byte  // this node's, until it is sent
-	had      serials // from the peer's greeting; nil until that arrives
-	next     uint64  // number of the next entry to consider
-	old      bool    // see JoinOld
+	log       *Log
+	wake      func()
+	greeting  []byte    // this node's, until it is sent
+	had       serials   // from the peer's greeting; nil until that arrives
+	next      uint64    // number of the next entry to consider
+	old       bool      // see JoinOld
+	quotaFrom time.Time // an old peer may get the keys for the time since then; only Message uses it
 }
 
 // Join adds a peer, which must Leave later. The log calls wake, which must not block, when there may be a new Message.
@@ -66,12 +68,12 @@ func (p *Peer) Receive(m Received) {
 }
 
 // publish adds the peer's accesses as a report of this process.
-func (p *Peer) publish(at int64, records Records) {
+func (p *Peer) publish(origin uint64, at int64, records Records) {
 	l := p.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.serial++
-	header := binary.LittleEndian.AppendUint64(id{l.origin, l.serial}.appendTo(nil), uint64(at))
+	header := binary.LittleEndian.AppendUint64(id{origin, l.serial}.appendTo(nil), uint64(at))
 	l.add(newEntry(header, records), p)
 }
 
@@ -79,7 +81,7 @@ func (p *Peer) publish(at int64, records Records) {
 func (p *Peer) Message() []byte {
 	e := p.take()
 	if p.old && e.report != nil {
-		return oldMessages(e.report.Records())
+		return p.oldMessages(e.report.Records(), time.Now())
 	}
 	return e.message
 }

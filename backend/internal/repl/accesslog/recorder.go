@@ -21,10 +21,10 @@ type Recorder struct {
 
 // Add records an access by the running command. now is in Unix ms, and counter is described at Records.
 func (r *Recorder) Add(now int64, db int, key []byte, counter uint8) {
-	if !r.Log.shared.Load() || len(key) > maxKey {
+	if !r.Log.shared.Load() || len(key) > maxKey || len(r.records) >= maxSize {
 		return
 	}
-	if now/1000 != r.since/1000 || len(r.records) >= 2*reportSize {
+	if now/1000 != r.since/1000 {
 		r.Flush()
 	}
 	if len(r.records) == 0 {
@@ -53,7 +53,9 @@ func (r *Recorder) Flush() {
 	if r.changes = 0; !r.Pending() {
 		return
 	}
-	r.Log.Local.publish(r.since, r.records)
+	for rest := r.records; len(rest) > 0; {
+		r.Log.Local.publish(r.Log.origin, r.since, rest.cut(2*reportSize))
+	}
 	if r.records, r.ended = r.records[:0], 0; cap(r.records) > 4*reportSize {
 		r.records = nil
 	}

@@ -53,3 +53,15 @@ func (r *Records) Next() (db int, key []byte, counter uint8, ok bool) {
 	*r = b[size+1:]
 	return int(index), b[:size], b[size], true
 }
+
+// cut removes and returns the accesses that begin within the first size bytes.
+func (r *Records) cut(size int) Records {
+	all := *r
+	if len(all) <= size {
+		*r = nil
+	}
+	for len(*r) > max(len(all)-size, 0) {
+		r.Next()
+	}
+	return all[:len(all)-len(*r)]
+}
