@@ -37,7 +37,7 @@ func (n *Node) exec(s *session, x *commands.Ctx, args [][]byte) {
 			s.bufferedBytes.Add(int64(s.multi.bytes - before))
 		}
 		x.Simple("QUEUED")
-	case (s.reach.epoch != 0 || s.linkID != "") && n.Role.Kind == role.Replica:
+	case (s.reach.epoch != 0 || s.linkExpired) && n.Role.Kind == role.Replica:
 		callFresh(s, x, h, args)
 	case n.expiry.grace.covers(h.cmd):
 		s.callHidingExpired(x, h, args)

@@ -66,9 +66,10 @@ func (l *proxyLinks) fence(dataEpoch, epoch uint64) {
 func nativeLink(s *session, x *commands.Ctx) {
 	n := s.node
 	args, grant := protocol.CutGrant(x.Args[2:])
+	args, expired := protocol.CutLinkExpired(args)
 	id, shared, ok := protocol.ParseLinkArgs(args)
 	if !s.native || !ok {
-		x.Err("ERR HOLDFAST LINK id [SHARED] [GRANT grant], after HOLDFAST HELLO 1 PROXY")
+		x.Err("ERR HOLDFAST LINK id [SHARED] [EXPIRED] [GRANT grant], after HOLDFAST HELLO 1 PROXY")
 		return
 	}
 	if !s.proxy.mayName(id) {
@@ -92,7 +93,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request, s.shownLink = id, shared, 0, &enginelock.Link{ID: id}
 	s.linkProxy, s.linkToMaster = protocol.ProxyOfLink(id), n.Role.Kind == role.Master
-	s.keeper, s.linkGrant = nil, grant
+	s.keeper, s.linkGrant, s.linkExpired = nil, grant, expired
 	n.links.conns[id] = s
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
 		n.links.dead.Add(s, s.conn, s.linkProxy)

@@ -21,7 +21,7 @@ import (
 //     master that would tell it of the change.
 //  5. Only the master decides that a key has expired: it may just have extended the key's life, or its clock may be a
 //     little behind. So the replica tells the proxy to repeat there a read that has met an expired key or field.
-//     It does so on links without REACH too, whose proxy decides whether that is needed.
+//     A link without REACH has to ask for that, because a proxy of 0.4.0 would move the read even to a master that is down.
 
 // reachTimeout is how long the requests after HOLDFAST REACH wait for the stream.
 const reachTimeout = 50 * time.Millisecond

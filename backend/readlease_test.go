@@ -453,14 +453,17 @@ func TestReplicaLeavesExpiredKeysToTheMaster(t *testing.T) {
 		link.post("ECHO", "done")
 		return strings.Contains(link.Through("done\r\n"), "+"+protocol.MetExpired)
 	}
-	for _, request := range []string{"GET s", "MGET live s", "EXISTS s", "PTTL s", "TYPE l", "LRANGE l 0 -1", "SCAN 0 COUNT 100"} {
+	for _, request := range []string{"GET s", "MGET live s", "EXISTS s", "PTTL s", "TYPE l", "LRANGE l 0 -1", "SCAN 0 COUNT 100", "KEYS *"} {
 		testkit.Eventually(t, request+" is referred", func() bool { return refers(request) })
 	}
 	if refers("MGET live missing") {
 		t.Error("a read without an expired key is referred")
 	}
-	if link = replica.after(asOtherProxy + "PING"); !refers("GET s") {
-		t.Error("a link without REACH is not told")
+	if link = replica.after(asOtherProxy + "PING"); refers("GET s") {
+		t.Error("a link without REACH is told, although it has not asked")
+	}
+	if link = replica.after(asOtherProxy + "HOLDFAST LINK cx1 SHARED EXPIRED"); !refers("GET s") {
+		t.Error("a link that has asked is not told")
 	}
 	m.must("CLIENT UNPAUSE")
 }

@@ -27,6 +27,7 @@ const (
 	CapLastID    = "lastid"    // the node reports the last ID of a stream (see LastIDArgs)
 	CapRelease   = "release"   // the node accepts REPLICAOF and other sentinels after RELEASE
 	CapResyncs   = "resyncs"   // the node limits concurrent full resyncs to the number sent with RESYNCS
+	CapExpired   = "expired"   // the node accepts LinkExpired
 	CapSaves     = "saves"     // the node saves its own files when its master executes ACL SAVE or CONFIG REWRITE
 )
 
@@ -50,7 +51,7 @@ const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " "
 
 // AllCapabilities returns the capabilities of a node of this release, separated by spaces.
 func AllCapabilities() string {
-	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapRelease040
+	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapExpired + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapRelease040
 }
 
 // Roles, as HELLO and PROBE name them.

@@ -47,6 +47,17 @@ func LinkArgs(id string, shared bool) []string {
 	return args
 }
 
+// LinkExpired may follow LinkArgs, and requires CapExpired. It asks a replica for MetExpired frames without REACH.
+const LinkExpired = "EXPIRED"
+
+// CutLinkExpired removes LinkExpired from the end of args, and reports whether it was there.
+func CutLinkExpired(args [][]byte) (rest [][]byte, found bool) {
+	if last := len(args) - 1; last > 0 && string(args[last]) == LinkExpired {
+		return args[:last], true
+	}
+	return args, false
+}
+
 // ParseLinkArgs reads the arguments after HOLDFAST LINK.
 func ParseLinkArgs(args [][]byte) (id string, shared, ok bool) {
 	shared = len(args) == 2 && string(args[1]) == "SHARED"

@@ -129,7 +129,11 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, t Type)) uin
 // Each visits all keys until visit returns false. visit must not change the store.
 func (db *DB) Each(visit func(key []byte, t Type) bool) {
 	db.ks.dict.Each(func(e types.Ref) bool {
-		return !db.alive(e) || visit(db.ks.dict.Key(e), db.ks.typeOf(e))
+		if !db.alive(e) {
+			db.s.hidden++
+			return true
+		}
+		return visit(db.ks.dict.Key(e), db.ks.typeOf(e))
 	})
 }
 

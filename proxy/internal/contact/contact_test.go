@@ -3,6 +3,7 @@ package contact
 import (
 	"testing"
 	"time"
+	"unsafe"
 
 	"holdfast/election/topology"
 )
@@ -96,6 +97,29 @@ func TestProofDoesNotCoverAReplacedMaster(t *testing.T) {
 		k.NoteReport("a", next, start)
 		if covers := k.Age(old, start) < Limit; covers != x.covers || k.Age(next, start) != 0 {
 			t.Errorf("epoch %d, %s: the proof covers the old topology: %v", x.epoch, x.phase, covers)
+		}
+	}
+}
+
+// advance moves the two clock readings of t separately, which package time cannot do.
+func advance(t time.Time, wall, monotonic time.Duration) time.Time {
+	t = t.Add(wall)
+	(*[2]time.Duration)(unsafe.Pointer(&t))[1] += monotonic - wall
+	return t
+}
+
+func TestTimePassesOnEitherClock(t *testing.T) {
+	from := time.Now()
+	for name, x := range map[string]struct{ wall, monotonic time.Duration }{
+		"suspended": {time.Hour, time.Second},
+		"set back":  {-time.Minute, time.Hour},
+	} {
+		to := advance(from, x.wall, x.monotonic)
+		if to.Sub(from) != x.monotonic {
+			t.Fatal("the layout of time.Time has changed")
+		}
+		if got := Elapsed(from, to); got != time.Hour {
+			t.Errorf("%s: %v have elapsed, want an hour", name, got)
 		}
 	}
 }

@@ -163,9 +163,8 @@ func TestMaxReplicaLagExcludesAReplica(t *testing.T) {
 	g, _ := readingGroup(t, "--max-replica-lag", "10m")
 	testkit.Eventually(t, "the replica counts as recent for max-replica-lag after a poll, and no longer", func() bool {
 		return g.p.sumLoops(func(l *loop) (wrong int) {
-			later := &Engine{clock: &clock{start: l.engine.clock.start}}
 			for _, minutes := range []time.Duration{9, 10} {
-				later.clock.beginTurn(time.Now().Add(minutes * time.Minute))
+				later := time.Now().Add(minutes * time.Minute)
 				if l.nodeAt(g.b.addr).isWithinMaxLag(later) != (minutes < 10) {
 					wrong++
 				}

@@ -126,6 +126,7 @@ type fakeConn struct {
 	strong           bool
 	native, poisoned bool
 	cursors          bool
+	untold           bool              // LINK has not asked for MetExpired frames
 	said             protocol.Position // the last pair it told
 	multi            bool
 	queued           [][]string
@@ -237,6 +238,7 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		case n.plain:
 			return append(out, "-ERR unknown command\r\n"...)
 		case args[1] == "LINK":
+			s.untold = args[len(args)-1] != protocol.LinkExpired
 			s.link, s.counted = args[2], 0
 			n.links[s.link] = map[uint64]string{}
 			return resp.AppendInt(out, 4096)
@@ -262,7 +264,7 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		if !n.noCursors {
 			capa += " " + protocol.CapCursors
 		}
-		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: cmp.Or(n.group, "g"), Capabilities: capa, ScanOrder: n.order}.AppendTo(out)
+		return protocol.HelloReply{RunID: n.runID, Role: n.role, Managed: true, Group: cmp.Or(n.group, "g"), Capabilities: capa + " " + protocol.CapExpired, ScanOrder: n.order}.AppendTo(out)
 	}
 	if n.refuse != "" && name != "MULTI" { // which a node takes in any role
 		s.poisoned = true
@@ -286,7 +288,7 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 		s.said = p
 		out = protocol.AppendNodePosition(out, p)
 	}
-	if n.role == "replica" && args[len(args)-1] == "expired" {
+	if n.role == "replica" && !s.untold && args[len(args)-1] == "expired" {
 		out = protocol.AppendReplicaConfirmed(out, protocol.MetExpired, protocol.Position{})
 	}
 	if s.cursors && name == "SUBSCRIBE" {

@@ -258,10 +258,13 @@ func (h *handshake) numberRequests(qc *queueConn) {
 		h.add(func(*queueConn, resp.Value) string { return "" }, protocol.CursorsArgs()...)
 	}
 	id, shared := link.NewID(qc.nodeQueue.loop.engine.own.LinkOwner()), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
+	args := protocol.LinkArgs(id, shared)
 	var grant []string
 	g, known := qc.nodeQueue.loop.engine.grants.Resolve(qc.nodeQueue.set.key.grant)
 	if qc.nodeQueue.leadsToMaster() {
 		grant = g.Args(qc.hello)
+	} else if qc.hello.Can(protocol.CapExpired) {
+		args = append(args, protocol.LinkExpired)
 	}
 	h.add(func(qc *queueConn, v resp.Value) string {
 		if v.Text == admission.Full {
@@ -278,7 +281,7 @@ func (h *handshake) numberRequests(qc *queueConn) {
 			qc.link = link.Open(id, int(v.Int), qc.position)
 		}
 		return ""
-	}, append(protocol.LinkArgs(id, shared), grant...)...)
+	}, append(args, grant...)...)
 }
 
 // isTemporary reports whether the handshake error in frame is worth a retry: the node is not serving,

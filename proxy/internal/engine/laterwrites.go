@@ -17,7 +17,7 @@ func laterWritesIn(q *fifo, may func(e *entry, sent bool) bool) laterWrites {
 			return
 		}
 		last := w[e.client]
-		if last.ofAnything = place; route.ConcernsSettings(e.cmd) {
+		if last.ofAnything = place; route.ConcernsSettings(e.cmd) || e.extra != nil && e.extra.exec.Administers {
 			last.ofSettings = place
 		}
 		w[e.client] = last

@@ -35,6 +35,7 @@ type transaction struct {
 	aborted           bool // a command was rejected, so EXEC will fail
 	writes            bool // true if a command queued since MULTI may modify data
 	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
+	administers       bool // a queued command changes users or settings
 	changesConnection bool // true if a command queued since MULTI changes connection state
 	hasPrerequisite   bool // a command since MULTI decides what the requests after EXEC mean (prerequisite.go)
 	hasOwnError       bool // one has got an error that Redis would not have given
@@ -141,6 +142,7 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 		t.keys = freshness.AnyKey
 	}
 	t.writes = t.writes || !k.Repeatable()
+	t.administers = t.administers || route.ConcernsSettings(cmd) && !k.Repeatable()
 	t.publishes, t.stores = t.publishes || route.SendsMessage(cmd), t.stores || cmd != nil && cmd.Has(command.Write)
 	return checked || c.reply(queuedReply)
 }
@@ -228,7 +230,7 @@ func (t *transaction) send(nq *nodeQueue) {
 		c.router.send(q)
 	} else {
 		x := &extra{lastOnly: true, replies: replies, prerequisite: t.hasPrerequisite || t.changesConnection}
-		x.exec = multi.Exec{Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores}
+		x.exec = multi.Exec{Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores, Administers: t.administers}
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
 			e.kind = kindRead

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/monitor"
@@ -28,8 +29,8 @@ type node struct {
 	role *discovery.RoleCheck // nil unless the node has been the master as a plain Redis outside a cluster
 
 	health      freshness.Health
-	checkedAt   uint64 // when the poller last set the health field, in ms since the proxy started
-	recentUntil uint64 // when the data that the last poll found becomes older than max-replica-lag, like checkedAt
+	checkedAt   uint64    // when the poller last set the health field, in ms since the proxy started
+	recentUntil time.Time // when the data that the last poll found becomes older than max-replica-lag
 	distance    freshness.Distance
 	place       route.Place
 
@@ -97,8 +98,8 @@ func (n *node) noteStanding(l *loop, r freshness.Replication) {
 	}
 }
 
-// isWithinMaxLag reports whether the node's data is no older than max-replica-lag.
-func (n *node) isWithinMaxLag(eng *Engine) bool { return eng.clock.coarse() < n.recentUntil }
+// isWithinMaxLag reports whether the node's data is no older than max-replica-lag, even after a suspend.
+func (n *node) isWithinMaxLag(now time.Time) bool { return contact.Elapsed(n.recentUntil, now) < 0 }
 
 // NotePoll implements monitor.Loops.
 func (eng *Engine) NotePoll(p monitor.Poll) {
@@ -107,7 +108,7 @@ func (eng *Engine) NotePoll(p monitor.Poll) {
 
 // notePoll records the result of the monitor's periodic check of this node.
 func (n *node) notePoll(l *loop, p monitor.Poll) {
-	if n.recentUntil = uint64(max(0, p.RecentUntil.Sub(l.engine.clock.start).Milliseconds())); p.RTT > 0 {
+	if n.recentUntil = p.RecentUntil; p.RTT > 0 {
 		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
 		n.place.NoteRoundTrip(p.RTT)
 	}

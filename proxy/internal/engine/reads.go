@@ -136,7 +136,7 @@ func (nq *nodeQueue) isFresh(r *readState, needs *freshness.Requirement) bool {
 	case eng.rounds:
 		return nq.canReach(needs.Position)
 	case eng.eventual:
-		return nq.node.isWithinMaxLag(eng)
+		return nq.node.isWithinMaxLag(nq.loop.turnBegan)
 	case nq.conn.native && nq.shard.hasComparablePositions():
 		return nq.conn.progress.Covers(needs.Position, nq.shard.topology.Epoch)
 	case nq.conn.native && nq.shard.masterIsNative() && !nq.conn.progress.Covers(needs.Position, 0):
@@ -145,7 +145,7 @@ func (nq *nodeQueue) isFresh(r *readState, needs *freshness.Requirement) bool {
 		lag := eng.cfg.MaxReplicaLag + maxTurn
 		wroteLately := r.lastWrite != 0 && time.Duration(eng.clock.coarse()-r.lastWrite)*time.Millisecond <= lag
 		writtenLately := needs.LastWrite != 0 && time.Duration(eng.clock.elapsed()-needs.LastWrite)*time.Millisecond <= lag
-		return !wroteLately && !writtenLately && needs.Position != freshness.OnlyMaster && nq.node.isWithinMaxLag(eng)
+		return !wroteLately && !writtenLately && needs.Position != freshness.OnlyMaster && nq.node.isWithinMaxLag(nq.loop.turnBegan)
 	}
 }
 

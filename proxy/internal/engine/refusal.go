@@ -21,6 +21,7 @@ func (qc *queueConn) takeRefusal(frame []byte) bool {
 		line = []byte("-READONLY in a transaction")
 	}
 	qc.beginResend("refuses: "+string(line[1:]), false)
+	qc.resend.loading = bytes.HasPrefix(frame, []byte("-LOADING "))
 	qc.refuseHead()
 	return true
 }
@@ -79,6 +80,9 @@ func (qc *queueConn) holdBackReply(frame []byte) bool {
 			qc.noteWrite(e)
 		}
 		qc.noteAnswered(e, q.firstFrame())
+		if qc.resend.mayHaveStored(e, frame) {
+			qc.resend.failReads(e.client, &qc.nodeQueue.loop.stats)
+		}
 		qc.resend.replaceHead(q, newLocalReply(e, bytes.Clone(frame)), nil)
 	}
 	return true

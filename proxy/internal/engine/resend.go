@@ -1,6 +1,10 @@
 package engine
 
-import "holdfast/proxy/internal/link"
+import (
+	"holdfast/backend/command"
+	"holdfast/proxy/internal/link"
+	"holdfast/proxy/internal/route"
+)
 
 // resend collects the requests that a connection's node has refused, to send them again on the next connection.
 //
@@ -11,7 +15,7 @@ import "holdfast/proxy/internal/link"
 //  1. A refused request was not executed, and is resent.
 //  2. If a client has a request that is to be resent, the replies to its later requests must not
 //     overtake the reply to that request. So a later read is resent too, and the reply to a later write
-//     waits.
+//     waits. If that write was executed, the client's reads before it fail, because they would see it.
 //  3. All other clients get their replies.
 //
 // What a node sends besides replies cannot be put back in order. So subscriptions (endsWithSubscribe) and
@@ -19,6 +23,7 @@ import "holdfast/proxy/internal/link"
 type resend struct {
 	why      string // for error messages
 	requests fifo
+	loading  bool // the latest refusal was LOADING, so the node may be a master
 
 	// A Holdfast node may withhold the reply to a read and execute later writes. These fields hold the writes that were
 	// in flight then, and fifo.popped at that time.
@@ -62,6 +67,27 @@ func (r *resend) outcome(q *fifo) link.Outcome {
 		return link.Overwritten
 	}
 	return link.Resend
+}
+
+// mayHaveStored reports whether e, which the node has answered with reply, may have changed data. A demoted master also
+// runs scripts and transactions, but only those that change nothing.
+func (r *resend) mayHaveStored(e *entry, reply []byte) bool {
+	if e.cmd != nil && e.cmd.Has(command.Write) || e.extra != nil && e.extra.exec.Stores {
+		return reply[0] != '-'
+	}
+	return r.loading && e.mayHaveChanged()
+}
+
+// failReads replaces the collected reads of c with errors.
+func (r *resend) failReads(c *client, s *stats) {
+	old := r.take()
+	old.each(func(e *entry, frame []byte, _ bool) {
+		if e.client == c && e.kind == kindRead && !route.ReadsNoKeys(e.cmd) {
+			r.requests.push(newLocalReply(e, s.outcomeReply(link.Overwritten, e, r.why)), nil)
+		} else {
+			r.requests.push(*e, frame)
+		}
+	})
 }
 
 // replaceHead removes the head of q, and queues e in its place.

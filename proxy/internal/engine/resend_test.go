@@ -86,3 +86,44 @@ func TestResendKeepsTheOrderOfEachClient(t *testing.T) {
 		t.Errorf("the client has %q", own)
 	}
 }
+
+func TestRefusedReadFailsOnceALaterWriteHasRun(t *testing.T) {
+	for _, x := range []struct {
+		refusal, write, reply string
+		fails                 bool
+	}{
+		{"-LOADING ", "SET k 1", "+OK", true},
+		{"-LOADING ", "INCR k", "-ERR", false},
+		{"-LOADING ", "EVAL s 0", "-ERR", true},
+		{"-MASTERDOWN ", "SET other 1", "+OK", true},
+		{"-MASTERDOWN ", "EVAL s 0", ":1", false},
+	} {
+		nq, c := &nodeQueue{loop: &loop{engine: &Engine{clock: newClock()}}}, &client{}
+		qc := &queueConn{nodeQueue: nq, shard: &shard{loop: nq.loop}}
+		sentBy(&nq.fifo, &client{}, "GET k")
+		sentBy(&nq.fifo, c, "GET k", x.write, "GET k")
+		qc.takeRefusal([]byte(x.refusal + "\r\n"))
+		qc.takeRefusal([]byte(x.refusal + "\r\n"))
+		nq.fifo.peek().kind = kindWrite
+		qc.holdBackReply([]byte(x.reply + "\r\n"))
+		qc.holdBackReply([]byte("$-1\r\n"))
+		var failed []bool
+		qc.resend.requests.each(func(e *entry, _ []byte, _ bool) {
+			failed = append(failed, e.kind == kindLocalReply && strings.HasPrefix(string(e.localReply()), "-UNKNOWN "))
+		})
+		if !slices.Equal(failed, []bool{false, x.fails, false, false}) {
+			t.Errorf("%+v: failed requests: %v", x, failed)
+		}
+	}
+}
+
+func TestSettingsAreNotReadAgainBehindATransactionThatChangesThem(t *testing.T) {
+	for _, changes := range []bool{false, true} {
+		var q fifo
+		sentBy(&q, &client{}, "CONFIG GET maxmemory", "EXEC")
+		q.at(1).kind, q.at(1).extra = kindWrite, &extra{exec: multi.Exec{Administers: changes}}
+		if laterWritesIn(&q, ifSent).follow(q.peek(), 1) != changes {
+			t.Errorf("wrong decision if the transaction changes settings: %t", changes)
+		}
+	}
+}

@@ -21,6 +21,7 @@ type Exec struct {
 	Reconfigures bool // it changes connection state, as SELECT does; if it ran on a lost connection, the proxy reconnects to apply that
 	Publishes    bool // a command is PUBLISH or SPUBLISH
 	Stores       bool // a command is a write that a replica refuses
+	Administers  bool // a command changes users or settings
 
 	Guard *Guard // of its WATCH; may be nil
 
