@@ -42,8 +42,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 		return c.waited(o, c.target.holdTimeout())
 	case "UNKNOWN":
 		return c.explainsUnknown(o, sameKey)
-	case "NOACKS":
-		return c.waited(o, acksTimeout) && (!c.target.Unconfirmed || c.Stalls.during(o)) || c.FullDisks.during(o)
+	case "NOACKS": // with write-acks 0, a reply waits only for the disk or for the lease
+		return c.waited(o, acksTimeout) && (!c.target.Unconfirmed || c.Stalls.during(o) || c.LostLinks.during(o)) || c.FullDisks.during(o)
 	case "APPLIED":
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":

@@ -150,6 +150,7 @@ func TestCheck(t *testing.T) {
 		{"timeout after the recovery", failover, "a1 9000 29000 TIMEOUT", noCause},
 		{"late pop", calm, "a1 0 3000 BLPOP k 1 = nil", "late"},
 		{"pop that arrived late", failover, "a1 9000 24000 BLPOP k 5 = nil", ""},
+		{"NOACKS without a lease", checker{Facts: failover.Facts, target: Target{Unconfirmed: true}}, "a1 0 10000 SET k u = -NOACKS", ""},
 		{"early NOACKS", failover, "a1 0 900 SET k u = -NOACKS", noCause},
 		{"suspected after one failover", reloaded, "a1 0 90 SET k u = -NOTAPPLIED", noCause},
 		{"unknown to a restarted master", reloaded, "a1 0 90 SET k u = -UNKNOWN", noCause},
