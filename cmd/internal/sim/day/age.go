@@ -1,9 +1,13 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
+	"holdfast/backend/client"
+	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/sim/kernel"
 )
 
@@ -44,5 +48,31 @@ func skipWeeks(s *strike) (end func()) {
 			s.day.strikes = append(s.day.strikes, &other)
 		}
 	}
-	return func() {}
+	return func() {
+		s.day.awaitWhole()
+		for _, endpoint := range endpoints(s.group) {
+			if err := s.day.serveNewcomer(endpoint, 8+s.r.IntN(8)); err != nil {
+				s.day.report(fmt.Errorf("progress: after weeks, a new client of %s is not served: %w", endpoint, err))
+			}
+		}
+	}
+}
+
+// serveNewcomer reads in a database that no other client uses, so that the old proxy has to open new links.
+func (d *day) serveNewcomer(endpoint string, db int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), progressLimit)
+	defer cancel()
+	return poll.Until(ctx, time.Second, func() error {
+		conn, err := client.Dial(ctx, endpoint, client.Options{Password: d.password})
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		conn.Send("SELECT", fmt.Sprint(db))
+		conn.Send("GET", "newcomer")
+		for err == nil && conn.Pending() > 0 {
+			_, err = conn.Receive(ctx)
+		}
+		return err
+	})
 }
