@@ -34,10 +34,6 @@ func (c *clock) since(at uint64) time.Duration {
 // coarse returns the start time of the latest event loop iteration. It costs one atomic load.
 func (c *clock) coarse() uint64 { return c.turn.Load() }
 
-// elapsed returns the milliseconds from the proxy's start to the start of the latest event loop
-// iteration.
-func (c *clock) elapsed() uint64 { return c.turn.Load() }
-
 // beginTurn updates the cached time that coarse returns, at the start of an event loop iteration. The
 // cached time never decreases, even if several loops update it out of order.
 func (c *clock) beginTurn(now time.Time) {

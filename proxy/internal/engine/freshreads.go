@@ -242,7 +242,7 @@ func (r *readRounds) spread(c *client) {
 	nq := r.pool.replicas[own]
 	if nq.conn == nil {
 		nq.learnAboutReplica(&freshness.Requirement{})
-	} else if until := nq.node.lagsUntil; until == 0 || c.loop.engine.clock.elapsed() >= until+returnPause {
+	} else if until := nq.node.lagsUntil; until == 0 || c.loop.engine.clock.coarse() >= until+returnPause {
 		c.reads.lastReplica = int32(own)
 	}
 }
@@ -331,7 +331,7 @@ const returnPause = 10_000
 // canReach reports whether the replica has the position, or is expected to have it soon.
 func (nq *nodeQueue) canReach(at protocol.Position) bool {
 	return nq.conn.knowsRounds &&
-		(nq.loop.engine.clock.elapsed() >= nq.node.lagsUntil || nq.conn.progress.Covers(at, nq.shard.topology.Epoch))
+		(nq.loop.engine.clock.coarse() >= nq.node.lagsUntil || nq.conn.progress.Covers(at, nq.shard.topology.Epoch))
 }
 
 // reach makes sure that the replica executes the requests that are queued from now on at the position or later. The

@@ -45,7 +45,7 @@ func (m *groupMonitor) loseReports(now *clock) {
 
 func (m *groupMonitor) active(now *clock) bool {
 	until := m.expectedUntil.Load()
-	return m.reported.Load() || until != 0 && now.elapsed() < until
+	return m.reported.Load() || until != 0 && now.coarse() < until
 }
 
 // announceMonitor applies rule 2, and then sends the client's MONITOR.

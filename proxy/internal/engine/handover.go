@@ -58,7 +58,7 @@ func (eng *Engine) CancelHandover() {
 func (eng *Engine) Bequeath(w *reload.Welcome) {
 	w.NextID, w.Counters, w.Scripts = eng.nextID.Load()+idMargin, eng.counters.load(), eng.scripts.Snapshot()
 	w.Monitored = eng.masterOnly.groupMonitor.active(eng.clock)
-	if until, now := eng.masterOnly.pausedUntil.Load(), eng.clock.elapsed(); until > now {
+	if until, now := eng.masterOnly.pausedUntil.Load(), eng.clock.coarse(); until > now {
 		w.PausedMS = until - now
 	}
 }

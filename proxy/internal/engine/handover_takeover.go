@@ -27,8 +27,8 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData, fixed bool) {
 		eng.masterOnly.groupMonitor.expect(eng.clock)
 	}
 	if w.PausedMS > 0 {
-		eng.masterOnly.pausedUntil.Store(eng.clock.elapsed() + w.PausedMS)
-		eng.masterOnly.writePause.until.Store(eng.clock.elapsed() + w.PausedMS)
+		eng.masterOnly.pausedUntil.Store(eng.clock.coarse() + w.PausedMS)
+		eng.masterOnly.writePause.until.Store(eng.clock.coarse() + w.PausedMS)
 	}
 }
 
@@ -76,7 +76,7 @@ func (eng *Engine) resumeReplicaReads() {
 		return
 	}
 	if eng.sharded { // its nodes report no positions, so every key counts as just written
-		eng.fresh.NoteWrite(freshness.AnyKey, eng.clock.elapsed())
+		eng.fresh.NoteWrite(freshness.AnyKey, eng.clock.coarse())
 		eng.masterOnly.otherProcess.Store(eng.reload.handingOver.Load())
 		return
 	}
@@ -93,7 +93,7 @@ func (sh *shard) resumeReplicaReads() {
 			again()
 			return
 		}
-		a.NoteWrite(freshness.AnyKey, l.engine.clock.elapsed())
+		a.NoteWrite(freshness.AnyKey, l.engine.clock.coarse())
 		l.engine.masterOnly.otherProcess.Store(l.engine.reload.handingOver.Load())
 	}, again)
 }

@@ -89,7 +89,7 @@ func (eng *Engine) takeCensus() aggregate.Counts {
 	eng.sumLoops(func(l *loop) int {
 		mu.Lock()
 		defer mu.Unlock()
-		paused := eng.clock.elapsed() < max(eng.masterOnly.pausedUntil.Load(), eng.masterOnly.groupPause.until.Load())
+		paused := eng.clock.coarse() < max(eng.masterOnly.pausedUntil.Load(), eng.masterOnly.groupPause.until.Load())
 		for _, c := range l.clients {
 			n.add(c, paused)
 		}

@@ -18,13 +18,13 @@ func (qc *queueConn) prepareFreshness() {
 	case a == nil:
 	case !nq.leadsToMaster():
 		if !qc.native || nq.shard.sharedTerm != 0 {
-			a.ExpectPlain(nq.loop.engine.clock.elapsed())
+			a.ExpectPlain(nq.loop.engine.clock.coarse())
 		}
 	case nq.shard.term == 0:
 	case qc.native:
 		a.NoteMaster(qc.hello.RunID)
 	case !qc.node.native && len(nq.pool.replicas) > 0:
-		a.NotePlainMaster(nq.loop.engine.clock.elapsed())
+		a.NotePlainMaster(nq.loop.engine.clock.coarse())
 	}
 }
 
@@ -83,7 +83,7 @@ func (qc *queueConn) raise(a *freshness.Table, k freshness.Bucket, writes bool) 
 		a.Raise(k, qc.position)
 	}
 	if writes {
-		a.NoteWrite(k, qc.nodeQueue.loop.engine.clock.elapsed())
+		a.NoteWrite(k, qc.nodeQueue.loop.engine.clock.coarse())
 	}
 }
 

@@ -29,7 +29,7 @@ func (m *masterOnly) active(eng *Engine) bool {
 		return true
 	}
 	until := m.pausedUntil.Load()
-	return until > 0 && eng.clock.elapsed() < until
+	return until > 0 && eng.clock.coarse() < until
 }
 
 // needsMaster is masterOnly.active, and also heeds the monitors at other proxies while the group has a master.
@@ -87,9 +87,9 @@ func (eng *Engine) changesPause(cmd *command.Command, request []byte) *extra {
 			eng.notePause(protocol.Pause{})
 			eng.settings.Renew() // another pause may have been reported before this reply arrived
 		default: // a second pause never shortens the first
-			freshness.Raise(&eng.masterOnly.pausedUntil, eng.clock.elapsed()+length)
+			freshness.Raise(&eng.masterOnly.pausedUntil, eng.clock.coarse()+length)
 			if writesOnly {
-				freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+length)
+				freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.coarse()+length)
 			}
 		}
 		return nil, false

@@ -8,7 +8,7 @@ import "holdfast/proxy/internal/freshness"
 //
 // Both come from the monitor's polls, so they stay current for nodes that get no reads.
 func (s *queuePool) nearestReader(r *readState, needs *freshness.Requirement, best *nodeQueue) *nodeQueue {
-	now := s.loop.engine.clock.elapsed()
+	now := s.loop.engine.clock.coarse()
 	masterIsNearer := func(nq *nodeQueue) bool {
 		return !s.master.isDown() && s.shard.master.distance.IsNearer(&nq.node.distance, now)
 	}

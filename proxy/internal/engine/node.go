@@ -109,7 +109,7 @@ func (eng *Engine) NotePoll(p monitor.Poll) {
 // notePoll records the result of the monitor's periodic check of this node.
 func (n *node) notePoll(l *loop, p monitor.Poll) {
 	if n.recentUntil = p.RecentUntil; p.RTT > 0 {
-		n.distance.Observe(p.RTT, l.engine.clock.elapsed())
+		n.distance.Observe(p.RTT, l.engine.clock.coarse())
 		n.place.NoteRoundTrip(p.RTT)
 	}
 	if p.Role != "" {

@@ -36,7 +36,7 @@ func (p *writePause) affects(s *session) bool {
 // returns false if the command has to wait for the replies on the present connections.
 func (p *writePause) admits(cmd *command.Command, args [][]byte, c *client) bool {
 	l, key, until := c.loop, c.queues.key, p.until.Load()
-	over := l.engine.clock.elapsed() >= until
+	over := l.engine.clock.coarse() >= until
 	if over {
 		p.until.CompareAndSwap(until, 0)
 	}

@@ -38,7 +38,7 @@ func (eng *Engine) notePause(report protocol.Pause) {
 // holdsAll reports whether requests have to pass admits.
 func (p *groupPause) holdsAll(now *clock) bool {
 	until := p.allUntil.Load()
-	return until != 0 && now.elapsed() < until
+	return until != 0 && now.coarse() < until
 }
 
 // admits applies rules 1 and 2. It returns false if the request has to wait.
@@ -55,7 +55,7 @@ func (p *groupPause) admits(cmd *command.Command, args [][]byte, c *client) bool
 
 // excuse applies rule 3 to the requests of a node queue that is losing its connection.
 func (p *groupPause) excuse(nq *nodeQueue) {
-	if nq.conn.open && nq.loop.engine.clock.elapsed() < p.until.Load() {
+	if nq.conn.open && nq.loop.engine.clock.coarse() < p.until.Load() {
 		nq.restartHoldTimes()
 	}
 }
@@ -64,7 +64,7 @@ func (p *groupPause) excuse(nq *nodeQueue) {
 // connection is taken to wait behind its client's write.
 func (p *groupPause) covers(nq *nodeQueue, e *entry) bool {
 	now := nq.loop.engine.clock
-	return nq.leadsToMaster() && (p.holdsAll(now) || now.elapsed() < p.until.Load() && (e.mayHaveChanged() || nq.dedicated))
+	return nq.leadsToMaster() && (p.holdsAll(now) || now.coarse() < p.until.Load() && (e.mayHaveChanged() || nq.dedicated))
 }
 
 // restartHoldTimes gives every queued request the whole hold-timeout again.

@@ -71,7 +71,7 @@ func (h *waitingWrite) inspect(nq *nodeQueue) {
 	key.stripe = pausedReads
 	switch reads := nq.shard.poolFor(key); {
 	case h.overtaken:
-		freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.elapsed()+pauseLinger)
+		freshness.Raise(&eng.masterOnly.writePause.until, eng.clock.coarse()+pauseLinger)
 		if nq.dryRun {
 			nq.moveUnpaused(reads.dryRunQueue())
 		} else {

@@ -120,7 +120,7 @@ func (f *messageFence) isNeeded() bool {
 // time and memory.
 func (f *messageFence) mayDelay(c *client, size int) bool {
 	eng := f.loop.engine
-	if at := f.shard.fresh.Fence.FellBackAt.Load(); at == 0 || eng.clock.elapsed()-at > delayAfterFallback {
+	if at := f.shard.fresh.Fence.FellBackAt.Load(); at == 0 || eng.clock.coarse()-at > delayAfterFallback {
 		return false
 	}
 	if c.delayed != nil {
@@ -209,7 +209,7 @@ func (f *messageFence) endRound() {
 // noteFallback records that a read has found no replica that is fresh enough.
 func (f *messageFence) noteFallback() {
 	if eng := f.loop.engine; f.shard.fresh != nil {
-		freshness.Raise(&f.shard.fresh.Fence.FellBackAt, eng.clock.elapsed())
+		freshness.Raise(&f.shard.fresh.Fence.FellBackAt, eng.clock.coarse())
 	}
 }
 
@@ -375,7 +375,7 @@ func (r *fenceRound) awaitsAllReplicas() bool {
 func (r *fenceRound) requireTarget() {
 	f := r.fence
 	f.shard.fresh.Raise(freshness.AnyKey, r.target)
-	f.shard.fresh.NoteWrite(freshness.AnyKey, f.loop.engine.clock.elapsed())
+	f.shard.fresh.NoteWrite(freshness.AnyKey, f.loop.engine.clock.coarse())
 }
 
 func (r *fenceRound) end() {

@@ -59,7 +59,7 @@ func (qc *queueConn) refused(reason, text string) {
 	why := qc.addr + " refuses: " + reason + " " + text
 	nq.loop.stats.Refusals++
 	if reason == protocol.Lagging {
-		qc.node.lagsUntil = nq.loop.engine.clock.elapsed() + laggingPause
+		qc.node.lagsUntil = nq.loop.engine.clock.coarse() + laggingPause
 	}
 	if reason == protocol.Paused {
 		nq.restartHoldTimes()

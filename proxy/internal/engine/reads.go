@@ -144,7 +144,7 @@ func (nq *nodeQueue) isFresh(r *readState, needs *freshness.Requirement) bool {
 	default:
 		lag := eng.cfg.MaxReplicaLag + maxTurn
 		wroteLately := r.lastWrite != 0 && time.Duration(eng.clock.coarse()-r.lastWrite)*time.Millisecond <= lag
-		writtenLately := needs.LastWrite != 0 && time.Duration(eng.clock.elapsed()-needs.LastWrite)*time.Millisecond <= lag
+		writtenLately := needs.LastWrite != 0 && time.Duration(eng.clock.coarse()-needs.LastWrite)*time.Millisecond <= lag
 		return !wroteLately && !writtenLately && needs.Position != freshness.OnlyMaster && nq.node.isWithinMaxLag(nq.loop.turnBegan)
 	}
 }
