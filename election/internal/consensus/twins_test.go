@@ -91,6 +91,7 @@ func TestExposeTwins(t *testing.T) {
 		"compacted":       {2, nil, false},
 		"bootstrap":       {1, stampAt(log, 2, 2), false},
 	} {
+		//lint:ignore SA1019 see withStamp
 		req := exposeTwins(log, raft.AppendEntriesRequest{PrevLogEntry: c.previous, PrevLogTerm: c.previous, Leader: c.leader})
 		if refused := req.PrevLogTerm != c.previous; refused != c.want {
 			t.Errorf("%s: refused is %t", name, refused)
