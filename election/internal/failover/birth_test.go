@@ -159,3 +159,26 @@ func TestFirstEpochAboveRestoredData(t *testing.T) {
 		t.Errorf("decided %q", got)
 	}
 }
+
+// The group may stop during any attempt, and start with such a snapshot. An entry that the log refuses would be proposed
+// again without end.
+func TestEveryAttemptMovesAboveRestoredData(t *testing.T) {
+	for _, cause := range []group.Cause{group.ForBirth, group.ForODown, group.ForSwitch, group.ForAbort, group.ForRetry, group.ForAsked, group.ForForce, group.ForPromise} {
+		g, a := sealedGroup(group.Holders{}, nil, sealedAs{addr: "a", epoch: 7, offset: 10}, sealedAs{addr: "b"}, sealedAs{addr: "c"})
+		g.Opened, g.Attempt.Cause, g.Settings.Strict = group.Master{}, cause, false
+		state, now := &group.State{Groups: map[string]*group.Group{g.Name: g}}, time.Unix(1000, 0)
+		for ; state.Groups[g.Name].Epoch != 8; now = now.Add(unknownFor) {
+			if now.Unix() > 1100 {
+				t.Fatalf("%s: the epoch does not rise", cause)
+			}
+			for _, action := range Step(state.Groups[g.Name], a, now).Actions {
+				if c, ok := action.(Commit); ok {
+					var err error
+					if state, _, err = state.Apply(group.Encode(g.Name, now, c.Command)); err != nil {
+						t.Fatalf("%s: %v", cause, err)
+					}
+				}
+			}
+		}
+	}
+}

@@ -141,7 +141,11 @@ func (s *step) sealing() {
 	case s.a.node(c.Addr).sealed.DataEpoch >= s.g.Epoch:
 		// The chosen node has data from this epoch number or a higher one, so move to an epoch above
 		// it. Replicas could not distinguish two replication histories with the same epoch.
-		s.commit(&group.Seal{From: s.g.Epoch, Epoch: s.a.node(c.Addr).sealed.DataEpoch + 1, Cause: s.g.Attempt.Cause, Prefer: s.g.Attempt.Prefer, Fewer: s.g.Attempt.Fewer})
+		cause := s.g.Attempt.Cause
+		if cause == group.ForSwitch { // the log accepts that cause only once, at the end of the drain
+			cause = group.ForAbort
+		}
+		s.commit(&group.Seal{From: s.g.Epoch, Epoch: s.a.node(c.Addr).sealed.DataEpoch + 1, Cause: cause, Prefer: s.g.Attempt.Prefer, Fewer: s.g.Attempt.Fewer})
 	default:
 		s.commit(c)
 	}
