@@ -21,7 +21,7 @@ func (qc *queueConn) takeRefusal(frame []byte) bool {
 		line = []byte("-READONLY in a transaction")
 	}
 	qc.beginResend("refuses: "+string(line[1:]), false)
-	qc.resend.loading = bytes.HasPrefix(frame, []byte("-LOADING "))
+	qc.resend.noteRefusal(frame)
 	qc.refuseHead()
 	return true
 }

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+
 	"holdfast/backend/command"
 	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/route"
@@ -68,6 +70,9 @@ func (r *resend) outcome(q *fifo) link.Outcome {
 	}
 	return link.Resend
 }
+
+// noteRefusal records the error with which the node has refused a request.
+func (r *resend) noteRefusal(reply []byte) { r.loading = bytes.HasPrefix(reply, []byte("-LOADING ")) }
 
 // mayHaveStored reports whether e, which the node has answered with reply, may have changed data. A demoted master also
 // runs scripts and transactions, but only those that change nothing.
