@@ -32,6 +32,7 @@ func (c *client) state(own netio.Shared) *reload.Client {
 	if c.tx.inMulti {
 		s.Transaction = &reload.Transaction{
 			CheckedByMaster: c.tx.checkedByMaster, Aborted: c.tx.aborted, Writes: c.tx.writes, HasOwnError: c.tx.hasOwnError,
+			Publishes: c.tx.publishes, Stores: c.tx.stores, Administers: c.tx.administers,
 			Commands: c.tx.commands, Bytes: c.tx.bytes, Frames: slices.Clone(c.tx.frames), FrameCount: c.tx.frameCount,
 		}
 	}
@@ -116,6 +117,7 @@ func (t *transaction) restore(s *reload.Client, c *client) {
 	if m := s.Transaction; m != nil {
 		*t = transaction{
 			inMulti: true, checkedByMaster: m.CheckedByMaster, aborted: m.Aborted, writes: m.Writes, hasOwnError: m.HasOwnError,
+			publishes: m.Publishes, stores: m.Stores, administers: m.Administers,
 			commands: m.Commands, bytes: m.Bytes, frames: m.Frames, frameCount: m.FrameCount, keys: freshness.AnyKey,
 		}
 	}

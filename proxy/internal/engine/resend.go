@@ -25,7 +25,8 @@ import (
 type resend struct {
 	why      string // for error messages
 	requests fifo
-	loading  bool // the latest refusal was LOADING, so the node may be a master
+	readers  map[*client]bool // the clients with a read in requests
+	loading  bool             // the latest refusal was LOADING, so the node may be a master
 
 	// A Holdfast node may withhold the reply to a read and execute later writes. These fields hold the writes that were
 	// in flight then, and fifo.popped at that time.
@@ -35,7 +36,7 @@ type resend struct {
 
 // newResend begins to collect from q. executesLater is true if the node may have executed writes behind a refused read.
 func newResend(why string, q *fifo, executesLater bool) *resend {
-	r := &resend{why: why}
+	r := &resend{why: why, readers: map[*client]bool{}}
 	if executesLater {
 		r.later, r.from = laterWritesIn(q, ifSent), q.popped()
 	}
@@ -85,6 +86,10 @@ func (r *resend) mayHaveStored(e *entry, reply []byte) bool {
 
 // failReads replaces the collected reads of c with errors.
 func (r *resend) failReads(c *client, s *stats) {
+	if !r.readers[c] {
+		return
+	}
+	delete(r.readers, c)
 	old := r.take()
 	old.each(func(e *entry, frame []byte, _ bool) {
 		if e.client == c && e.kind == kindRead && !route.ReadsNoKeys(e.cmd) {
@@ -97,6 +102,9 @@ func (r *resend) failReads(c *client, s *stats) {
 
 // replaceHead removes the head of q, and queues e in its place.
 func (r *resend) replaceHead(q *fifo, e entry, frame []byte) {
+	if e.kind == kindRead {
+		r.readers[e.client] = true
+	}
 	r.requests.push(e, frame)
 	q.pop()
 }

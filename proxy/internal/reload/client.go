@@ -77,6 +77,7 @@ type Key struct {
 // Transaction is the serialized state of a transaction between MULTI and EXEC.
 type Transaction struct {
 	CheckedByMaster, Aborted, Writes bool
+	Publishes, Stores, Administers   bool `json:",omitempty"`
 	HasOwnError                      bool `json:",omitempty"` // it was aborted by an error that Redis would not have given
 	Commands, Bytes, FrameCount      int
 	Frames                           []byte
