@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +19,7 @@ var planted = flag.String("planted", "", "plant the fault with this `name` in te
 // plantedFault is a change to the product that the simulation must notice.
 type plantedFault struct {
 	Invariant int    // of docs/internals/safety.md that it breaks; 0 for another promise
-	Check     string // that must fail; if empty, any but a crash
+	Check     string // that must fail, or one of a list with commas; if empty, any but a crash
 	Match     string // skips the seeds in which it is unlikely to show, like the flag
 	Edit      []overlay.Edit
 }
@@ -92,7 +93,7 @@ func TestPlanted(t *testing.T) {
 
 func (f plantedFault) explains(o outcome) bool {
 	if f.Check != "" {
-		return o.check() == f.Check
+		return slices.Contains(strings.Split(f.Check, ","), o.check())
 	}
 	return o.violation != "" && o.check() != "crash"
 }
