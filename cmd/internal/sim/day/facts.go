@@ -150,9 +150,23 @@ func (c *chronicle) spanOf(s *strike) workload.Span {
 		to = m.lastSeen // the operator repeats a removal that has failed
 	}
 	if s.does(silences|stalls) && s.kind != weeks { // TCP doubles its pauses, so it may be silent for as long again
-		to = to.Add(to.Sub(s.from))
+		to = to.Add(to.Sub(s.backoffBegan()))
 	}
 	return workload.Span{From: s.from, To: to}
+}
+
+// backoffBegan returns since when TCP may have retransmitted in vain. A cut can drop the very packet that would have
+// ended the silence after an earlier one, and the pause then doubles again.
+func (s *strike) backoffBegan() time.Time {
+	for _, p := range s.day.strikes {
+		if !s.does(silences) || !p.does(silences) || p.group != s.group || p.kind == weeks || !p.from.Before(s.from) {
+			continue
+		}
+		if began := p.backoffBegan(); p.to.IsZero() || s.from.Sub(p.to) < p.to.Sub(began) {
+			return began
+		}
+	}
+	return s.from
 }
 
 // does reports whether the event does any of the harms.
