@@ -39,6 +39,8 @@ var kernelEdits = []Edit{
 
 	// For kernel.Skip.
 	{File: "time/time.go", Old: "sec, nsec, mono := runtimeNow()", New: "sec, nsec, mono := runtimeNow(); sec += SimSkipped"},
+	{File: "context/context.go", Old: "deadline: d,", New: "deadline: d.Add(-time.Duration(time.SimSkipped) * time.Second),"},
+	{File: "context/context.go", Old: "return c.deadline, true", New: "return c.deadline.Add(time.Duration(time.SimSkipped) * time.Second), true"},
 
 	// Packages that note the time when they are initialized get the second before the bubble's time begins.
 	prologue("runtime/time.go", "time_runtimeNow", "if getg().bubble == nil { return 946684799, 0, 0 }"),
