@@ -60,6 +60,8 @@ type Group struct {
 	seen      observations
 	users     changeLog
 	settings  changeLog
+
+	inventedIDs []string // see IsInvented
 }
 
 // Start boots the machines of a new group, and does not wait for them. The tools run on the operator's machine.

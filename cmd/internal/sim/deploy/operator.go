@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"holdfast/backend/client"
@@ -118,7 +119,7 @@ func (g *Group) ForceResync(m *Machine) error {
 		if err != nil || !view.AskNode(ctx, m.NodeAddr()).LinkUp {
 			return cmp.Or(err, errNoNode)
 		}
-		if err := forgetHistory(ctx, m); err != nil {
+		if err := g.forgetHistory(ctx, m); err != nil {
 			return err
 		}
 		return poll.Until(ctx, time.Second, func() error {
@@ -130,8 +131,8 @@ func (g *Group) ForceResync(m *Machine) error {
 	})
 }
 
-// forgetHistory sends its two requests in one packet, so that no fault comes between them.
-func forgetHistory(ctx context.Context, replica *Machine) error {
+// forgetHistory sends its requests in one packet, so that no fault comes between them.
+func (g *Group) forgetHistory(ctx context.Context, replica *Machine) error {
 	conn, err := view.Dial(ctx, replica.NodeAddr())
 	if err != nil {
 		return err
@@ -139,11 +140,19 @@ func forgetHistory(ctx context.Context, replica *Machine) error {
 	defer conn.Close()
 	conn.Send("DEBUG", "CHANGE-REPL-ID")
 	conn.Send("CLIENT", "KILL", "TYPE", "master")
+	conn.Send("INFO", "replication")
+	var last resp.Value
 	for err == nil && conn.Pending() > 0 {
-		_, err = conn.Receive(ctx)
+		last, err = conn.Receive(ctx)
+	}
+	if err == nil {
+		g.inventedIDs = append(g.inventedIDs, resp.ParseInfo(last.Text)["master_replid"])
 	}
 	return err
 }
+
+// IsInvented reports whether ForceResync has given a replica this replication ID.
+func (g *Group) IsInvented(id string) bool { return slices.Contains(g.inventedIDs, id) }
 
 func fullResyncs(ctx context.Context, m *Machine) (string, error) {
 	v, err := view.Do(ctx, conf.Node, m.NodeAddr(), "INFO", "stats")

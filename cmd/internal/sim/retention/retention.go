@@ -65,6 +65,11 @@ func (r *Record) observe() {
 	if r.group.Spec.Settings["repl-backlog-max-size"] != "" { // the drawn values are tiny, and no day reaches the default
 		d.released = end - min(end, size)
 	}
+	for _, a := range n.Stream.History().Ancestors() {
+		if r.group.IsInvented(a.ID) { // it was promoted before its resync, and nobody else knows that ID
+			d.released = max(d.released, a.Until+1)
+		}
+	}
 	d.covered = r.loadOf(m).covered
 	r.duties = append(r.duties, d)
 	r.observeLoads(m)
