@@ -138,6 +138,11 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	if s.hits("proxy", stops|kills|resets) || s.does(wipes) { // after a lost directory, serve restarts all components
 		f.Disconnections = append(f.Disconnections, local...)
 	}
+	for _, a := range c.astray { // a holder closes its clients first, and a slow one releases the address much later
+		if s.hits("proxy", stalls) && a.From.After(span.From) && a.From.Before(span.To) {
+			f.Disconnections = append(f.Disconnections, c.at(s.machine, workload.Span{From: a.From.Add(-aftermath), To: a.From})...)
+		}
+	}
 	if s.kind.name == leave && !slices.Contains(c.group.Machines(), s.machine) { // after a freeze, it needs seconds to learn of its removal
 		f.Disconnections = append(f.Disconnections, c.at(s.machine, workload.Span{From: s.from, To: span.To.Add(5 * time.Second)})...)
 	}
