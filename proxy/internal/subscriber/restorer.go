@@ -137,6 +137,9 @@ type Plan struct {
 func (r *Restorer) Restore(m Master, hasSubscribers bool) (p Plan) {
 	r.state = Restoring
 	if hasSubscribers && r.Resumes(m.InGroup) {
+		if m.Term.RunID != "" && m.Term.RunID == r.lostAt.RunID && r.bookmark.cursor.Epoch > m.Topology.Epoch {
+			return Plan{Resume: true} // it was chosen again, and refuses the replay until the proxy has learned of that
+		}
 		if p.Obstacle = r.bookmark.obstacle(m.Topology, m.Hello); p.Obstacle == "" {
 			return Plan{Resume: true}
 		}
