@@ -60,7 +60,8 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 // several returns how many unfed replicas put the blame on the master. One is enough if the sentinels agree with it,
 // or if a strict group would otherwise wait at this master's barrier for ever.
 func (s *step) several() int {
-	wasDown := s.g.Phase == group.Promoting && s.g.Attempt.ODown && s.g.Master.RunID == s.g.Opened.RunID // perhaps only the leader reaches it
+	// Perhaps only the leader reaches a master that was down. That counts once, because there may be no other choice.
+	wasDown := s.g.Phase == group.Promoting && s.g.Attempt.ODown && s.g.Master.RunID == s.g.Opened.RunID && s.g.Stall == nil
 	if wasDown || s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting && s.inPhase() > trialFor+s.g.Settings.DownAfter {
 		return 1
 	}

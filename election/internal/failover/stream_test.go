@@ -19,5 +19,9 @@ func TestOneUnfedReplicaCountsAgainstAMasterThatWasDown(t *testing.T) {
 		if got := (&step{g: g, a: a}).several(); got != c.want {
 			t.Errorf("%+v: it takes %d unfed replicas", c, got)
 		}
+		g.Stall = &group.Stall{Kind: group.Unreachable}
+		if got := (&step{g: g, a: a}).several(); got != 2 {
+			t.Errorf("%+v: after it was given up once, it takes %d unfed replicas", c, got)
+		}
 	}
 }
