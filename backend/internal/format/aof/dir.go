@@ -45,7 +45,7 @@ type Dir struct {
 	// may reappear that still lists a file with an earlier number.
 	baseSeq int64
 	incrSeq int64
-	fileID  int64 // counts the incremental files that were created or opened
+	fileID  int64 // identifies the newest incremental file; also changes when that is removed, so that Commit refuses it
 	temp    bool  // the incremental file in use is not in the manifest
 }
 
@@ -274,5 +274,6 @@ func (d *Dir) DropTemp(file int64) {
 		d.cfg.Log.Info(fmt.Sprintf("Removing the temp incr aof file %s in the background", filepath.Base(d.tempIncr())))
 		_ = d.disk.Remove(d.tempIncr())
 		d.temp = false
+		d.fileID++
 	}
 }

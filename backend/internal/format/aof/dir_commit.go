@@ -18,7 +18,7 @@ func (d *Dir) NewBase() (File, error) {
 // DropBase removes the file of a rewrite that failed.
 func (d *Dir) DropBase() { _ = d.disk.Remove(d.file(tempBase)) }
 
-var errOutOfDate = errors.New("the result of this AOF rewrite cannot be used: a newer append-only file has been started in the meantime")
+var errOutOfDate = errors.New("the result of this AOF rewrite cannot be used: its incremental file has been removed or replaced in the meantime")
 
 // Commit finishes a rewrite: it adds the base file that NewBase created to the manifest, in place of
 // the older files. The base must be complete and synced, and size is its length in bytes. The file

@@ -19,6 +19,9 @@ func (d *Dir) Discard() error {
 		_ = d.disk.Remove(d.file(p.Name)) // a leftover file only wastes space
 	}
 	d.m = Manifest{History: d.m.History}
+	if !d.temp {
+		d.fileID++
+	}
 	d.size.Store(0)
 	d.baseSize.Store(0)
 	return nil

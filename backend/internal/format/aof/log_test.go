@@ -2,7 +2,9 @@ package aof_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
+	"reflect"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -329,6 +331,37 @@ func TestLoadedFilesAreSynced(t *testing.T) {
 		d.FailSyncs(true)
 		if _, _, err := open(t, d).Continue(); err == nil {
 			t.Fatal("files that cannot be synced were continued")
+		}
+	}
+}
+
+// A rewrite may finish just after appendonly was turned off. Its base must not be listed with the incremental file of
+// an older base, whose commands would then run twice.
+func TestRewriteFailsOnceItsFileIsGone(t *testing.T) {
+	t.Parallel()
+	dropTemp := func(dir *aof.Dir) error { dir.DropTemp(dir.FileID()); return nil }
+	for name, c := range map[string]struct {
+		older  bool
+		create func(*aof.Dir) (aof.File, error)
+		remove func(*aof.Dir) error
+	}{
+		"the first file":     {false, (*aof.Dir).TempIncr, dropTemp},
+		"beside older files": {true, (*aof.Dir).TempIncr, dropTemp},
+		"discarded":          {true, (*aof.Dir).NextIncr, (*aof.Dir).Discard},
+	} {
+		dir := open(t, disktest.New())
+		if c.older {
+			_, dir = cutFiles(t)
+		}
+		_, noBase := dir.NewBase()
+		_, noFile := c.create(dir)
+		file := dir.FileID()
+		if err := errors.Join(noBase, noFile, c.remove(dir)); err != nil {
+			t.Fatal(err)
+		}
+		before := dir.Manifest()
+		if err := dir.Commit(0, false, file); err == nil || !reflect.DeepEqual(dir.Manifest(), before) {
+			t.Errorf("%s: Commit returns %v, and lists %v", name, err, dir.Manifest())
 		}
 	}
 }
