@@ -22,8 +22,7 @@ func (p *process) files(pattern string) []string {
 	return names
 }
 
-// No reader accepts a member's base or snapshot that lacks its end, and none changes it. A base of commands may end
-// after any command.
+// No reader accepts a member's base or snapshot that lacks its end, and none changes it.
 func TestShortenedFileIsRefused(t *testing.T) {
 	t.Parallel()
 	for pattern, flags := range map[string][]string{
@@ -50,18 +49,16 @@ func TestShortenedFileIsRefused(t *testing.T) {
 				if err := os.Truncate(file, int64(size)); err != nil {
 					t.Fatal(err)
 				}
-				if filepath.Ext(file) == ".aof" && size > 0 && size < len(whole) && whole[size-1] == '\n' && strings.Contains("*#", string(whole[size])) {
-					if whole[size] == '#' { // a rewind can leave this
-						for reader, err := range readByTools(t, m, file) {
-							if err != nil {
-								t.Errorf("without the last line, %s returns %v", reader, err)
-							}
+				if filepath.Ext(file) == ".aof" && size == bytes.LastIndexByte(whole, '#') { // a rewind can leave this
+					for reader, err := range readByTools(t, m, file) {
+						if err != nil {
+							t.Errorf("without the last line, %s returns %v", reader, err)
 						}
 					}
 					continue
 				}
 				results := readByTools(t, m, file)
-				if size < len(whole) && (size < 11 || size > len(whole)-11) {
+				if size < len(whole) && (size < 11 || size > len(whole)-11 || whole[size] == '*') {
 					results["the node"] = run(t, append([]string{"--dir", m.dir}, flags...)...)
 				}
 				for reader, err := range results {

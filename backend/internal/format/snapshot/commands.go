@@ -32,6 +32,9 @@ func (w *CommandWriter) Header(info rdb.Info) {
 	if w.timestamp {
 		head = aof.AppendTime(head, time.Now().Unix())
 	}
+	if w.placed() {
+		head = resp.AppendCommand(head, "PING", aof.BaseBegin)
+	}
 	for _, code := range info.Functions {
 		head = resp.AppendCommand(head, "FUNCTION", "LOAD", code)
 	}
@@ -52,11 +55,13 @@ func (w *CommandWriter) Take(spare rdb.Piece) rdb.Piece {
 	return rdb.Piece{Bytes: w.Writer.Take(spare.Bytes)}
 }
 
-// Seal returns the bytes to write for a chunk of the snapshot. After the last chunk it appends the
+// Seal returns the bytes to write for a chunk of the snapshot. After the last chunk it appends aof.BaseEnd and the
 // snapshot's replication position.
 func (w *CommandWriter) Seal(piece rdb.Piece, last bool) []byte {
-	if last && len(w.place.ID) == repl.IDLen {
-		return aof.AppendPlace(piece.Bytes, w.place)
+	if last && w.placed() {
+		return aof.AppendPlace(resp.AppendCommand(piece.Bytes, "PING", aof.BaseEnd), w.place)
 	}
 	return piece.Bytes
 }
+
+func (w *CommandWriter) placed() bool { return len(w.place.ID) == repl.IDLen }
