@@ -67,8 +67,8 @@
 // docs/compatibility.md describes the rules and the differences from a single server.
 //
 // A changed password shows only when a new connection logs in, as after a failover. queueConn.loginFailed in
-// handshake.go then answers the waiting requests with the master's error, and closes the clients that have logged in
-// with the old password. If a replica refuses the login, its requests go to the master. The clients of a deleted user
+// handshake_refused.go then answers the waiting requests with the master's error, and closes the clients that have
+// logged in with the old password. If a replica refuses the login, its requests go to the master. The clients of a deleted user
 // are closed by the rules in deletedusers.go.
 //
 // # Reload
