@@ -9,15 +9,19 @@ type laterWrites map[*client]lastWrites
 // lastWrites holds queue positions, which start at 1.
 type lastWrites struct{ ofAnything, ofSettings int }
 
-// laterWritesIn collects the writes in q for which the predicate reports that they may have taken effect.
+// laterWritesIn collects the writes in q for which the predicate reports that they may have taken effect. A change of
+// settings counts once it was sent, because the stream has no trace of a node's local settings.
 func laterWritesIn(q *fifo, may func(e *entry, sent bool) bool) laterWrites {
 	w, place := laterWrites{}, 0
 	q.each(func(e *entry, _ []byte, sent bool) {
-		if place++; !may(e, sent) || e.client == nil || !e.mayHaveChanged() {
+		if place++; e.client == nil || !e.mayHaveChanged() {
 			return
 		}
 		last := w[e.client]
-		if last.ofAnything = place; route.ConcernsSettings(e.cmd) || e.extra != nil && e.extra.exec.Administers {
+		if may(e, sent) {
+			last.ofAnything = place
+		}
+		if (sent || e.maybeExecuted()) && (route.ConcernsSettings(e.cmd) || e.extra != nil && e.extra.exec.Administers) {
 			last.ofSettings = place
 		}
 		w[e.client] = last

@@ -127,3 +127,13 @@ func TestSettingsAreNotReadAgainBehindATransactionThatChangesThem(t *testing.T) 
 		}
 	}
 }
+
+func TestSettingsAreNotReadAgainBehindAChangeThatLeavesNoTrace(t *testing.T) {
+	var q fifo
+	sentBy(&q, &client{}, "GET k", "CONFIG GET loglevel", "CONFIG SET loglevel debug")
+	q.at(2).kind = kindWrite
+	later := laterWritesIn(&q, func(*entry, bool) bool { return false })
+	if data, settings := later.follow(q.at(0), 1), later.follow(q.at(1), 2); data || !settings {
+		t.Errorf("GET fails: %t; CONFIG GET fails: %t", data, settings)
+	}
+}
