@@ -106,8 +106,8 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 		n.run(s, x, h, args)
 	}
 	n.timing.turns.Commands += n.timing.clock - began
-	if link != "" && x.Waiting().Keys == nil { // a blocked XREADGROUP may have created its consumer, but has no reply yet and can be sent again
-		if x.Splices.Bytes() > 0 && !n.Unit.Empty() {
+	if link != "" && !n.Unit.Empty() && x.Waiting().Keys == nil { // a blocked XREADGROUP may have created its consumer, but has no reply yet and can be sent again
+		if x.Splices.Bytes() > 0 {
 			x.Inline(before) // copy large values into x.Out, because the reply cache needs the whole reply
 		}
 		reply := x.Out[before:]

@@ -98,12 +98,12 @@ const evictionSlice = 16
 // When the time allowed by maxmemory-eviction-tenacity is up, the cron goroutine does the rest.
 // MakeRoom returns false if the limit is still exceeded and no more keys may be evicted.
 func (g *Governor) MakeRoom() (ok bool) {
-	if g.excess() <= 0 {
+	cfg := g.Config()
+	if g.Role.Kind != role.Master && cfg.ReplicaIgnoreMaxMemory || g.excess() <= 0 {
 		g.OverLimit.note(false, g.Began)
 		return true
 	}
-	cfg := g.Config()
-	if g.Role.Kind != role.Master && cfg.ReplicaIgnoreMaxMemory || g.evictionPaused() {
+	if g.evictionPaused() {
 		return true
 	}
 	defer func(began int64) {
