@@ -190,7 +190,7 @@ func TestLongReadHidesNoRenewedKey(t *testing.T) {
 	for _, consistency := range []string{"session", "eventual"} {
 		g, c := readingGroup(t, "--consistency", consistency, "--read-policy", "replica")
 		g.a.set(func() { g.a.data["expired"] = "extended" })
-		c.want("extended", "GET", "expired")
+		c.want("nil", "GET", "expired")
 		g.noteLongRead()
 		c.want("extended", "GET", "expired")
 	}

@@ -146,13 +146,13 @@ func (nq *nodeQueue) longRead() (long *entry, request []byte) {
 }
 
 // referToMaster has the master answer the oldest read at this replica, which has met an expired key, and the later ones
-// of its client. The master may have renewed the key. Reads that need not be fresh stay if the master is down, because
-// they must continue without one.
+// of its client. Reads that need not be fresh must continue without a master. They move only after a long read, during
+// which the replica has applied no renewal of the key.
 func (nq *nodeQueue) referToMaster() {
 	if nq.leadsToMaster() || nq.fifo.inFlight() == 0 {
 		return
 	}
-	if nq.pool.rounds != nil || !nq.pool.master.isDown() {
+	if nq.pool.rounds != nil || nq.node.hasRunLong(nq.loop.engine.clock) && !nq.pool.master.isDown() {
 		asker := nq.fifo.peek().client
 		nq.repeatAtMaster(func(c *client) bool { return c == asker })
 	}
