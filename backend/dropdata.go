@@ -60,13 +60,10 @@ func (r *resync) dropInstead(ctx context.Context, noRoom error) (repl.Loaded, er
 // snapshot. In that case a new AOF base file would not fit beside the old files either.
 func (r *resync) makeRoomForLog() {
 	n := r.n
-	n.Mu.Lock()
-	dir, stopped := n.aof.Dir(), n.Config().AppendOnly && !n.aof.Enabled()
-	n.Mu.Unlock()
-	if !stopped || !n.upstream.DiskFull.Load() {
+	if !n.Config().AppendOnly || !n.upstream.DiskFull.Load() {
 		return
 	}
-	if err := dir.Discard(); err != nil {
+	if err := n.aof.Discard(); err != nil {
 		n.Log.Warn("Cannot remove the old append-only files after a full resync: the disk may have no room for the new ones", "err", err)
 	}
 }

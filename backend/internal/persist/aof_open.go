@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/role"
@@ -24,16 +25,40 @@ func (a *AOF) OpenDir(cfg *conf.NodeConfig) error {
 	return nil
 }
 
-// ReopenDir rereads the AOF manifest, unless the append-only file is currently being written.
-func (a *AOF) ReopenDir() error {
+// awaitStopped waits until a writer that was stopped has closed its file. Until then it can add a file to the manifest.
+// stopped is false if the append-only file is being written. The caller does not hold the engine lock.
+func (a *AOF) awaitStopped(ctx context.Context) (stopped bool, err error) {
 	a.Mu.Lock()
 	log, ended := a.log, a.ended
 	a.Mu.Unlock()
-	if log != nil {
-		return nil
+	if log != nil || ended == nil {
+		return log == nil, nil
 	}
-	if ended != nil {
-		<-ended
+	select {
+	case <-ended:
+		return true, nil
+	case <-ctx.Done():
+		return false, ctx.Err()
+	case <-time.After(CloseTimeout):
+		return false, errors.New("timed out closing the previous append-only file: check the disk")
+	}
+}
+
+// Discard removes the append-only files, unless they are currently being written.
+func (a *AOF) Discard() error {
+	if stopped, err := a.awaitStopped(a.Tasks.Context()); !stopped {
+		return err
+	}
+	a.Mu.Lock()
+	dir := a.dir
+	a.Mu.Unlock()
+	return dir.Discard()
+}
+
+// ReopenDir rereads the AOF manifest, unless the append-only file is currently being written.
+func (a *AOF) ReopenDir() error {
+	if stopped, err := a.awaitStopped(a.Tasks.Context()); !stopped {
+		return err
 	}
 	return a.OpenDir(a.Config())
 }

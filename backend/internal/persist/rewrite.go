@@ -170,6 +170,9 @@ func (a *AOF) rewritten(err error, stopped bool) {
 // writeBase writes a snapshot of the current data as the new base. If the node writes an append-only file,
 // later commands go to a new incremental file.
 func (a *AOF) writeBase(ctx context.Context) (err error) {
+	if _, err := a.awaitStopped(ctx); err != nil {
+		return err
+	}
 	dir, preamble := a.dir, a.Config().AOFUseRDBPreamble
 	f, err := dir.NewBase()
 	if err != nil {
