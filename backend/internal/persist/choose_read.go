@@ -45,7 +45,7 @@ func stateOf(info rdb.Info) fileState {
 func (f Files) readLog() (log logState, err error) {
 	for i, path := range f.Log.Paths() {
 		modified, err := f.read(path, func(r io.Reader) error { return aof.Read(r, &log) })
-		if err != nil && !errors.Is(err, errSkipFile) && !errors.Is(err, aof.ErrTruncated) {
+		if err != nil && !errors.Is(err, errSkipFile) && !errors.Is(err, aof.ErrTruncated) && !errors.Is(err, aof.ErrBase) {
 			return log, err
 		}
 		if log.modified = modified; i == 0 {

@@ -365,3 +365,17 @@ func TestRewriteFailsOnceItsFileIsGone(t *testing.T) {
 		}
 	}
 }
+
+// aof-load-truncated mends the last file, but not if that is a base which has lost its end.
+func TestIncompleteBaseIsNotMended(t *testing.T) {
+	t.Parallel()
+	for _, tail := range []string{"", "*3\r\n$3\r\nSE", "\x00\x00\x00\x00", "*3\r\n\x00\x00\x00\x00"} {
+		d, base := disktest.New(), append(commands("PING "+aof.BaseBegin, "SET a 1"), tail...)
+		d.Put("/data/aof/a.aof.1.base.aof", base)
+		d.Put("/data/aof/a.aof.manifest", []byte("file a.aof.1.base.aof seq 1 type b\n"))
+		err := open(t, d).Load(new(story), true, nil)
+		if left := d.Read("/data/aof/a.aof.1.base.aof"); !errors.Is(err, aof.ErrBase) || len(left) != len(base) {
+			t.Errorf("%q: Load returns %v, and leaves %q", tail, err, left)
+		}
+	}
+}

@@ -71,6 +71,8 @@ func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
 		return fmt.Errorf("%w: %s is empty, although a member of a group wrote it", ErrBase, s.empty)
 	case lacksEnd && (err == nil || errors.Is(err, ErrTruncated)):
 		return fmt.Errorf("%w: %s lacks its last commands", ErrBase, name)
+	case lacksEnd && errors.Is(err, ErrFormat):
+		return fmt.Errorf("%w: %s is unreadable after offset %d", ErrBase, name, r.good)
 	}
 	return err
 }
