@@ -93,8 +93,9 @@ func listens(network, addr string) bool {
 	return err == nil && c.Close() == nil
 }
 
+// The test runs alone. A process that another test starts keeps a closed listener open until its exec, and the connections
+// that this listener takes are then reset.
 func TestReloadTakesEveryFormOfAddress(t *testing.T) {
-	t.Parallel()
 	dir, admin, master := t.TempDir(), freeport.Addr(t), startNode(t, "a", "master").addr
 	_, port := hostPort(admin)
 	p, addr := startProxy(t, "--master", master)
