@@ -65,10 +65,10 @@ func TestEveryNodeKnowsWhenKeysWereRead(t *testing.T) {
 
 func TestEveryNodeCountsEachAccessOnce(t *testing.T) {
 	t.Parallel()
-	nodes := sharingNodes(t, "--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0", "--lfu-decay-time", "0")
+	nodes := sharingNodes(t, "--lfu-log-factor", "0", "--lfu-decay-time", "0")
 	master, long := nodes[0], strings.Repeat("k", 1<<20)
 	for _, p := range nodes {
-		p.must("SELECT 9")
+		p.mustAll("CONFIG SET maxmemory-policy allkeys-lfu", "SELECT 9")
 	}
 	master.mustAll("SET shared v", "SET "+long+" v")
 	want := map[string]int{"shared": 5, long: 5}
