@@ -81,7 +81,7 @@ func (qc *queueConn) holdBackReply(frame []byte) bool {
 		}
 		qc.noteAnswered(e, q.firstFrame())
 		if qc.resend.mayHaveStored(e, frame) {
-			qc.resend.failReads(e.client, &qc.nodeQueue.loop.stats)
+			qc.resend.failOvertaken(e.client, &qc.nodeQueue.loop.stats)
 		}
 		qc.resend.replaceHead(q, newLocalReply(e, bytes.Clone(frame)), nil)
 	}

@@ -17,7 +17,7 @@ import (
 //  1. A refused request was not executed, and is resent.
 //  2. If a client has a request that is to be resent, the replies to its later requests must not
 //     overtake the reply to that request. So a later read is resent too, and the reply to a later write
-//     waits. If that write was executed, the client's reads before it fail, because they would see it.
+//     waits. If that write was executed, the client's reads and writes before it fail, because they would see or undo it.
 //  3. All other clients get their replies.
 //
 // What a node sends besides replies cannot be put back in order. So subscriptions (endsWithSubscribe) and
@@ -25,7 +25,7 @@ import (
 type resend struct {
 	why      string // for error messages
 	requests fifo
-	readers  map[*client]bool // the clients with a read in requests
+	ordered  map[*client]bool // the clients with an entry in requests that mustPrecedeWrites
 	loading  bool             // the latest refusal was LOADING, so the node may be a master
 
 	// A Holdfast node may withhold the reply to a read and execute later writes. These fields hold the writes that were
@@ -36,7 +36,7 @@ type resend struct {
 
 // newResend begins to collect from q. executesLater is true if the node may have executed writes behind a refused read.
 func newResend(why string, q *fifo, executesLater bool) *resend {
-	r := &resend{why: why, readers: map[*client]bool{}}
+	r := &resend{why: why, ordered: map[*client]bool{}}
 	if executesLater {
 		r.later, r.from = laterWritesIn(q, ifSent), q.popped()
 	}
@@ -84,15 +84,20 @@ func (r *resend) mayHaveStored(e *entry, reply []byte) bool {
 	return r.loading && e.mayHaveChanged()
 }
 
-// failReads replaces the collected reads of c with errors.
-func (r *resend) failReads(c *client, s *stats) {
-	if !r.readers[c] {
+// mustPrecedeWrites reports whether rule 2 fails the request once a later write of its client has run.
+func mustPrecedeWrites(e *entry) bool {
+	return (e.kind == kindRead || e.kind == kindWrite) && !route.ReadsNoKeys(e.cmd)
+}
+
+// failOvertaken replaces the collected reads and writes of c with errors.
+func (r *resend) failOvertaken(c *client, s *stats) {
+	if !r.ordered[c] {
 		return
 	}
-	delete(r.readers, c)
+	delete(r.ordered, c)
 	old := r.take()
 	old.each(func(e *entry, frame []byte, _ bool) {
-		if e.client == c && e.kind == kindRead && !route.ReadsNoKeys(e.cmd) {
+		if e.client == c && mustPrecedeWrites(e) {
 			r.requests.push(newLocalReply(e, s.outcomeReply(link.Overwritten, e, r.why)), nil)
 		} else {
 			r.requests.push(*e, frame)
@@ -102,8 +107,8 @@ func (r *resend) failReads(c *client, s *stats) {
 
 // replaceHead removes the head of q, and queues e in its place.
 func (r *resend) replaceHead(q *fifo, e entry, frame []byte) {
-	if e.kind == kindRead {
-		r.readers[e.client] = true
+	if mustPrecedeWrites(&e) {
+		r.ordered[e.client] = true
 	}
 	r.requests.push(e, frame)
 	q.pop()

@@ -87,7 +87,7 @@ func TestResendKeepsTheOrderOfEachClient(t *testing.T) {
 	}
 }
 
-func TestRefusedReadFailsOnceALaterWriteHasRun(t *testing.T) {
+func TestRefusedRequestFailsOnceALaterWriteHasRun(t *testing.T) {
 	for _, x := range []struct {
 		refusal, write, reply string
 		fails                 bool
@@ -101,9 +101,11 @@ func TestRefusedReadFailsOnceALaterWriteHasRun(t *testing.T) {
 		nq, c := &nodeQueue{loop: &loop{engine: &Engine{clock: newClock()}}}, &client{}
 		qc := &queueConn{nodeQueue: nq, shard: &shard{loop: nq.loop}}
 		sentBy(&nq.fifo, &client{}, "GET k")
-		sentBy(&nq.fifo, c, "GET k", x.write, "GET k")
-		qc.takeRefusal([]byte(x.refusal + "\r\n"))
-		qc.takeRefusal([]byte(x.refusal + "\r\n"))
+		sentBy(&nq.fifo, c, "GET k", "SET k 0", x.write, "GET k")
+		nq.fifo.at(2).kind = kindWrite
+		for range 3 {
+			qc.takeRefusal([]byte(x.refusal + "\r\n"))
+		}
 		nq.fifo.peek().kind = kindWrite
 		qc.holdBackReply([]byte(x.reply + "\r\n"))
 		qc.holdBackReply([]byte("$-1\r\n"))
@@ -111,7 +113,7 @@ func TestRefusedReadFailsOnceALaterWriteHasRun(t *testing.T) {
 		qc.resend.requests.each(func(e *entry, _ []byte, _ bool) {
 			failed = append(failed, e.kind == kindLocalReply && strings.HasPrefix(string(e.localReply()), "-UNKNOWN "))
 		})
-		if !slices.Equal(failed, []bool{false, x.fails, false, false}) {
+		if !slices.Equal(failed, []bool{false, x.fails, x.fails, false, false}) {
 			t.Errorf("%+v: failed requests: %v", x, failed)
 		}
 	}
