@@ -81,12 +81,12 @@ func (r *resend) mayHaveStored(e *entry, reply []byte) bool {
 	if e.cmd != nil && e.cmd.Has(command.Write) || e.extra != nil && e.extra.exec.Stores {
 		return reply[0] != '-'
 	}
-	return r.loading && e.mayHaveChanged()
+	return r.loading && e.mayHaveChanged() && (route.IsScript(e.cmd) || e.cmd == execCommand || e.cmd == nil && reply[0] != '-')
 }
 
 // mustPrecedeWrites reports whether rule 2 fails the request once a later write of its client has run.
 func mustPrecedeWrites(e *entry) bool {
-	return (e.kind == kindRead || e.kind == kindWrite) && !route.ReadsNoKeys(e.cmd)
+	return (e.kind == kindRead || e.mayHaveChanged() || e.cmd == xreadCommand && e.kind == kindBlocking) && !route.ReadsNoKeys(e.cmd)
 }
 
 // failOvertaken replaces the collected reads and writes of c with errors.

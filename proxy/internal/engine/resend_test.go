@@ -95,15 +95,17 @@ func TestRefusedRequestFailsOnceALaterWriteHasRun(t *testing.T) {
 		{"-LOADING ", "SET k 1", "+OK", true},
 		{"-LOADING ", "INCR k", "-ERR", false},
 		{"-LOADING ", "EVAL s 0", "-ERR", true},
+		{"-LOADING ", "CONFIG SET hz 20", "+OK", false},
 		{"-MASTERDOWN ", "SET other 1", "+OK", true},
 		{"-MASTERDOWN ", "EVAL s 0", ":1", false},
 	} {
 		nq, c := &nodeQueue{loop: &loop{engine: &Engine{clock: newClock()}}}, &client{}
 		qc := &queueConn{nodeQueue: nq, shard: &shard{loop: nq.loop}}
 		sentBy(&nq.fifo, &client{}, "GET k")
-		sentBy(&nq.fifo, c, "GET k", "SET k 0", x.write, "GET k")
-		nq.fifo.at(2).kind = kindWrite
-		for range 3 {
+		sentBy(&nq.fifo, c, "GET k", "SET k 0", "BLPOP k 0", "XREAD BLOCK 0 STREAMS k 0", x.write, "GET k")
+		nq.fifo.at(2).kind, nq.fifo.at(3).kind, nq.fifo.at(4).kind = kindWrite, kindBlocking, kindBlocking
+		nq.fifo.at(3).extra, nq.fifo.at(4).extra = new(extra), new(extra)
+		for range 5 {
 			qc.takeRefusal([]byte(x.refusal + "\r\n"))
 		}
 		nq.fifo.peek().kind = kindWrite
@@ -113,7 +115,7 @@ func TestRefusedRequestFailsOnceALaterWriteHasRun(t *testing.T) {
 		qc.resend.requests.each(func(e *entry, _ []byte, _ bool) {
 			failed = append(failed, e.kind == kindLocalReply && strings.HasPrefix(string(e.localReply()), "-UNKNOWN "))
 		})
-		if !slices.Equal(failed, []bool{false, x.fails, x.fails, false, false}) {
+		if !slices.Equal(failed, []bool{false, x.fails, x.fails, x.fails, x.fails, false, false}) {
 			t.Errorf("%+v: failed requests: %v", x, failed)
 		}
 	}
