@@ -68,7 +68,9 @@ func (o outcome) headline() string {
 // events returns the numbers of the events that have happened.
 func (o outcome) events() (numbers []string) {
 	for _, match := range eventLine.FindAllStringSubmatch(o.log, -1) {
-		numbers = append(numbers, match[1])
+		if !slices.Contains(numbers, match[1]) { // an event with two parts appears twice, and shrink would never end
+			numbers = append(numbers, match[1])
+		}
 	}
 	return numbers
 }
