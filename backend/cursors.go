@@ -77,6 +77,16 @@ func (c *cursors) restartLog() {
 	c.changes, c.renewedAt = pubsub.Changes{}, 0
 }
 
+// interrupt makes all subscribed links resume, which then fails.
+func (c *cursors) interrupt() {
+	for _, s := range c.clients.all {
+		if l := s.cursors; l != nil && (s.subs != nil || l.resuming != nil) {
+			s.closeProxyLink()
+		}
+	}
+	c.restartLog()
+}
+
 // noteReplayed applies rule 1 to a command from the master.
 func (c *cursors) noteReplayed(h *handler, args [][]byte) {
 	switch name := h.cmd.Name; {

@@ -173,6 +173,38 @@ func TestNoReplayOverAFiller(t *testing.T) {
 	}
 }
 
+// A standby's subscribers do not continue over messages that its source could not send, nor at its next master.
+func TestNoReplayOverAGapInTheSource(t *testing.T) {
+	t.Parallel()
+	for name, gap := range map[string]func(source *process){
+		"a filler": func(source *process) { source.node.AnnounceGap() },
+		"a copy": func(source *process) {
+			source.mustAll("MULTI", "DEBUG CHANGE-REPL-ID", "CLIENT KILL TYPE replica", "EXEC")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source := begin(t, t.TempDir(), "--enable-debug-command", "yes").loaded()
+			source.must("SET k v")
+			m, r := standbyOfServer(t, source)
+			l := linkTo(m, protocol.Cursor{})
+			l.do("PSUBSCRIBE", "n*")
+			if gap(source); name == "a copy" {
+				m.reportWhen("the standby is stuck", func(r protocol.SiteReport) bool { return r.State == protocol.SiteStuck })
+				copyServer([]*process{m, r}, source)
+			}
+			testkit.Eventually(t, "the subscriber is closed", func() bool { return m.must("PUBSUB NUMPAT").Int == 0 })
+			resume := func(at *process) string { return linkTo(at, l.cursor).do(protocol.ResumeArgs(2, l.cursor)...) }
+			first := resume(m)
+			settle(t, m, r)
+			takesOver(t, r, 2, m)
+			if next := resume(r); !strings.HasPrefix(first, "GAP ") || !strings.HasPrefix(next, "GAP ") {
+				t.Errorf("RESUME got %q, and %q at the next master", first, next)
+			}
+		})
+	}
+}
+
 // A long replay takes several steps, and requests behind it wait for its end. It does not count toward the output
 // limit.
 func TestLongReplay(t *testing.T) {

@@ -79,3 +79,10 @@ func (n *Node) SkipRequests(link string, count uint64) {
 	defer n.Mu.Unlock()
 	n.links.conns[link].request += count
 }
+
+// AnnounceGap sends the node's replicas a filler.
+func (n *Node) AnnounceGap() {
+	n.Mu.Lock()
+	defer n.PublishAndUnlock()
+	n.Unit.Record(n.Stream.AnnounceGap)
+}

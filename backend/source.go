@@ -15,7 +15,7 @@ func sourceDeps(n *Node) sourcelink.Deps {
 	return sourcelink.Deps{
 		State: &n.State, Setup: n.setup, Memory: &n.memory, Disk: &n.disk, AOF: &n.aof, Limits: limits(n.Config()),
 		InUnit: w.inUnit, Check: w.check, Execute: w.execute, Confirmed: n.gate.confirmed,
-		Keep: n.replaced.Keep,
+		Keep: n.replaced.Keep, SkipMessages: w.skipMessages,
 	}
 }
 
@@ -38,6 +38,15 @@ func (w sourceWriter) inUnit(f func()) {
 	n.refreshFlags()
 	n.serveReady()
 	n.tracker.broadcast()
+}
+
+// skipMessages makes the proxies close their subscribers, which would otherwise miss messages without notice. The
+// filler keeps them from resuming at the next master.
+func (w sourceWriter) skipMessages() {
+	n := w.n
+	n.Unit.Record(n.Stream.AnnounceGap)
+	n.links.replies.Omit(n.Stream.Position()) // as the replicas do at a filler
+	n.hub.cursors.interrupt()
 }
 
 func (w sourceWriter) check(c *repl.Command) error {

@@ -136,7 +136,10 @@ func (c *copier) replaceData() error {
 	if err := c.restore(); err != nil {
 		return err
 	}
-	return c.write(c.complete)
+	return c.write(func() error {
+		c.SkipMessages() // a snapshot has none
+		return c.complete()
+	})
 }
 
 // checkEmpty keeps an empty snapshot from replacing keys. Intact data stays even if the source gets a key later.

@@ -39,9 +39,10 @@ type Deps struct {
 	Keep      func(context.Context) error // saves what a copy is about to replace
 
 	// These functions need the engine lock.
-	InUnit  func(func())              // makes one unit of the function's changes; nothing expires meanwhile
-	Check   func(*repl.Command) error // refuses an unknown command or database
-	Execute func(*repl.Command) error // the arguments must not change until the unit ends
+	InUnit       func(func())              // makes one unit of the function's changes; nothing expires meanwhile
+	Check        func(*repl.Command) error // refuses an unknown command or database
+	Execute      func(*repl.Command) error // the arguments must not change until the unit ends
+	SkipMessages func()                    // tells the group that it lacks some of the source's messages; called between units
 }
 
 // Dialer connects to the source's current master, and logs in.

@@ -22,6 +22,9 @@ func (f follower) Apply(b *repl.Batch) error {
 		if err := f.Memory.Exhausted(); err != nil {
 			return err
 		}
+		if b.Filler {
+			f.SkipMessages()
+		}
 		from := 0
 		for _, r := range b.Setups {
 			if err := f.applyCommands(b, b.Commands[from:r.Before]); err != nil {

@@ -145,8 +145,15 @@ func (c checker) explainsFailure(conn *connection) bool {
 		})
 	}
 	heard = c.CutOffs.reachBack(conn.endpoint, heard) // it may have subscribed at a master that was cut off
-	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) ||
+	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) || c.sourceLacksMessages(conn, heard) ||
 		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))
+}
+
+// sourceLacksMessages reports whether conn was at a standby while a master took over that may have sent it a filler.
+func (c checker) sourceLacksMessages(conn *connection, heard instant) bool {
+	since := c.Standby.reachBack(conn.endpoint, heard)
+	return c.Standby.touch(conn.endpoint, heard, conn.closed) &&
+		slices.ContainsFunc(c.Masters, func(m Reign) bool { return m.start() <= conn.closed && m.loadedAfter(since) })
 }
 
 // lastHeard returns the latest time at which the connection is known to have worked.
