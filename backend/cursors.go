@@ -71,7 +71,7 @@ func (c *cursors) beginLog() {
 	}
 }
 
-// restartLog forgets all messages, because the stream was replaced or has a filler in place of some.
+// restartLog forgets all messages, because the stream was replaced or lacks some.
 func (c *cursors) restartLog() {
 	c.log.Reset()
 	c.changes, c.renewedAt = pubsub.Changes{}, 0

@@ -84,5 +84,8 @@ func (n *Node) SkipRequests(link string, count uint64) {
 func (n *Node) AnnounceGap() {
 	n.Mu.Lock()
 	defer n.PublishAndUnlock()
-	n.Unit.Record(n.Stream.AnnounceGap)
+	n.Unit.Record(func() bool {
+		n.Stream.Backlog().AppendString("    *2\r\n$4\r\nPING\r\n$6\r\nhf:gap\r\n")
+		return true
+	})
 }

@@ -153,8 +153,10 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.Stream.Relay(b)
 	if b.Filler {
 		n.links.replies.Omit(n.Stream.Position())
-		n.hub.cursors.restartLog()
 		n.Feeds.DropUnableToFill()
+	}
+	if b.LacksMessages {
+		n.hub.cursors.restartLog()
 	}
 	n.Stream.Publish()
 	n.gate.updateReadable()

@@ -41,11 +41,10 @@ func (w sourceWriter) inUnit(f func()) {
 }
 
 // skipMessages makes the proxies close their subscribers, which would otherwise miss messages without notice. The
-// filler keeps them from resuming at the next master.
+// record keeps them from resuming at the next master.
 func (w sourceWriter) skipMessages() {
 	n := w.n
-	n.Unit.Record(n.Stream.AnnounceGap)
-	n.links.replies.Omit(n.Stream.Position()) // as the replicas do at a filler
+	n.Unit.Record(n.Stream.AnnounceSkipped)
 	n.hub.cursors.interrupt()
 }
 

@@ -27,6 +27,7 @@ type Batch struct {
 	Setups        []SetupRecord     // changes to the group's scripts, users or settings
 	GetAck        bool              // the master asks for an acknowledgement
 	Filler        bool              // the batch may have a filler, which replaces messages that the master no longer has
+	LacksMessages bool              // the batch may have a filler, or the record hf:skipped
 	messages      bool              // the batch may have messages or a filler
 	acked         uint64            // replication offset that all nodes of the group have acknowledged, as announced in this batch; 0 if not announced
 	clock         dataclock.Reading // the last reading of the master's clock in the batch, if any

@@ -27,6 +27,7 @@ const (
 	isSetup
 	isGetAck
 	isFiller
+	isSkipped
 )
 
 func (s *splitter) classify(args [][]byte) (kind, error) {
@@ -94,8 +95,11 @@ func pingKind(args [][]byte) kind {
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup
 		}
-		if string(args[1]) == FillerPayload {
+		switch string(args[1]) {
+		case FillerPayload:
 			return isFiller
+		case skippedPayload:
+			return isSkipped
 		}
 	}
 	return isPing

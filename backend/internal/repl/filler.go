@@ -60,14 +60,6 @@ func (s *Stream) replayOmitted(raw []byte, size uint64) {
 	s.log.Append(raw[len(body):])
 }
 
-// AnnounceGap appends a filler without spaces, which every replica can parse. It tells them that messages are missing here.
-func (s *Stream) AnnounceGap() bool {
-	if s.active.Load() {
-		s.log.AppendString(fillerRecord)
-	}
-	return s.active.Load()
-}
-
 // FillerEnd returns the offset before which the stream may lack messages, or 0. Any goroutine may call it.
 func (s *Stream) FillerEnd() uint64 { return s.fillerEnd.Load() }
 

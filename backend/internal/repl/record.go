@@ -21,6 +21,7 @@ import (
 //	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
 //	                                 transaction, to a proxy's request; opaque to this package
 //	PING hf:gap                      ends a filler, which replaces omitted messages (see filler.go)
+//	PING hf:skipped                  a standby lacks messages of its source here
 //	PING hf:replies:<…>              replies that the enclosing transaction overtakes; opaque too
 //	PING                             a keepalive, or acknowledged before a strongly consistent read
 //
@@ -33,6 +34,7 @@ const (
 	clockPrefix     = "hf:clock:"
 	setupPrefix     = "hf:setup:"
 	markPrefix      = "hf:mark:"
+	skippedPayload  = "hf:skipped"
 )
 
 // AppendEpochPayload appends to b the payload of the record with which the master runID begins its epoch.

@@ -49,6 +49,7 @@ type splitter struct {
 	setups  []SetupRecord
 	stamps  []stampEvent
 	getack  bool
+	skipped bool
 	acked   uint64
 	clock   dataclock.Reading
 	busy    bool // a read has filled buf completely, so makeRoom grows buf toward window
@@ -203,6 +204,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 		return nil
 	case isFiller:
 		s.fillerEnd = s.base + uint64(s.parsed)
+	case isSkipped:
+		s.skipped = true
 	case isMark:
 		s.mark = s.spanOf(1, at)
 		return nil
@@ -295,6 +298,7 @@ func (s *splitter) deliver() *Batch {
 	*b = Batch{Raw: s.buf[:s.whole], From: s.base, Commands: slices.Grow(b.Commands[:0], s.ready),
 		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB,
 		stamps: s.stamps, writeEnd: s.writeEnd, Filler: s.fillerEnd > s.base, messages: max(s.messageEnd, s.fillerEnd) > s.base}
+	b.LacksMessages, s.skipped = b.Filler || s.skipped, false
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {
 		from := len(s.args)

@@ -22,7 +22,7 @@ func (f follower) Apply(b *repl.Batch) error {
 		if err := f.Memory.Exhausted(); err != nil {
 			return err
 		}
-		if b.Filler {
+		if b.LacksMessages {
 			f.SkipMessages()
 		}
 		from := 0
