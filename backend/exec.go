@@ -165,6 +165,9 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 			return
 		}
 	}
+	if s.confirmsNoOp(h, args) {
+		s.batch.needsReadIndex = true
+	}
 	if n.memory.Outgrown() {
 		n.memory.Remeasure()
 	}

@@ -99,8 +99,8 @@ func TestSuccessorHasEveryReply(t *testing.T) {
 				before := c.at
 				seq, reply := c.ask(words...)
 				answered[seq] = reply
-				changed[seq] = c.at != before
-				if seq%20 == 0 { // writes of other clients belong to no link, or to another one
+				changed[seq] = c.at[1] > before[1]+uint64(emptyRecord) // the proof for a write that has changed nothing
+				if seq%20 == 0 {                                       // writes of other clients belong to no link, or to another one
 					m.must("SET by others")
 					c.ask("PING")
 				}

@@ -105,7 +105,7 @@ func exec(s *session, x *commands.Ctx) {
 		return
 	case changed:
 		s.waitForAll()
-		s.batch.needsReadIndex = s.strongReads
+		s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
 		x.NullArray()
 		return
 	case s.refusedAtExec(x, t):
@@ -133,7 +133,7 @@ func exec(s *session, x *commands.Ctx) {
 	}
 	if watched { // a successful EXEC tells the client that the watched keys are unchanged; like any read, it must wait until replicas have acknowledged earlier writes
 		s.waitForAll()
-		s.batch.needsReadIndex = s.strongReads
+		s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
 	}
 	n.InExec = false
 	n.pause.endExec()

@@ -34,7 +34,7 @@ func (s *session) keepReply(x *commands.Ctx, before int, h *handler) {
 	if !k.Wants(seq) || s.waiting != nil || s.multi != nil || s.batch.pushed || s.refusedWith != "" {
 		return
 	}
-	spliced, held := x.Splices.BytesAfter(before), s.batch.waitsFor > 0 || !s.pending.Empty()
+	spliced, held := x.Splices.BytesAfter(before), s.batch.waitsFor > 0 || s.batch.needsReadIndex || !s.pending.Empty()
 	switch {
 	case h != nil && h.shows == showsNothing && mayShowSecrets(h.cmd):
 		k.Keep(seq, []byte(protocol.ReplyRepeatable))

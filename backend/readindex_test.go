@@ -7,13 +7,16 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
 )
 
 // strongLink opens a native link with strong reads, and reads the greeting.
-func (p *process) strongLink() *wire {
+func (p *process) strongLink() *wire { return p.greeted("HOLDFAST HELLO 1 PROXY STRONG") }
+
+func (p *process) greeted(hello string) *wire {
 	p.t.Helper()
 	w := p.wire()
-	w.command("HOLDFAST HELLO 1 PROXY STRONG", "PING")
+	w.command(hello, "PING")
 	for seen := ""; !strings.HasSuffix(seen, "+PONG\r\n"); {
 		var b [1]byte
 		if _, err := io.ReadFull(w, b[:]); err != nil {
@@ -107,6 +110,36 @@ func TestStrongHeadWaitsForAProof(t *testing.T) {
 	w.silent()
 	r.ack(p.offset())
 	w.expectReplies("*2\r\n")
+}
+
+// At any consistency, a replaced master must not acknowledge a write that would change something at its successor.
+func TestWriteThatChangesNothingWaitsForAProof(t *testing.T) {
+	t.Parallel()
+	p := begin(t, t.TempDir(), "--repl-ping-replica-period", "3600")
+	p.mustAll("SADD set a", "CONFIG SET write-acks 1")
+	r := newMute(t, p)
+	for request, reply := range map[string]string{
+		"DEL nosuch":      ":0\r\n",
+		"SADD set a":      ":0\r\n",
+		"SETNX set 1":     ":0\r\n",
+		"EXPIRE nosuch 1": ":0\r\n",
+		"LPOP nosuch":     "$-1\r\n",
+		"INCR set":        wrongType,
+
+		"EVAL \"return redis.call('del', 'nosuch')\" 0": ":0\r\n",
+		"WATCH a\r\nMULTI\r\nDEL nosuch\r\nEXEC":        "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:0\r\n",
+	} {
+		w, before := p.greeted("HOLDFAST HELLO 1 PROXY"), p.offset()
+		w.command("SCARD nosuch", "SETRANGE "+protocol.ProbeKey+` 0 ""`)
+		w.expectReplies(":0\r\n:0\r\n")
+		w.command(request)
+		testkit.Eventually(t, request+" asks for a proof", func() bool { return p.offset() > before })
+		if early := w.early(); early != "" {
+			t.Errorf("%s was answered %q without a proof", request, early)
+		}
+		r.ack(p.offset())
+		w.expectReplies(reply)
+	}
 }
 
 // A blocked client also sees data, whether another client's write serves it or it waits in vain. So

@@ -34,7 +34,7 @@ func usesData(s *session, args [][]byte) bool {
 	case s.multi != nil:
 		return h.cmd.Name == "exec"
 	case h.shows != showsNothing:
-		return h.cmd.Name != "setrange" || string(args[1]) != protocol.ProbeKey || len(args[3]) > 0
+		return !isProbe(h, args)
 	}
 	switch h.cmd.Full {
 	case "publish":
@@ -79,4 +79,9 @@ func (w *stalledSessions) resume() {
 		s.conn.Loop().Post(s.resume)
 	}
 	*w = nil
+}
+
+// isProbe reports whether the request is the write with which holdfast status tests an endpoint. It never changes anything.
+func isProbe(h *handler, args [][]byte) bool {
+	return h.cmd.Name == "setrange" && string(args[1]) == protocol.ProbeKey && len(args[3]) == 0
 }

@@ -153,7 +153,7 @@ func (g *ackGate) ResetKeyOffsets() {
 //     that this node is still the master. Any record qualifies if no replica can have
 //     received it before the batch ended: a write of the batch itself, or an earlier write not yet
 //     released to the replicas. Otherwise the node appends a ping.
-//  2. A write that has changed nothing counts as a read.
+//  2. A write that has changed nothing counts as a read, and from a proxy as a strong one (confirmsNoOp).
 //  3. Only a serving master answers. Replicas, nodes that have given up their role for a failover, and
 //     masters that are handing over their role refuse, and the proxy looks for the current master.
 //  4. If no replica has to acknowledge writes, the master's lease is the proof instead of the record. Without a lease
@@ -172,6 +172,13 @@ func (s *session) requireReadIndex(h *handler) {
 	if h.needsReadIndex() {
 		s.batch.needsReadIndex = true
 	}
+}
+
+// confirmsNoOp reports whether the command that has just run is a write that has changed nothing, and needs the proof.
+// A replaced master would otherwise acknowledge the DEL of a key that only its successor has. A master without holders
+// has checked its lease instead.
+func (s *session) confirmsNoOp(h *handler, args [][]byte) bool {
+	return h.cmd.Has(command.Write) && s.native && s.node.Unit.Empty() && s.node.Confirm.Confirmed() != repl.Everything && !isProbe(h, args)
 }
 
 // readIndexFor returns the offset that must be confirmed before the batch's linearizable reads are
