@@ -91,6 +91,16 @@ func (g *ackGate) committedOffset() uint64 {
 	return offset
 }
 
+// standbyOffset is committedOffset for a standby, which cannot undo a write. With appendfsync always, a master that is
+// alone keeps to its synced offset even after its disk has failed. The backup must not: it could take no snapshot then.
+func (g *ackGate) standbyOffset() uint64 {
+	offset := g.committedOffset()
+	if g.Confirm.AloneVersion() > 0 {
+		return min(offset, g.durable.Releasable())
+	}
+	return offset
+}
+
 // updateReadable updates the offset up to which a node that is not a master may serve reads, and releases
 // the replies that waited for it. The engine lock is held.
 func (g *ackGate) updateReadable() {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/internal/format/aof/disktest"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
@@ -309,4 +310,20 @@ func TestRedisReplicaIsNoHolder(t *testing.T) {
 	if got := m.node.Confirm.Confirmed(); got > uint64(before) {
 		t.Errorf("confirmed up to %d, but the holder stopped at %d", got, before)
 	}
+}
+
+// After a crash, a master that was alone returns with only what is on its disk.
+func TestStandbyIsFedNoWriteThatAFullDiskHasRefused(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes", "--appendfsync", "always", "--repl-ping-replica-period", "3600").loadedAsMember().serveAlone()
+	m.putSite(protocol.Site{Peer: fedPeer})
+	streamed := m.feed("other", m.streamEnd()).reply("+CONTINUE")
+	m.must("SET before v")
+	disk.Limit(0)
+	m.wire().command("SET refused v")
+	testkit.Eventually(t, "the write has failed", func() bool { return m.info("aof_last_write_status") == "err" })
+	streamed.lacks("refused")
+	disk.Limit(-1)
+	streamed.until("refused")
 }

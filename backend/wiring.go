@@ -146,7 +146,7 @@ func (n *Node) wireReplication(state *engine.State) {
 	n.clock.State = state
 	n.replaced = standbyfeed.Replaced{Keeper: &n.keeper, Setup: n.setup}
 	n.feeder = standbyfeed.Feeder{
-		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.committedOffset, Withholds: n.standby.Recorder.Withholds,
+		Deps: n.keeper.Deps, Setup: n.setup, Committed: n.gate.standbyOffset, Withholds: n.standby.Recorder.Withholds,
 		FreeMemory: n.backup.FreeMemory,
 	}
 	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, holdersChange: n.hub.cursors.renew}
