@@ -140,6 +140,7 @@ func (n *Node) keyChanged(db int, key []byte) {
 
 // replaceStore replaces the current store by fresh and returns the old one. The engine lock is held.
 func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
+	closeWatchingLinks(n)
 	old = n.Store
 	n.Store, fresh.Stats = fresh, old.Stats
 	n.expiry.ownKeys = nil

@@ -18,6 +18,7 @@ import (
 //  3. The next master watches the keys only if its history contains the mark, and its stream since then changes none.
 //  4. It refuses a key that has expired but is not deleted yet, because the stream does not show that.
 //  5. Idle links get new marks as the stream grows, and at a drain, because the next master keeps only the stream's end.
+//  6. A former master closes these links before it replaces its data, which would count as a change of every key.
 
 // appendWatchMark applies rules 1 and 2.
 func appendWatchMark(b []byte, s *session) []byte {
@@ -49,6 +50,18 @@ func renewWatchMarks(n *Node) {
 	n.links.markedAt = confirmed
 	for _, s := range n.links.conns {
 		s.send(appendWatchMark(nil, s), 0, 0)
+	}
+}
+
+// closeWatchingLinks applies rule 6.
+func closeWatchingLinks(n *Node) {
+	if !n.Role.Managed || n.Role.Kind == role.Master {
+		return
+	}
+	for _, s := range n.links.conns {
+		if s.watch.keys != nil {
+			s.closeProxyLink()
+		}
 	}
 }
 

@@ -125,3 +125,21 @@ func TestRewatchNeedsAProof(t *testing.T) {
 	b.must("DEBUG POPULATE 1")
 	refused("a change outside the stream", c, mark, "0", "key:0")
 }
+
+// A proxy that has not learned of the failover would otherwise be told that its keys have changed.
+func TestFullResyncClosesAWatchingLink(t *testing.T) {
+	t.Parallel()
+	all := found(t, 2, 1)
+	m, b := all[0], all[1]
+	mark := m.counted("aa", 2).mark("WATCH", "k")
+	takesOver(t, b, 2, m)
+	watching := func() bool { return m.info("watching_clients") == "1" }
+	if !watching() {
+		t.Fatal("the link has ended before the full resync")
+	}
+	m.mustAll("DEBUG CHANGE-REPL-ID", "CLIENT KILL TYPE master")
+	testkit.Eventually(t, "the link is closed", func() bool { return !watching() })
+	if !b.counted("bb", 2).rewatches(mark, "0", "k") {
+		t.Error("the next master refuses the mark")
+	}
+}
