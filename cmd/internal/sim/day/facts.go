@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	aftermath = 3 * time.Second // for all components to notice a change, and to reconnect
-	saveRetry = 5 * time.Second // after a failed snapshot; as in Redis, writes are refused until the next
+	aftermath = 3 * time.Second         // for all components to notice a change, and to reconnect
+	saveRetry = 5 * time.Second         // after a failed snapshot; as in Redis, writes are refused until the next
+	tiltAfter = 1750 * time.Millisecond // a longer pause, with a tick, can put a sentinel into TILT mode
+	tiltFor   = 5500 * time.Millisecond // in which it begins no failover, with the tick that ends it
 )
 
 var logRequests = flag.Bool("requests", false, "also log each request of the clients")
@@ -122,6 +124,9 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	f.Delays = append(f.Delays, all...)
 	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills|fills) {
 		f.LostLinks = append(f.LostLinks, all...)
+	}
+	if s.hits("sentinel", stalls) && s.kind != weeks && s.to.Sub(s.from) >= tiltAfter {
+		f.Delays = append(f.Delays, c.everywhere(tiltFor, workload.Span{From: s.from, To: s.to})...)
 	}
 	if s.hitsNode(fills) {
 		f.FullDisks = append(f.FullDisks, c.everywhere(aftermath+saveRetry, span)...)
