@@ -21,6 +21,8 @@ func (qc *queueConn) takePush(frame []byte) bool {
 		}
 		if nq := qc.nodeQueue; nq.pool.rounds.areLate(nq) {
 			qc.fail(qc.addr + " has answered fresh reads too late")
+		} else if qc.open && nq.isAheadOfTopology(f.Position) {
+			nq.repeatAtMaster(func(*client) bool { return true })
 		}
 	case protocol.ReplicaConfirmed:
 		switch string(f.RunID) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 	"holdfast/proxy/internal/freshness"
 )
 
@@ -156,6 +157,16 @@ func (nq *nodeQueue) referToMaster() {
 		asker := nq.fifo.peek().client
 		nq.repeatAtMaster(func(c *client) bool { return c == asker })
 	}
+}
+
+// isAheadOfTopology reports whether a replica answers session reads with the data of a master that the proxy does not
+// know yet. The next read would go to the replaced master, and see older data.
+func (nq *nodeQueue) isAheadOfTopology(at protocol.Position) bool {
+	if eng := nq.loop.engine; eng.rounds || eng.eventual || nq.leadsToMaster() || !nq.shard.hasComparablePositions() {
+		return false
+	}
+	epoch := nq.shard.topology.Epoch
+	return epoch != 0 && at.Epoch > epoch
 }
 
 // repeatAtMaster resends to the master the pending reads that the selected clients have at this

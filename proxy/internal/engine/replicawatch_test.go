@@ -207,3 +207,10 @@ func reportNextAsLong(nq *nodeQueue) {
 	nq.conn.link.Save(&s)
 	nq.conn.link.NoteLong(protocol.LongRequest{Link: s.Link, Number: nq.fifo.answered + uint64(nq.fifo.len()) + 1})
 }
+
+func TestSessionReadShowsNoEpochThatTheProxyDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	g, c := readingGroup(t, "--consistency", "session")
+	g.b.set(func() { g.b.epoch++ })
+	c.want("master", "GET", "who")
+}
