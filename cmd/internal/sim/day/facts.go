@@ -15,7 +15,7 @@ const (
 	aftermath = 3 * time.Second         // for all components to notice a change, and to reconnect
 	saveRetry = 5 * time.Second         // after a failed snapshot; as in Redis, writes are refused until the next
 	tiltAfter = 1750 * time.Millisecond // a longer pause, with a tick, can put a sentinel into TILT mode
-	tiltFor   = 5500 * time.Millisecond // in which it begins no failover, with the tick that ends it
+	tiltFor   = 5250 * time.Millisecond // in which it begins no failover, with the tick that ends it
 )
 
 var logRequests = flag.Bool("requests", false, "also log each request of the clients")
@@ -125,7 +125,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	if s.does(silences|stalls|resets) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills|fills) {
 		f.LostLinks = append(f.LostLinks, all...)
 	}
-	if s.hits("sentinel", stalls) && s.kind != weeks && s.to.Sub(s.from) >= tiltAfter {
+	if s.hits("sentinel", stalls) && s.does(silences) && !s.erratic && s.kind != weeks && s.to.Sub(s.from) >= tiltAfter {
 		f.Delays = append(f.Delays, c.everywhere(tiltFor, workload.Span{From: s.from, To: s.to})...)
 	}
 	if s.hitsNode(fills) {
