@@ -84,3 +84,13 @@ func (f *feed) admitToFiller(q *Request) {
 		q.ID = "?"
 	}
 }
+
+// AnnounceSkipped tells the replicas of a standby that messages of its source are missing here. It reports whether it
+// has appended a record.
+func (s *Stream) AnnounceSkipped() bool {
+	active := s.active.Load()
+	if active {
+		s.appendRecord([]byte(skippedPayload))
+	}
+	return active
+}

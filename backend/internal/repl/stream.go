@@ -304,16 +304,6 @@ func (s *Stream) Ping() {
 	}
 }
 
-// AnnounceSkipped tells the replicas of a standby that messages of its source are missing here. It reports whether it
-// has appended a record.
-func (s *Stream) AnnounceSkipped() bool {
-	active := s.active.Load()
-	if active {
-		s.appendRecord([]byte(skippedPayload))
-	}
-	return active
-}
-
 // GetAck asks every replica to acknowledge at once. Holdfast replicas do so without being asked.
 func (s *Stream) GetAck() {
 	if s.active.Load() {
