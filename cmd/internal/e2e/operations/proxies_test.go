@@ -63,16 +63,7 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 		t.Fatalf("the feature level is %q; %v", v.Pairs()["feature-level"].Text, err)
 	}
 
-	ask("SENTINEL", "SET", "mymaster", "feature-level", "2")
-	s.await("most sentinels have the records on disk", func() bool {
-		stored := 0
-		for _, m := range s.machines {
-			if log, _ := os.ReadFile(filepath.Join(m.dir, "data", "sentinel", "raft.db")); strings.Contains(string(log), "gone_at") {
-				stored++
-			}
-		}
-		return stored > 1
-	})
+	awaitRecord(s, "gone_at")
 	for _, m := range s.machines {
 		m.signal("sentinel", syscall.SIGKILL)
 	}
@@ -109,11 +100,7 @@ func TestSwitchToTLSWaitsForProxies(t *testing.T) {
 	plain := harness.NewService(t, "proxy", dir, port, directives...)
 	plain.Start(t)
 	// Without a record, the proxy would have to reconnect within two seconds, which a busy host cannot promise.
-	s.await("the proxy is recorded", func() bool {
-		_, err := harness.Do(t, time.Minute, m.addr("sentinel"), "SENTINEL", "SET", "mymaster", "feature-level", "2")
-		log, _ := os.ReadFile(filepath.Join(m.dir, "data", "sentinel", "raft.db"))
-		return err == nil && strings.Contains(string(log), harness.Local(port))
-	})
+	awaitRecord(s, harness.Local(port))
 	m.restart("--tls-group-ca", ca)
 	needed := "still needed by proxy " + harness.Local(port)
 	s.await("the machine says what it waits for", func() bool { return strings.Contains(m.out.String(), needed) })
@@ -121,4 +108,21 @@ func TestSwitchToTLSWaitsForProxies(t *testing.T) {
 	plain.Kill()
 	harness.NewService(t, "proxy", dir, port, append(directives, "tls-group-ca "+ca)...).Start(t)
 	s.await("the machine is strict", func() bool { return strings.Contains(m.out.String(), "no longer take plain connections") })
+}
+
+// awaitRecord lets the sentinels store their list of proxies, and waits until they have committed an entry with the
+// text. The text is in raft.db before its transaction ends, so only the commit of a later entry proves that.
+func awaitRecord(s *scene, text string) {
+	set := func(option, value string) bool {
+		_, err := harness.Do(s.t, time.Minute, s.machines[0].addr("sentinel"), "SENTINEL", "SET", "mymaster", option, value)
+		return err == nil
+	}
+	s.await("the feature level is raised", func() bool { return set("feature-level", "2") })
+	for _, m := range s.machines {
+		s.await("the sentinel writes the entry", func() bool {
+			log, _ := os.ReadFile(filepath.Join(m.dir, "data", "sentinel", "raft.db"))
+			return strings.Contains(string(log), text)
+		})
+	}
+	s.await("a later entry is committed", func() bool { return set("parallel-syncs", "2") })
 }
