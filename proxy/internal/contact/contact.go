@@ -10,7 +10,9 @@
 //
 // A single machine needs no proof, since nobody could replace its master. Nor does a back end without epochs.
 //
-// The limit also passes while the machine is suspended (Elapsed). Only strong reads depend on no clock.
+// A pause of the proxy suspends its proof: the master may have been frozen with it, and the news of a failover may
+// wait in a socket. The limit also passes while the machine is suspended (Elapsed). Only strong reads depend on no
+// clock.
 package contact
 
 import (
@@ -41,6 +43,8 @@ type Tracker struct {
 	configured int // number of sentinels in the configuration
 	began      time.Time
 	latest     atomic.Pointer[proof]
+	run        atomic.Pointer[run] // the latest; nil before the first heartbeat
+	resumed    chan struct{}
 
 	mu      sync.Mutex
 	reports map[string]report // the recent ones, by the sentinel's id: one sentinel may have several addresses
@@ -58,7 +62,7 @@ type report struct {
 
 // New returns a Tracker without a proof, for the group whose topology is in the given Watch.
 func New(group *topology.Watch, configured int, now time.Time) *Tracker {
-	k := &Tracker{group: group, configured: configured, began: now, reports: map[string]report{}}
+	k := &Tracker{group: group, configured: configured, began: now, resumed: make(chan struct{}, 1), reports: map[string]report{}}
 	k.latest.Store(new(proof))
 	return k
 }
@@ -102,7 +106,7 @@ func (k *Tracker) prove(at time.Time) {
 // Age returns how old the proof for the topology t is. It is 0 if t needs none, and at least Limit if the proof
 // came with news of another master than that of t. Age takes no lock.
 func (k *Tracker) Age(t *topology.Topology, now time.Time) time.Duration {
-	if k == nil || t == nil || t.Epoch == 0 || len(t.Replicas) == 0 && len(t.Sentinels) <= 1 {
+	if !k.needsProof(t) {
 		return 0
 	}
 	p := k.latest.Load()
@@ -110,6 +114,10 @@ func (k *Tracker) Age(t *topology.Topology, now time.Time) time.Duration {
 		return Limit
 	}
 	return Elapsed(p.at, now)
+}
+
+func (k *Tracker) needsProof(t *topology.Topology) bool {
+	return k != nil && t != nil && t.Epoch != 0 && (len(t.Replicas) > 0 || len(t.Sentinels) > 1)
 }
 
 // Elapsed returns the longer of the times that the two clocks have counted. The monotonic clock stops while the machine

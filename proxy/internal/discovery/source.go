@@ -303,7 +303,7 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 				resolver.Default.Redirect(r.Host, cmp.Or(s.addresses[r.To], r.To), r.From)
 			}
 		}
-		if s.Contact != nil && contact.Elapsed(previous, now) > contact.Overdue {
+		if s.Contact != nil && (contact.Elapsed(previous, now) > contact.Overdue || s.Contact.NoteRunning(now).After(previous)) {
 			return errReconnect // the reports behind this one may be just as old
 		}
 		if previous = now; group.has(t) {

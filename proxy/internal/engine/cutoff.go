@@ -15,18 +15,37 @@ import (
 type cutOff struct {
 	active bool         // set by check, and cleared by shard.setTopology
 	timer  *netio.Timer // runs until the node queues have been told of a new proof
+	retry  *netio.Timer // runs while requests wait after a pause
 }
 
 // proofCheck is how often a shard that is cut off looks for a new proof.
 const proofCheck = 10 * time.Millisecond
 
-// lacksProof reads the clock instead of relying on a timer: a proxy that was frozen finds its clients' requests first.
+// trustsMaster reads the clock instead of relying on a timer: a proxy that was frozen finds its clients' requests first.
+func trustsMaster(sh *shard) bool {
+	proofs := sh.loop.engine.source.Contact
+	return proofs == nil || proofs.Trusts(sh.topology, time.Now())
+}
+
+// lacksProof reports whether the proof has ended, and is not merely suspended.
 func lacksProof(sh *shard) bool {
 	proofs := sh.loop.engine.source.Contact
 	return proofs != nil && proofs.Age(sh.topology, time.Now()) >= contact.Limit
 }
 
-// check reports whether sh is cut off, and stops it if so. It precedes each batch of requests to the master.
+// delays reports whether a batch of requests to the master must wait. After a pause the next proof is usually a round
+// trip away, so the shard goes on serving, and its clients notice only the delay.
+func (o *cutOff) delays(sh *shard) bool {
+	if trustsMaster(sh) {
+		return o.active
+	}
+	if !o.check(sh) {
+		sh.loop.arm(&o.retry, proofCheck, sh.loop.settleAll)
+	}
+	return true
+}
+
+// check reports whether sh is cut off, and stops it if so.
 func (o *cutOff) check(sh *shard) bool {
 	if !o.active && lacksProof(sh) {
 		o.active, sh.serves = true, false
@@ -65,7 +84,7 @@ func flushCaches(sh *shard) {
 // replaced. The next master may have what the client waits for.
 func isDoubtfulTimeout(nq *nodeQueue, frame []byte) bool {
 	isNull := frame[0] == '_' || string(frame) == "*-1\r\n" || string(frame) == "$-1\r\n"
-	return isNull && nq.fifo.peek().kind == kindBlocking && lacksProof(nq.shard)
+	return isNull && nq.fifo.peek().kind == kindBlocking && !trustsMaster(nq.shard)
 }
 
 // quitReply returns the reply to QUIT. As the first request of a connection, QUIT is a load balancer's check, which a

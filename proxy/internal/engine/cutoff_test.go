@@ -94,8 +94,23 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 	}
 	tests["the master confirms"] = func(t *testing.T) {
 		g, c := loseSentinel(t, false, "--read-policy", "master", "--hold-timeout", "1m")
-		testkit.Eventually(t, "the sentinel's proof has ended", func() bool { return g.a.times("HEAD") >= 3 })
+		testkit.Eventually(t, "the sentinel's proof has ended", func() bool { return g.a.times("strong HEAD") >= 3 })
 		c.want("old", "GET", "k")
+	}
+	tests["after a pause"] = func(t *testing.T) {
+		g, c := loseSentinel(t, false, "--read-policy", "master", "--hold-timeout", "1m")
+		g.a.set(func() { g.a.unproven = true })
+		testkit.Eventually(t, "the proxy notices a gap between its heartbeats", func() bool {
+			g.p.source.Contact.NoteRunning(time.Now().Add(-time.Second))
+			now := time.Now()
+			return g.p.source.Contact.NoteRunning(now).Equal(now)
+		})
+		c.sendNow("GET", "k")
+		g.awaitCutOff(t)
+		g.a.set(func() { g.a.data["k"], g.a.unproven = "new", false })
+		if got := c.receive(); got != "new" {
+			t.Errorf("GET: %s", got)
+		}
 	}
 	tests["session reads continue"] = func(t *testing.T) {
 		g, c := loseSentinel(t, true, "--consistency", "session")

@@ -309,7 +309,11 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 
 // fresh is HOLDFAST HEAD and HOLDFAST REACH.
 func (n *fakeNode) fresh(s *fakeConn, out []byte, args []string) []byte {
-	n.log = append(n.log, args[1])
+	if s.strong { // the monitor asks after any pause of the test, which must not count as a round
+		n.log = append(n.log, "strong "+args[1])
+	} else {
+		n.log = append(n.log, args[1])
+	}
 	if args[1] == "REACH" {
 		offset, _ := strconv.ParseInt(args[3], 10, 64)
 		if n.offset < offset && n.reach != nil {

@@ -8,7 +8,6 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
-	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/freshness"
 	"holdfast/proxy/internal/route"
 )
@@ -131,7 +130,7 @@ func (r *readRounds) useLease(c *client) {
 		return
 	}
 	now := time.Now()
-	if at, valid := lease.Position(now); valid && at.Epoch == sh.topology.Epoch && eng.source.Contact.Age(sh.topology, now) < contact.Limit {
+	if at, valid := lease.Position(now); valid && at.Epoch == sh.topology.Epoch && eng.source.Contact.Trusts(sh.topology, now) {
 		c.reads.observe(sh, at)
 		c.reads.round = roundState{from: c.input.from, to: c.input.received, leased: true}
 		r.knownAt = eng.clock.coarse()

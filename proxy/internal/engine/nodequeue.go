@@ -127,7 +127,7 @@ func (nq *nodeQueue) send() {
 	}
 	if nq.node != nil {
 		nq.loop.replicaWatch.arm()
-	} else if nq.shard.cutOff.check(nq.shard) {
+	} else if nq.shard.cutOff.delays(nq.shard) {
 		return
 	} else if !nq.conn.native {
 		nq.loop.pauseWatch.arm()

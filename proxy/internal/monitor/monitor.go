@@ -93,6 +93,7 @@ func (m *Monitor) Start(loops Loops, readsAtReplicas bool) {
 	m.loops = loops
 	m.tasks.Go(m.watchReach)
 	if m.source.Contact != nil {
+		m.tasks.Go(m.source.Contact.DetectPauses)
 		m.tasks.Go(m.confirmMaster)
 	}
 	if readsAtReplicas {

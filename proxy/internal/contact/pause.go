@@ -1,0 +1,66 @@
+package contact
+
+import (
+	"context"
+	"time"
+
+	"holdfast/election/topology"
+)
+
+const (
+	heartbeat = 200 * time.Millisecond
+	// maxPause is the time without a heartbeat that counts as a pause. By default the sentinels take longer to replace
+	// a frozen master. A shorter time would delay a proxy that is merely short of CPU.
+	maxPause = 3 * heartbeat
+)
+
+// run is a period in which the proxy has not paused.
+type run struct{ from, to time.Time }
+
+// DetectPauses gives the Tracker its heartbeat until ctx is done.
+func (k *Tracker) DetectPauses(ctx context.Context) {
+	for {
+		k.NoteRunning(time.Now())
+		select {
+		case <-time.After(heartbeat):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// NoteRunning records a heartbeat, and returns when the latest pause ended, or the zero time.
+func (k *Tracker) NoteRunning(now time.Time) (resumed time.Time) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if last := k.run.Load(); last != nil {
+		resumed = last.from
+		if Elapsed(last.to, now) >= maxPause {
+			resumed = now
+			select {
+			case k.resumed <- struct{}{}:
+			default:
+			}
+		}
+	}
+	k.run.Store(&run{resumed, now})
+	return resumed
+}
+
+// Resumed returns a channel that tells its only receiver of the end of a pause.
+func (k *Tracker) Resumed() <-chan struct{} { return k.resumed }
+
+// IsSuspended reports whether the proxy has paused since its proof for the topology t. The answer is right even before
+// the first heartbeat after the pause, because the clients' requests may come first. It takes no lock.
+func (k *Tracker) IsSuspended(t *topology.Topology, now time.Time) bool {
+	if !k.needsProof(t) {
+		return false
+	}
+	r := k.run.Load()
+	return r != nil && (k.latest.Load().at.Before(r.from) || Elapsed(r.to, now) >= maxPause)
+}
+
+// Trusts reports whether the proxy may use the master of t. It takes no lock.
+func (k *Tracker) Trusts(t *topology.Topology, now time.Time) bool {
+	return !k.IsSuspended(t, now) && k.Age(t, now) < Limit // in this order: a new proof may be for another master
+}
