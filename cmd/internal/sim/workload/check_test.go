@@ -107,6 +107,10 @@ func TestCheck(t *testing.T) {
 		{"write executed twice", failover, "a1 0 1 INCRBY k 3 = :6", noOrder},
 		{"job taken twice", calm, "a1 0 5 BLPOP k 1 = [k u] | b1 1 2 RPUSH k u = :1 | b1 3 4 LPOP k = u", noOrder},
 		{"job taken by a pop that was given up", calm, "a1 0 1 BLPOP k 1 | b1 2 3 RPUSH k u = :1 | b1 4 5 LRANGE k 0 -1 = []", ""},
+		{"pop misses a job", session, "b1 60 61 RPUSH k u = :1 | a1 70 1070 BLPOP k 1 = nil", noOrder},
+		{"pop misses a job behind a cut", checker{Facts: cutOff.Facts, target: session.target}, "b1 60 61 RPUSH k u = :1 | a1 9000 10000 BLPOP k 1 = nil", ""},
+		{"fresh pop misses a job behind a cut", cutOff, "b1 60 61 RPUSH k u = :1 | a1 9000 10000 BLPOP k 1 = nil", noOrder},
+		{"strong pop misses a job behind a cut", strong, "b1 60 61 RPUSH k u = :1 | a1 70 1070 BLPOP k 1 = nil", noOrder},
 		{"pop ends early", failover, "a1 0 500 BLPOP k 1 = nil", "before its timeout"},
 
 		{"stale fresh read", failover, overwritten + "b1 102 103 GET k = u", noOrder},

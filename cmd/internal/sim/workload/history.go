@@ -90,6 +90,8 @@ func (o *operation) errorCode() string {
 	return code
 }
 
+func (o *operation) timedOut() bool { return o.name() == "BLPOP" && o.reply == null }
+
 func (o *operation) aborted() bool { return o.watch != nil && o.reply == null }
 
 // answered reports whether the reply is the result of executing the request.

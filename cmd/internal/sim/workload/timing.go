@@ -60,8 +60,10 @@ func lossSteps(l Loss, operations []*operation) []*step {
 func (c checker) earliestEffect(o *operation) instant {
 	t, endpoint := o.sent, o.conn.endpoint
 	switch {
-	case !o.isRead():
+	case !o.isRead() && !o.timedOut():
 		return t
+	case o.timedOut() && c.target.readsMayLag(): // a read, but always at a master
+		return c.CutOffs.reachBack(endpoint, t)
 	case c.target.Consistency == "eventual":
 		return slices.Concat(c.CutOffs, c.Standby).reachBack(endpoint, t.add(-maxReplicaLag))
 	case c.target.readsMayLag():
