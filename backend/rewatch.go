@@ -32,8 +32,10 @@ func appendWatchMark(b []byte, s *session) []byte {
 		return b
 	}
 	history := n.Stream.History()
+	// The mark must not move back. A master that is promoted again has confirmed nothing at first.
+	s.watch.since = min(max(s.watch.since, n.gate.HighestConfirmed()), n.Stream.Offset())
 	m := protocol.WatchMark{StreamID: history.ID}
-	m.Offset = min(max(s.watch.since, n.gate.HighestConfirmed()), n.Stream.Offset())
+	m.Offset = s.watch.since
 	m.Epoch, _ = history.EpochAt(m.Offset)
 	return m.AppendTo(b)
 }
