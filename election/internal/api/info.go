@@ -148,7 +148,7 @@ func infoSentinel(c *conn) string {
 			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s\r\n",
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
 			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
-			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down }),
+			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down || n.Health.Slow(g.Settings.DownAfter) }),
 			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), strings.Join(zonesOf(g), " "))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)

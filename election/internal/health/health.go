@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -31,6 +32,8 @@ type Node struct {
 	formerRunID        string       // run ID of the process that replied before runID did
 	formerReplied      time.Time    // when that process last gave a valid reply
 	exitedRunID        string       // run ID of a process known to have exited
+
+	gaps [3]time.Duration // between the latest valid replies
 }
 
 // Start begins observing the node as if it had just answered. A node that never answers is therefore
@@ -50,6 +53,7 @@ func (n *Node) Replied(runID string, now time.Time) {
 	if runID != n.runID {
 		n.formerRunID, n.formerReplied = n.runID, n.replied
 	}
+	n.gaps = [...]time.Duration{n.gaps[1], n.gaps[2], now.Sub(n.replied)}
 	n.replied, n.awaitingReplySince, n.runID, n.brokenInARow = now, time.Time{}, runID, 0
 }
 
@@ -153,6 +157,10 @@ func (n *Node) Down(now time.Time, downAfter time.Duration) bool {
 	patience := downAfter + 2*InfoPeriod
 	return n.masterEpoch > 0 && n.saysReplica && now.Sub(n.roleSince) > patience && now.Sub(n.masterSince) > patience
 }
+
+// Slow reports whether the node's latest replies have each taken over half of downAfter. Any request between two
+// PINGs makes such a node seem down, so its promotion would be given up.
+func (n *Node) Slow(downAfter time.Duration) bool { return slices.Min(n.gaps[:]) > downAfter/2 }
 
 // Verdict is a sentinel's opinion on whether the group's master is down, as reported to the other
 // sentinels. It includes the master's run ID, so that it never counts against a later process at the

@@ -187,3 +187,24 @@ func TestSilenceOfAReplacedProcess(t *testing.T) {
 		t.Errorf("the old process is silent for %v, the new one for %v", old, now)
 	}
 }
+
+func TestSlow(t *testing.T) {
+	for name, c := range map[string]struct {
+		replies []int
+		slow    bool
+	}{
+		"healthy":       {[]int{250, 500, 750, 1000}, false},
+		"two pauses":    {[]int{250, 5000, 9000}, false},
+		"a slow link":   {[]int{250, 1050, 2650, 3450}, true},
+		"has recovered": {[]int{800, 1600, 2400, 2650}, false},
+	} {
+		var n Node
+		n.Start(at(0))
+		for _, ms := range c.replies {
+			n.Replied("r1", at(ms))
+		}
+		if n.Slow(time.Second) != c.slow {
+			t.Errorf("%s: slow is %t", name, !c.slow)
+		}
+	}
+}
