@@ -116,6 +116,19 @@ func (k *Tracker) Age(t *topology.Topology, now time.Time) time.Duration {
 	return Elapsed(p.at, now)
 }
 
+// Trusts reports whether the proxy may use the master of t. It takes no lock.
+func (k *Tracker) Trusts(t *topology.Topology, now time.Time) bool {
+	return !k.isSuspended(t, now) && k.Age(t, now) < Limit // in this order: a new proof may be for another master
+}
+
+// UntilDue returns the time left until the master of t must be asked for a proof.
+func (k *Tracker) UntilDue(t *topology.Topology, now time.Time) time.Duration {
+	if k.isSuspended(t, now) {
+		return 0
+	}
+	return Overdue - k.Age(t, now)
+}
+
 func (k *Tracker) needsProof(t *topology.Topology) bool {
 	return k != nil && t != nil && t.Epoch != 0 && (len(t.Replicas) > 0 || len(t.Sentinels) > 1)
 }

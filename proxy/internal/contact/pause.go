@@ -34,7 +34,9 @@ func (k *Tracker) NoteRunning(now time.Time) (resumed time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if last := k.run.Load(); last != nil {
-		resumed = last.from
+		if resumed = last.from; now.Before(last.to) { // only the caller was delayed
+			return resumed
+		}
 		if Elapsed(last.to, now) >= maxPause {
 			resumed = now
 			select {
@@ -50,17 +52,12 @@ func (k *Tracker) NoteRunning(now time.Time) (resumed time.Time) {
 // Resumed returns a channel that tells its only receiver of the end of a pause.
 func (k *Tracker) Resumed() <-chan struct{} { return k.resumed }
 
-// IsSuspended reports whether the proxy has paused since its proof for the topology t. The answer is right even before
+// isSuspended reports whether the proxy has paused since its proof for the topology t. The answer is right even before
 // the first heartbeat after the pause, because the clients' requests may come first. It takes no lock.
-func (k *Tracker) IsSuspended(t *topology.Topology, now time.Time) bool {
+func (k *Tracker) isSuspended(t *topology.Topology, now time.Time) bool {
 	if !k.needsProof(t) {
 		return false
 	}
 	r := k.run.Load()
 	return r != nil && (k.latest.Load().at.Before(r.from) || Elapsed(r.to, now) >= maxPause)
-}
-
-// Trusts reports whether the proxy may use the master of t. It takes no lock.
-func (k *Tracker) Trusts(t *topology.Topology, now time.Time) bool {
-	return !k.IsSuspended(t, now) && k.Age(t, now) < Limit // in this order: a new proof may be for another master
 }

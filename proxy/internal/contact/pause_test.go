@@ -17,6 +17,7 @@ func TestPauseSuspendsAProof(t *testing.T) {
 	}{
 		{"a confirmation", confirm, 0, 0, true},
 		{"a late heartbeat", beat, 590, 590, true},
+		{"a heartbeat of a delayed caller", beat, 10, 700, true},
 		{"a request before the next heartbeat", reportOf("a"), 600, 1500, false},
 		{"the heartbeat after the pause", beat, 1500, 1500, false},
 		{"a confirmation asked for before the pause", confirm, 600, 1500, false},

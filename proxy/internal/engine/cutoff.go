@@ -34,7 +34,7 @@ func lacksProof(sh *shard) bool {
 }
 
 // delays reports whether a batch of requests to the master must wait. After a pause the next proof is usually a round
-// trip away, so the shard goes on serving, and its clients notice only the delay.
+// trip away, so the shard goes on serving: no cache is flushed, and no client is closed.
 func (o *cutOff) delays(sh *shard) bool {
 	if trustsMaster(sh) {
 		return o.active

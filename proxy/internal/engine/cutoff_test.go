@@ -97,19 +97,13 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 		testkit.Eventually(t, "the sentinel's proof has ended", func() bool { return g.a.times("strong HEAD") >= 3 })
 		c.want("old", "GET", "k")
 	}
-	tests["after a pause"] = func(t *testing.T) {
-		g, c := loseSentinel(t, false, "--read-policy", "master", "--hold-timeout", "1m")
-		g.a.set(func() { g.a.unproven = true })
-		testkit.Eventually(t, "the proxy notices a gap between its heartbeats", func() bool {
-			g.p.source.Contact.NoteRunning(time.Now().Add(-time.Second))
-			now := time.Now()
-			return g.p.source.Contact.NoteRunning(now).Equal(now)
-		})
-		c.sendNow("GET", "k")
-		g.awaitCutOff(t)
-		g.a.set(func() { g.a.data["k"], g.a.unproven = "new", false })
-		if got := c.receive(); got != "new" {
-			t.Errorf("GET: %s", got)
+	for _, request := range []string{"GET k", "SET k v", "SUBSCRIBE news", "WATCH k"} {
+		tests[request+" after a pause"] = func(t *testing.T) {
+			g, c := loseSentinel(t, false, "--hold-timeout", "1m")
+			resumed := g.p.source.Contact.NoteRunning(time.Now().Add(time.Second)) // no earlier proof counts
+			if got := c.do(strings.Fields(request)...); strings.HasPrefix(got, "-") || !time.Now().After(resumed) {
+				t.Errorf("got %q, %v after the pause", got, time.Since(resumed))
+			}
 		}
 	}
 	tests["session reads continue"] = func(t *testing.T) {

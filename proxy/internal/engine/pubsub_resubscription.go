@@ -246,9 +246,10 @@ func (e *entry) waitsForSubscribers(newOnes *atomic.Int32) bool {
 // settleAll makes all node queues for masters retry their unsent requests.
 func (l *loop) settleAll() {
 	for s := range l.pools {
-		s.master.settleSoon()
-		for _, nq := range s.dedicated {
-			nq.settleSoon()
+		for _, nq := range s.queues() {
+			if nq.leadsToMaster() {
+				nq.settleSoon()
+			}
 		}
 	}
 }

@@ -17,7 +17,7 @@ func (m *Monitor) confirmMaster(ctx context.Context) {
 	proofs, as := m.source.Contact, m.nodes.Own
 	for {
 		t, changed := m.group.Next()
-		if asked := time.Now(); (proofs.Age(t, asked) >= contact.Overdue || proofs.IsSuspended(t, asked)) && t.Serves() {
+		if asked := time.Now(); proofs.UntilDue(t, asked) <= 0 && t.Serves() {
 			err := m.askConfirmation(ctx, t.Master.Addr, as, changed)
 			if isDenied(err) { // a proxy needs no login of its own
 				as = m.loops.AnyLogin()
@@ -30,7 +30,7 @@ func (m *Monitor) confirmMaster(ctx context.Context) {
 			}
 		}
 		select {
-		case <-time.After(max(contact.Overdue-proofs.Age(t, time.Now()), confirmRetry)):
+		case <-time.After(max(proofs.UntilDue(t, time.Now()), confirmRetry)):
 		case <-changed:
 		case <-proofs.Resumed():
 		case <-ctx.Done():
