@@ -8,12 +8,13 @@ import (
 	"holdfast/election/topology"
 )
 
-// switchLimit tells a planned switchover from one that has lost its master, and has ended as a failover.
+// switchLimit tells a planned switchover from one that has lost its master, and has ended as a failover
+// without +odown.
 const switchLimit = 500 * time.Millisecond
 
 // observedSentinel is what the overlay adds to election.Sentinel.
 type observedSentinel interface {
-	Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64, text string))
+	Observe(group string, see func(*topology.Topology), seeEvent func(epoch uint64, name, text string))
 	LeadingTerm() uint64
 }
 
@@ -22,6 +23,7 @@ type observations struct {
 	newest  topology.Topology
 	opened  uint64 // the last epoch that had a master
 	lossy   uint64 // the last epoch with +possible-loss
+	forced  uint64 // the last epoch that began with +odown
 	changes []time.Time
 	masters []string // the address of each of changes
 	deposed []string // the master before each of changes; empty after a planned switchover
@@ -41,7 +43,7 @@ func (o *observations) see(t *topology.Topology) {
 		if o.opened != 0 {
 			o.changes, o.masters = append(o.changes, time.Now()), append(o.masters, t.Master.Addr)
 			o.deposed = append(o.deposed, o.served.Master.Addr)
-			if time.Since(o.switchBegan) < switchLimit {
+			if time.Since(o.switchBegan) < switchLimit && o.forced <= o.opened {
 				o.deposed[len(o.deposed)-1] = ""
 			}
 		}
@@ -55,8 +57,10 @@ func (o *observations) see(t *topology.Topology) {
 	}
 }
 
-func (o *observations) seeLoss(epoch uint64, text string) {
-	if strings.Contains(text, "discarded acknowledged writes") {
+func (o *observations) seeEvent(epoch uint64, name, text string) {
+	if name == "+odown" {
+		o.forced = max(o.forced, epoch)
+	} else if strings.Contains(text, "discarded acknowledged writes") {
 		o.discarded = text
 	} else if epoch > o.lossy {
 		o.lossy, o.losses = epoch, append(o.losses, time.Now())

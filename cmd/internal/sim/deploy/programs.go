@@ -45,7 +45,7 @@ func (m *Machine) runSentinel(ctx context.Context) error {
 		return err
 	}
 	m.sentinel = any(s).(observedSentinel)
-	go m.sentinel.Observe(GroupName, m.group.seen.see, m.group.seen.seeLoss)
+	go m.sentinel.Observe(GroupName, m.group.seen.see, m.group.seen.seeEvent)
 	return s.Run(ctx)
 }
 

@@ -2,10 +2,10 @@ package election
 
 import "holdfast/election/topology"
 
-// Observe reports a group's topologies, and the epoch and text of each +possible-loss. It ends with the process.
-func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss func(epoch uint64, text string)) {
+// Observe reports a group's topologies, and each +odown and +possible-loss with its epoch. It ends with the process.
+func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeEvent func(epoch uint64, name, text string)) {
 	<-s.running
-	s.events.Subscribe(&lossObserver{s, seeLoss})
+	s.events.Subscribe(&eventObserver{s, seeEvent})
 	for {
 		t, next := s.machine.Watch(group).Next()
 		see(t)
@@ -13,14 +13,14 @@ func (s *Sentinel) Observe(group string, see func(*topology.Topology), seeLoss f
 	}
 }
 
-type lossObserver struct {
+type eventObserver struct {
 	sentinel *Sentinel
-	see      func(epoch uint64, text string)
+	see      func(epoch uint64, name, text string)
 }
 
-func (o *lossObserver) Event(group, name, text string) {
-	if name == "+possible-loss" {
-		o.see(o.sentinel.machine.State().Groups[group].Epoch, text)
+func (o *eventObserver) Event(group, name, text string) {
+	if name == "+possible-loss" || name == "+odown" {
+		o.see(o.sentinel.machine.State().Groups[group].Epoch, name, text)
 	}
 }
 
