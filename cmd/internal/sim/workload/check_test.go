@@ -109,6 +109,7 @@ func TestCheck(t *testing.T) {
 		{"job taken by a pop that was given up", calm, "a1 0 1 BLPOP k 1 | b1 2 3 RPUSH k u = :1 | b1 4 5 LRANGE k 0 -1 = []", ""},
 		{"pop misses a job", session, "b1 60 61 RPUSH k u = :1 | a1 70 1070 BLPOP k 1 = nil", noOrder},
 		{"pop misses a job behind a cut", checker{Facts: cutOff.Facts, target: session.target}, "b1 60 61 RPUSH k u = :1 | a1 9000 10000 BLPOP k 1 = nil", ""},
+		{"pop misses its proxy's job behind a cut", checker{Facts: cutOff.Facts, target: session.target}, "a1 60 61 RPUSH k u = :1 | a2 9000 10000 BLPOP k 1 = nil", noOrder},
 		{"fresh pop misses a job behind a cut", cutOff, "b1 60 61 RPUSH k u = :1 | a1 9000 10000 BLPOP k 1 = nil", noOrder},
 		{"strong pop misses a job behind a cut", strong, "b1 60 61 RPUSH k u = :1 | a1 70 1070 BLPOP k 1 = nil", noOrder},
 		{"pop ends early", failover, "a1 0 500 BLPOP k 1 = nil", "before its timeout"},

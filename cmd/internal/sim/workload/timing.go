@@ -121,6 +121,7 @@ func (c checker) ordered(a, b *operation) bool {
 	switch {
 	case a.errorCode() == "UNKNOWN":
 		return false
+	case b.timedOut() && c.target.Consistency != "eventual" && !a.inDoubt():
 	case !b.isRead():
 		return a.conn == b.conn
 	case c.target.Consistency == "eventual" || a.inDoubt():
