@@ -187,7 +187,7 @@ func (s *session) refusedAtExec(x *commands.Ctx, t *transaction) bool {
 type watchSet struct {
 	keys   map[dbKey]bool // for each watched key, whether it existed when WATCH was called
 	broken bool           // a watched key was changed
-	since  uint64         // on a link, an offset after the last change of the keys before WATCH (rewatch.go)
+	since  uint64         // on a link, the least offset of the next mark (rewatch.go)
 }
 
 // dbKey identifies a key and its database.

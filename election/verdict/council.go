@@ -37,7 +37,7 @@ type voter struct {
 	down     bool     // neither the caller nor raft hears it
 	watches  bool     // it has reported whom it does not reach
 
-	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel
+	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel in time
 }
 
 func (s *Sentinel) id() string { return s.Info["holdfast_raft_id"] }

@@ -160,7 +160,10 @@ func (n *Node) Down(now time.Time, downAfter time.Duration) bool {
 
 // Slow reports whether the node's latest replies have each taken over half of downAfter. Any request between two
 // PINGs makes such a node seem down, so its promotion would be given up.
-func (n *Node) Slow(downAfter time.Duration) bool { return slices.Min(n.gaps[:]) > downAfter/2 }
+func (n *Node) Slow(downAfter time.Duration) bool {
+	const least = 50 * time.Millisecond // over twice the shortest interval of PINGs
+	return slices.Min(n.gaps[:]) > max(downAfter/2, least)
+}
 
 // Verdict is a sentinel's opinion on whether the group's master is down, as reported to the other
 // sentinels. It includes the master's run ID, so that it never counts against a later process at the
