@@ -76,6 +76,8 @@ func (f *Feeder) Admit(group string, wantsCopy bool) (refusal string) {
 		return string(protocol.NotMaster) + " only the serving master of a group feeds a standby"
 	case group != f.Site.Peer.Group:
 		return "NOSTANDBY the source does not have this group as its standby: run holdfast follow again"
+	case group != f.fed && f.Site.State.IsStandby():
+		return "NOSTANDBY the source is " + f.Site.State.String() + ", so neither site is the primary: if this lasts, run holdfast promote --force at the one that has the data"
 	case group != f.fed:
 		return "NOSTANDBY the source is " + f.Site.State.String() + ", and only a primary feeds a standby"
 	case wantsCopy:

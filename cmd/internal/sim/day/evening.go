@@ -99,6 +99,9 @@ func (e *evening) strike(d disaster, g *deploy.Group) error {
 	}
 	if len(servers(g)) > 2 && !d.snapshot && d.files != nil && oneIn(e.r, 3) {
 		oneOf(e.r, servers(g)...).Node.Wipe()
+		if d.log {
+			e.pair.MayForget(g)
+		}
 	}
 	if d.snapshot {
 		if err := oneOf(e.r, servers(g)...).PutSnapshot(oneOf(e.r, e.snapshots...)); err != nil {

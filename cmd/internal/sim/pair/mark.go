@@ -16,9 +16,14 @@ import (
 func (p *Pair) Mark(loser *deploy.Group) error {
 	primary, standby := p.roles()
 	p.mark = fmt.Sprint("pair:mark:", time.Now().UnixMilli())
+	p.forgetful = nil
 	p.keepers = slices.DeleteFunc([]site{primary, standby}, func(s site) bool { return s.Group == loser })
 	return cmp.Or(primary.expectOne("INCR", p.mark), p.Check())
 }
+
+// MayForget allows a site to forget its promotion, until the next Mark. It has lost its log, its data, and the files of
+// a node, which may have been the only one that knew.
+func (p *Pair) MayForget(g *deploy.Group) { p.forgetful = g }
 
 func (p *Pair) checkMark() error {
 	for _, s := range p.keepers {

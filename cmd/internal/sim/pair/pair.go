@@ -37,6 +37,8 @@ type Pair struct {
 	mark    string // a key that they had before
 	keepers []site // those that must still have it
 
+	forgetful *deploy.Group // see MayForget
+
 	r *rand.Rand
 }
 

@@ -41,6 +41,9 @@ func (p *Pair) AwaitMasters() error {
 
 // repair takes the next step, and returns nil if none is left.
 func (p *Pair) repair() error {
+	if err := p.undoForgottenSwitch(); err != nil {
+		return fmt.Errorf("holdfast promote --force fails: %w", err)
+	}
 	if s := p.standby.state(); p.noteStuck() || p.mark != "" && s.State == protocol.SiteFenced && s.Pending == 0 && !s.InDoubt {
 		if err := p.replaceCopy(); err != nil {
 			return err
@@ -56,6 +59,23 @@ func (p *Pair) repair() error {
 		p.finishSwitch()
 	}
 	return err
+}
+
+// undoForgottenSwitch promotes the former primary again, if it follows a site that has forgotten its promotion.
+func (p *Pair) undoForgottenSwitch() error {
+	former := p.primary
+	if former == p.target {
+		former = p.standby
+	}
+	if p.forgetful == nil || p.forgetful != p.target.Group || !p.target.state().State.IsStandby() || !former.state().State.HasCopy() {
+		return nil
+	}
+	if p.unfinished() {
+		p.finishSwitch()
+	}
+	return former.run(Patience, func(ctx context.Context, p *sites.Pair) error {
+		return sites.Promote(ctx, p, sites.PromoteOptions{Force: true})
+	})
 }
 
 // noteStuck reports whether the standby is stuck, and remembers since when.
