@@ -56,12 +56,16 @@ type Conn struct {
 	interjecting sync.Mutex
 }
 
+// keepAlive tells a connection that only listens, as for a proxy's settings, that its other end is gone. A reset is
+// sent only once, and may be lost. The kernel gives up after 150 seconds, as with the defaults of package net.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: 2 * time.Second, Count: 75}
+
 // Dial connects to addr (host:port), does the TLS handshake and the AUTH that opt asks for, all
 // before ctx's deadline or within opt.Timeout.
 func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	ctx, cancel := withDefaultTimeout(ctx, opt)
 	defer cancel()
-	var d net.Dialer
+	d := net.Dialer{KeepAliveConfig: keepAlive}
 	if opt.SmallPackets {
 		d.Control = resolver.SmallSegments
 	}
