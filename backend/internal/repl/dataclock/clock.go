@@ -86,7 +86,8 @@ func (c *Clock) Update(r Reading, now Instant) {
 	}
 	drift := (now.Steady - e.since) / driftPeriod
 	lead := max(r.Steady-now.Steady, e.lead-drift)
-	delay := max(e.delay-max(lead-e.lead, 0), usualDelay) // this reading may be as late as the handshake was
+	// This reading may be as late as the handshake was. If it lowers the bound, it may also be late by that much.
+	delay := max(e.delay-max(lead-e.lead, 0), usualDelay+max(e.lead-lead, 0))
 	c.master.Store(&estimate{last: r, lead: lead, since: e.since + drift*driftPeriod, delay: delay})
 }
 

@@ -110,3 +110,15 @@ func TestMasterNoticesThatItsClockWasSet(t *testing.T) {
 		}
 	}
 }
+
+func TestLateReadingAfterALongSilence(t *testing.T) {
+	after := func(ms int64) Instant { return Instant{Wall: 1e12 + ms, Steady: ms} }
+	for _, silence := range []int64{60_000, 3600_000, 1e10} {
+		var c Clock
+		c.Adopt(Reading{"m", after(0)}, 0, after(0))
+		c.Update(Reading{"m", after(silence)}, after(silence+225))
+		if skew := c.Skew(after(silence + 300)); skew != 0 {
+			t.Errorf("after %d ms, a correct clock counts as %d ms ahead", silence, skew)
+		}
+	}
+}
