@@ -30,9 +30,11 @@ func appendWatchMark(b []byte, s *session) []byte {
 		return protocol.WatchMark{}.AppendTo(b)
 	case n.Role.Kind != role.Master: // the previous mark stays valid
 		return b
+	case !n.Role.Serving && n.gate.HighestConfirmed() == 0: // if this promotion is given up, nobody else knows its ID
+		return b
 	}
 	history := n.Stream.History()
-	// The mark must not move back. A master that is promoted again has confirmed nothing at first.
+	// The mark must not move back. The confirmed offset does, when a master that was alone gets holders.
 	s.watch.since = min(max(s.watch.since, n.gate.HighestConfirmed()), n.Stream.Offset())
 	m := protocol.WatchMark{StreamID: history.ID}
 	m.Offset = s.watch.since

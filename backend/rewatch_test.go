@@ -81,18 +81,21 @@ func TestMarkIsConfirmed(t *testing.T) {
 	}
 }
 
-func TestMarkNeverMovesBack(t *testing.T) {
+func TestUnconfirmedPromotionKeepsTheMark(t *testing.T) {
 	t.Parallel()
 	all := found(t, 2, 1)
 	m, b := all[0], all[1]
 	m.must("SET other v")
 	c := m.counted("aa", 2)
-	before := c.mark("WATCH", "k")
+	c.mark("WATCH", "k")
 	m.group("", "SEAL g 2")
 	holder := b.group("", "SEAL g 2").Pairs()["incarnation"].Text
 	m.group("", "PROMOTE g 2 "+m.fact("g 1 2 0", "run-id")+" 2 1 "+holder)
-	if after := c.mark("PING"); after.Offset < before.Offset {
-		t.Errorf("the mark %v has become %v", before, after)
+	c.post("PING")
+	for frame := c.Reply(); frame[0] == '>'; frame = c.Reply() {
+		if protocol.ParseFrame([]byte(frame)).Kind == protocol.WatchReport {
+			t.Errorf("the link got the mark %q", frame)
+		}
 	}
 }
 
