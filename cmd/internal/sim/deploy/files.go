@@ -1,12 +1,14 @@
 package deploy
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -98,4 +100,18 @@ func (g *Group) FinishBootstrap() {
 func (m *Machine) PutSnapshot(file []byte) (err error) {
 	m.Run("cp", func() { err = conf.WriteAtomic(filepath.Join(Dir, snapshotFile), file, 0o600) })
 	return err
+}
+
+// StoredTurn returns the latest turn of the pair that any node has in its file dir/site.
+func (g *Group) StoredTurn() (turn uint64) {
+	for _, m := range g.servers() {
+		var file []byte
+		m.Run("cat", func() { file, _ = os.ReadFile(filepath.Join(Dir, "node/site")) })
+		var record protocol.SiteRecord
+		var site protocol.Site
+		if json.Unmarshal(file, &record) == nil && json.Unmarshal([]byte(record.JSON), &site) == nil {
+			turn = max(turn, site.Turn)
+		}
+	}
+	return turn
 }

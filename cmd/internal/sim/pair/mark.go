@@ -21,9 +21,9 @@ func (p *Pair) Mark(loser *deploy.Group) error {
 	return cmp.Or(primary.expectOne("INCR", p.mark), p.Check())
 }
 
-// MayForget allows a site to forget its promotion, until the next Mark. It has lost its log, its data, and the files of
-// a node, which may have been the only one that knew.
-func (p *Pair) MayForget(g *deploy.Group) { p.forgetful = g }
+// MayForget allows a site to forget a promotion that none of its nodes has stored, until the next Mark. It has lost its
+// log, its data, and the files of a node, which may have been the only one that knew.
+func (p *Pair) MayForget(g *deploy.Group) { p.forgetful, p.storedTurn = g, g.StoredTurn() }
 
 func (p *Pair) checkMark() error {
 	for _, s := range p.keepers {

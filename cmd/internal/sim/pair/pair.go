@@ -37,7 +37,8 @@ type Pair struct {
 	mark    string // a key that they had before
 	keepers []site // those that must still have it
 
-	forgetful *deploy.Group // see MayForget
+	forgetful  *deploy.Group // see MayForget
+	storedTurn uint64        // the latest that it must remember
 
 	r *rand.Rand
 }

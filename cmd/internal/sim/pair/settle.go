@@ -67,7 +67,10 @@ func (p *Pair) undoForgottenSwitch() error {
 	if former == p.target {
 		former = p.standby
 	}
-	if p.forgetful == nil || p.forgetful != p.target.Group || !p.target.state().State.IsStandby() || !former.state().State.HasCopy() {
+	if p.forgetful == nil || p.forgetful != p.target.Group || !p.target.state().State.IsStandby() {
+		return nil
+	}
+	if s := former.state(); !s.State.HasCopy() || s.Turn <= p.storedTurn {
 		return nil
 	}
 	if p.unfinished() {
