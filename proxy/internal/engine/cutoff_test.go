@@ -106,6 +106,16 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 			}
 		}
 	}
+	tests["replaced during a pause"] = func(t *testing.T) {
+		g, c := loseSentinel(t, true, "--read-policy", "master", "--hold-timeout", "1m")
+		g.p.source.Contact.NoteRunning(time.Now().Add(time.Second))
+		c.sendNow("GET", "k")
+		g.awaitCutOff(t)
+		g.a.set(func() { g.a.data["k"], g.a.unproven = "new", false })
+		if got := c.receive(); got != "new" {
+			t.Errorf("GET: %s", got)
+		}
+	}
 	tests["session reads continue"] = func(t *testing.T) {
 		g, c := loseSentinel(t, true, "--consistency", "session")
 		for lost := time.Now(); time.Since(lost) < contact.Limit+contact.Overdue; time.Sleep(100 * time.Millisecond) {
