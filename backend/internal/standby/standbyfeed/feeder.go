@@ -77,7 +77,7 @@ func (f *Feeder) Admit(group string, wantsCopy bool) (refusal string) {
 	case group != f.Site.Peer.Group:
 		return "NOSTANDBY the source does not have this group as its standby: run holdfast follow again"
 	case group != f.fed && f.Site.State.IsStandby():
-		return "NOSTANDBY the source is " + f.Site.State.String() + ", so neither site is the primary: if this lasts, run holdfast promote --force at the one that has the data"
+		return "NOSTANDBY the source is " + f.Site.State.String() + ", so neither site is the primary: if this lasts, run holdfast promote --force at the one whose data was not lost or restored"
 	case group != f.fed:
 		return "NOSTANDBY the source is " + f.Site.State.String() + ", and only a primary feeds a standby"
 	case wantsCopy:
