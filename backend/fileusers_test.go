@@ -211,6 +211,24 @@ func TestUsersFollowTheFiles(t *testing.T) {
 	}
 }
 
+// The master gets the node's listing first, and its new address from the sentinels before the next check.
+func TestNoticeEndsWhenANodeHasMoved(t *testing.T) {
+	t.Parallel()
+	g := newFiledGroup(t, "users.acl")
+	g.tell("2 stop")
+	moved := g.nodes[2]
+	moved.start()
+	members := "NODES g " + g.nodes[0].addr() + " " + g.nodes[1].addr() + " " + moved.addr()
+	moved.group("", members)
+	moved.node.UserNotices()
+	moved.group("", fmt.Sprintf("FOLLOW g 1 127.0.0.1 %d", g.lead.port))
+	testkit.Eventually(t, "the old address is missed", func() bool { return strings.Contains(g.lead.must("INFO everything").Text, "users-unknown") })
+	g.lead.group("", members)
+	if notices := g.lead.node.UserNotices(); notices != nil {
+		t.Errorf("the master still has %v", notices)
+	}
+}
+
 func TestUsersOfASourcesFiles(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()

@@ -63,6 +63,7 @@ func (g *Setup) CheckUsers() {
 	g.finishReplacement()
 	if g.ReviewFiles(); n.outdated && g.Role.Managed {
 		n.ofUsers, n.outdated = g.findNotices(), false
+		n.unknown = g.unknownNodes() // ReviewFiles may have changed it, and a change back must end the notice
 	}
 	var all protocol.Conditions
 	if v := g.values[replacedKey]; v != nil {
