@@ -108,7 +108,7 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 	}
 	tests["replaced during a pause"] = func(t *testing.T) {
 		g, c := loseSentinel(t, true, "--read-policy", "master", "--hold-timeout", "1m")
-		g.p.source.Contact.NoteRunning(time.Now().Add(time.Second))
+		g.p.source.Contact.NoteRunning(time.Now().Add(contact.Limit))
 		c.sendNow("GET", "k")
 		g.awaitCutOff(t)
 		g.a.set(func() { g.a.data["k"], g.a.unproven = "new", false })

@@ -57,13 +57,16 @@ func (g *Setup) Notices() protocol.Conditions {
 // CheckUsers reviews the files, updates the notices, and logs the new ones.
 func (g *Setup) CheckUsers() {
 	n := &g.notices
+	_, members := g.Addrs()
 	if unknown := g.unknownNodes(); !slices.Equal(unknown, n.unknown) {
 		n.unknown, n.outdated = unknown, true
 	}
 	g.finishReplacement()
 	if g.ReviewFiles(); n.outdated && g.Role.Managed {
-		n.ofUsers, n.outdated = g.findNotices(), false
+		n.ofUsers = g.findNotices()
 		n.unknown = g.unknownNodes() // ReviewFiles may have changed it, and a change back must end the notice
+		_, latest := g.Addrs()       // the sentinels set them without the engine lock
+		n.outdated = !slices.Equal(members, latest)
 	}
 	var all protocol.Conditions
 	if v := g.values[replacedKey]; v != nil {
