@@ -84,6 +84,9 @@ func TestACLSaveReachesEveryNode(t *testing.T) {
 		t.Error("a restart has repeated the save over an edit")
 	}
 
+	// Nobody tells these two of the next epochs. They would return to m at any moment, with the users of their files.
+	down.stop()
+	late.stop()
 	takesOver(t, replica.process, 2, m.process)
 	replica.must("ACL LOAD")
 	m.awaitUsers("added brief default")
