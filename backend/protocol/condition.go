@@ -124,3 +124,7 @@ func ParseConditions(info map[string]string) (cs Conditions) {
 	}
 	return cs
 }
+
+// KindDamagedFile is the kind of the condition, and of the Event, that names a damaged file of a node or sentinel. The
+// condition is a problem until the component has repaired itself.
+const KindDamagedFile = "damaged-file"
