@@ -17,7 +17,7 @@ type Machine struct {
 	freezes   int
 	unplugged int
 	processes []*Process
-	disk      disk
+	disk      *disk
 
 	listeners   []*socket
 	connections map[flowID]*connection
@@ -55,11 +55,11 @@ func (m *Machine) Responds() bool { return m.On() && m.freezes == 0 }
 func (m *Machine) PowerOn() {
 	if !m.On() {
 		m.booted = time.Now()
-		m.disk.put("proc/sys/kernel/random/boot_id", fmt.Sprintf("%016x", rand.Uint64()))
+		m.disk.put(bootIDFile, fmt.Sprintf("%016x", rand.Uint64()))
 	}
 }
 
-// PowerOff ends all processes and connections without a packet to their peers.
+// PowerOff ends all processes and connections without a packet to their peers. What was not synced may be lost or torn.
 func (m *Machine) PowerOff() {
 	m.booted = time.Time{}
 	for _, p := range slices.Clone(m.processes) {
@@ -70,6 +70,7 @@ func (m *Machine) PowerOff() {
 	}
 	clear(m.floating)
 	clear(m.neighbors)
+	m.disk.cutPower(rand.New(rand.NewPCG(rand.Uint64(), 0)))
 }
 
 // Freeze stops the machine like a paused virtual machine: no process runs, and packets are lost.

@@ -59,7 +59,7 @@ func (p *Process) Runs() bool { return !p.dead && p.freezes == 0 && p.machine.fr
 
 // Impaired reports whether a fault stops or delays the process, or its writes to files.
 func (p *Process) Impaired() bool {
-	return !p.Runs() || p.pauses+p.starvations+p.diskFaults > 0 || p.machine.disk.delay > 0
+	return !p.Runs() || p.pauses+p.starvations+p.diskFaults+p.machine.disk.syncFaults > 0 || p.machine.disk.delay > 0
 }
 
 // Kill is SIGKILL: the process makes no further system call, and its descriptors are closed.

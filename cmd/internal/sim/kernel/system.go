@@ -49,5 +49,9 @@ func mapMemory(c call) int {
 		return c.host()
 	}
 	scheduler.Checkpoint() // a process that was just killed has no descriptors
-	return c.with(4, c.object(c.int(4)).(*file).fd).host()
+	f := c.object(c.int(4)).(*file)
+	if f.inode.readFaults > 0 {
+		return fail(unix.EIO) // in place of SIGBUS
+	}
+	return c.with(4, f.fd).host()
 }
