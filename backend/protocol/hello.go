@@ -45,7 +45,8 @@ const CapMachines = "machines"
 const CapZones = "zones"
 
 // CapRelease050 is the capability of a node to take receipts (see Receipt) and bundles (see BundleArgs), and to close an
-// idle link when it is full. It sends StillBlocked frames on links without a blocked request too.
+// idle link when it is full. It sends StillBlocked frames on links without a blocked request too. A sentinel with
+// it understands SealReply.Damaged.
 const CapRelease050 = "0.5.0"
 
 // Capabilities lists the capabilities that were introduced before CapProgress, separated by spaces.
@@ -144,11 +145,11 @@ func ParseHelloReply(v resp.Value) (HelloReply, error) {
 }
 
 // DeclareArgs returns a HOLDFAST HELLO request that announces the sender's support for CapProgress,
-// CapMachines and CapZones to a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
+// CapMachines, CapZones and CapRelease050 to a sentinel or to a node's control port. The announcement lasts as long as the connection. Send it to
 // a node only if the node has advertised CapProgress itself; sentinels of earlier releases ignore the
 // extra arguments.
 func DeclareArgs() []string {
-	return append(HelloArgs(false, false), "CAPA", CapProgress, CapMachines, CapZones)
+	return append(HelloArgs(false, false), "CAPA", CapProgress, CapMachines, CapZones, CapRelease050)
 }
 
 // Declares reports whether args, the arguments after HOLDFAST HELLO, announce that the sender has the

@@ -30,6 +30,11 @@ type SealReply struct {
 	Recovering bool   // the node is still loading the data that DataEpoch and Offset describe
 	Unfit      string // the reason why the node's data is unusable until a full resync; empty if the data is usable
 
+	// Damaged means that the node is Unfit because it could not load its files, which may have any acknowledged write.
+	// VerifiedEpoch is the data epoch before the damage. Only sentinels with CapRelease050 get such a reply to SEAL.
+	Damaged       bool
+	VerifiedEpoch uint64
+
 	// Stopping and Restarted are also sent only to sentinels with the capability CapProgress.
 	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
@@ -144,6 +149,9 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	w.dataSet(s.Data)
 	w.alone(s.Alone)
 	w.cutoff(s.Cutoff)
+	if s.Damaged {
+		w.number("damaged", int64(s.VerifiedEpoch))
+	}
 	if s.LastRoleEpoch > 0 {
 		w.number("last-role-epoch", int64(s.LastRoleEpoch))
 	}
@@ -179,6 +187,7 @@ func ParseSealReply(v resp.Value) (SealReply, error) {
 
 func (r *fieldReader) sealReply() SealReply {
 	lastRole, _ := strconv.ParseUint(r.optional("last-role-epoch"), 10, 64)
+	verified, _ := strconv.ParseUint(r.optional("damaged"), 10, 64)
 	return SealReply{
 		RunID:       r.text("run-id"),
 		Incarnation: r.text("incarnation"),
@@ -195,6 +204,8 @@ func (r *fieldReader) sealReply() SealReply {
 		Data:         r.dataSet(),
 		Zone:         r.optional("zone"),
 
+		Damaged:       r.has("damaged"),
+		VerifiedEpoch: verified,
 		LastRoleEpoch: lastRole,
 		Cutoff:        r.cutoff(),
 	}

@@ -49,7 +49,7 @@ type sealedNode struct {
 //
 // A node that is loading data, or that failed to apply a replicated command, still reports its
 // replication position in its reply to SEAL. It is never chosen as master (see witness.go). Nor is a node
-// that has never had the data, while another may have it (firstcopy.go).
+// that has never had the data, while another may have it (firstcopy.go), or one with damaged files (damaged.go).
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
 // newest epoch, the highest replication offset, not being down, a disk that has not failed recently (disks.go), being
@@ -68,7 +68,7 @@ type sealedNode struct {
 // write-acks-policy is strict, it waits only for nodes that may still answer and are not loading data.
 // That includes nodes that execute a slow read (reading.go).
 func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, string) {
-	answered := sealedNodes(g, a)
+	answered, damaged := splitDamaged(g, sealedNodes(g, a))
 	sealed := withoutWitnessesAhead(g, answered)
 	counted := vouching(sealed)
 	loss, reason := mayChoose(g, a, counted, waited)
@@ -76,7 +76,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss, reason = doubtLog(g, a, counted, waited)
 	}
 	if reason != "" {
-		return nil, reason + witnessesText(answered)
+		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
 	}
 	best, forced, reason := pick(g, sealed)
 	loss = cmp.Or(loss, forced)
@@ -92,9 +92,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss = cmp.Or(loss, lacks)
 	}
 	if reason != "" {
-		return nil, reason + witnessesText(answered)
+		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
 	}
-	n, members, reason := firstHolders(g, a, best, sealed, waited)
+	n, members, reason := firstHolders(g, a, best, slices.Concat(sealed, damaged), waited)
 	if reason != "" {
 		return nil, best.addr + " could be the master, but " + reason + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
@@ -137,7 +137,7 @@ func moreMayCome(g *group.Group, a *Answers, sealed []sealedNode, waited time.Du
 	hurried := slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.Stopping && n.RunID == g.Opened.RunID })
 	return waited < g.Settings.DownAfter && slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool {
 		n := a.node(addr)
-		return !n.down && !n.plain && !n.cannotSeal(g.Epoch) && !n.loadsFiles() && !(hurried && n.refused > 0)
+		return !n.down && !n.plain && !n.cannotSeal(g.Epoch) && !n.sealedDamaged(g.Epoch) && !n.loadsFiles() && !(hurried && n.refused > 0)
 	})
 }
 
@@ -151,7 +151,7 @@ func (n *node) loadsFiles() bool {
 // has just loaded them and will soon answer the failover's SEAL request.
 func (n *node) starting(epoch uint64) bool {
 	roleless := n.probe != nil && n.probe.Role == protocol.RoleNone && n.probeRefusal == ""
-	return n.loadsFiles() || roleless && !n.down && n.refused == 0 && !n.cannotSeal(epoch)
+	return n.loadsFiles() || roleless && !n.down && n.refused == 0 && !n.cannotSeal(epoch) && !n.sealedDamaged(epoch)
 }
 
 func sealedNodes(g *group.Group, a *Answers) (sealed []sealedNode) {
@@ -320,6 +320,8 @@ func (n *node) silence(epoch uint64) string {
 		return n.authRejected
 	case n.plain:
 		return "a plain Redis server"
+	case n.sealedDamaged(epoch):
+		return "its files are damaged"
 	case said:
 		return refused.Error()
 	case n.refused > 0:

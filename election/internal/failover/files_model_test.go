@@ -30,6 +30,10 @@ type modelStore struct {
 
 	id     string
 	cutoff protocol.Cutoff
+
+	damaged       bool // until a full resync
+	verified      int  // the records before the damage
+	verifiedEpoch uint64
 }
 
 // alone returns the version of the holders under which the master acknowledges alone, or 0.
@@ -45,7 +49,7 @@ func (n *modelNode) alone() uint64 {
 // persist moves the files on by a millisecond.
 func (n *modelNode) persist() {
 	w, s := n.w, &n.store
-	if w.files == noFiles || !n.alive || n.frozen {
+	if w.files == noFiles || !n.alive || n.frozen || s.damaged {
 		return
 	}
 	if w.files == logs && w.r.IntN(4) == 0 || w.r.IntN(500) == 0 {
@@ -77,8 +81,11 @@ func (n *modelNode) awaitsFile(offset int) bool {
 
 // load reads the files at the start of a process.
 func (n *modelNode) load() {
+	if n.store.damaged {
+		n.failLoad()
+	}
 	n.cutoff = modelCutoff{inherited: n.store.cutoff, promisedAtStart: n.promised}
-	if n.w.files != noFiles {
+	if n.w.files != noFiles && !n.store.damaged {
 		n.history, n.store.inherited = slices.Clone(n.store.written), n.store.record
 	}
 }

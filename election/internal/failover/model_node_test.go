@@ -142,7 +142,8 @@ func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false
 
 func (n *modelNode) position() protocol.SealReply {
 	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
-		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet(), Zone: n.w.zones[n.addr]}
+		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet(), Zone: n.w.zones[n.addr],
+		Damaged: n.store.damaged && n.w.fault != passesForEmptied, VerifiedEpoch: n.store.verifiedEpoch}
 }
 
 // obey executes a request as package backend documents it.
@@ -353,7 +354,7 @@ func (n *modelNode) replicate(r *rand.Rand) {
 	m.liftCutoff(n)
 	link, run, epoch := n.link, m.run, m.acted
 	whole := slices.Clone(m.history[:min(len(m.history), len(n.history)+1+r.IntN(4))])
-	if len(whole) < len(n.history) || !slices.Equal(whole[:len(n.history)], n.history) {
+	if n.store.damaged || len(whole) < len(n.history) || !slices.Equal(whole[:len(n.history)], n.history) {
 		whole = slices.Clone(m.history) // a full copy, swapped in whole
 	}
 	n.sending = true
@@ -363,6 +364,9 @@ func (n *modelNode) replicate(r *rand.Rand) {
 		}
 		if n.link != link || !n.alive || n.frozen || n.role != protocol.RoleReplica {
 			return
+		}
+		if n.store.damaged {
+			n.store = modelStore{id: n.store.id}
 		}
 		n.history, n.streaming, n.unfit, n.joined = whole, true, "", true
 		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}
