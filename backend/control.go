@@ -95,6 +95,7 @@ type controlSession struct {
 	knowsProgress bool // the peer announced the capability protocol.CapProgress in HOLDFAST HELLO
 	knowsMachines bool // the same for protocol.CapMachines
 	knowsZones    bool // the same for protocol.CapZones
+	knowsDamage   bool // the same for protocol.CapRelease050
 
 	downAfter time.Duration // the down-after-milliseconds that a sentinel has named in HOLDFAST HELLO, or 0
 }
@@ -189,6 +190,7 @@ func (s *controlSession) holdfast(args []string) {
 		s.declare(protocol.Declares(args[1:], protocol.CapProgress))
 		s.knowsMachines = protocol.Declares(args[1:], protocol.CapMachines)
 		s.knowsZones = protocol.Declares(args[1:], protocol.CapZones)
+		s.knowsDamage = protocol.Declares(args[1:], protocol.CapRelease050)
 		s.downAfter = protocol.DeclaredDownAfter(args[1:])
 		hello := s.node.helloReply()
 		if s.knowsMachines {
@@ -319,7 +321,7 @@ func (s *controlSession) obey(r *protocol.Request, order datadir.Order) error {
 // awaitRoleChange runs changeRole, but stops waiting for it when slow reads delay it. The change may
 // outlive this call, so it writes its reply to a session of its own.
 func (s *controlSession) awaitRoleChange(r *protocol.Request) error {
-	n, own := s.node, &controlSession{node: s.node}
+	n, own := s.node, &controlSession{node: s.node, knowsDamage: s.knowsDamage}
 	if err := n.watchdog.FreeEngine(r.Command); err != nil {
 		n.observer.vitals.Waiters.NoteRefusal()
 		return err
@@ -380,7 +382,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	n.readLease.awaitRecall()
 	reply := n.roles.SealReply()
-	if err := sealForReleased(reply); err != nil && !r.KnowsProgress {
+	if err := sealForReleased(reply); err != nil && (!r.KnowsProgress || reply.Damaged && !s.knowsDamage) {
 		return err
 	}
 	if r.Rename {

@@ -156,6 +156,8 @@ func (r *resync) mayDiscard(at protocol.Position) error {
 		own = had
 	}
 	switch {
+	case n.Fitness.Damaged():
+		return n.repair.removeFiles()
 	case !managed:
 		return nil
 	case r.supersedes:

@@ -94,6 +94,9 @@ func (c *lastCopy) supersededBy(m repl.Master) bool {
 // protect returns nil when the snapshot may replace the node's data, after saving the data if necessary.
 func (c *lastCopy) protect(ctx context.Context, sync repl.Sync) error {
 	n, cfg := c.n, c.n.Config()
+	if n.Fitness.Damaged() {
+		return n.repair.keepFiles()
+	}
 	if err := c.protectUnapplied(ctx); err != nil {
 		return err
 	}

@@ -79,8 +79,11 @@ func (n *Node) Start() error {
 	n.Tasks.Go(func() { n.links.dead.Run(n.Tasks.Context()) })
 	n.Tasks.Go(func() { n.links.sessions.run(n.Tasks.Context()) })
 	n.Tasks.Go(func() {
-		if load != nil && !n.loadData(load) {
-			return
+		if load != nil {
+			if err := n.loadData(load); err != nil {
+				n.life.fail(err)
+				return
+			}
 		}
 		n.Settings.BeginOutline()
 		n.Tasks.Go(n.backup.Run)

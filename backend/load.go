@@ -44,19 +44,19 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	return load
 }
 
-// loadData loads the data and reports whether it succeeded. On failure the node exits, because it would
-// otherwise serve an empty data set or report one to its group.
-func (n *Node) loadData(load func() error) (ok bool) {
+// loadData loads the data. After an error the node must exit, because it would otherwise serve an empty data set or
+// report one to its group.
+func (n *Node) loadData(load func() error) error {
 	n.loading.Begin(0)
-	err := load()
-	if err == nil {
-		err = n.identity.Verify()
+	if err := load(); err != nil {
+		return n.repair.begin(err)
 	}
-	if err != nil {
-		n.life.fail(err)
-		return false
+	if err := n.identity.Verify(); err != nil {
+		return err
 	}
-	n.setup.Recover()
+	if damaged := n.setup.Recover(); damaged != "" {
+		n.repair.note(damaged)
+	}
 	n.alone.Inherit()
 	n.keeper.Look()
 	n.Mu.Lock()
@@ -65,7 +65,7 @@ func (n *Node) loadData(load func() error) (ok bool) {
 	n.refreshFlags()
 	n.expireLoaded()
 	n.Mu.Unlock()
-	return true
+	return nil
 }
 
 // expireLoaded deletes the expired keys of a freshly loaded snapshot, if the node is a master. Each
@@ -87,7 +87,9 @@ func (n *Node) loadFile(name string) error {
 	fresh, info, err := n.loading.ReadSnapshot(name)
 	if err != nil {
 		n.Log.Warn(err.Error())
-		n.Log.Warn("Terminating server after rdb file reading failure.")
+		if !n.SharedRole.Load().Managed {
+			n.Log.Warn("Terminating server after rdb file reading failure.")
+		}
 		return fmt.Errorf("cannot load %s: %w%s", name, err, remedy(err))
 	}
 	n.Mu.Lock()

@@ -37,7 +37,7 @@ func (n *Node) writeMetrics(m admin.Metrics) {
 	f := n.infoStats.Load()
 	info.WriteMetrics(m, infoSource{n, f}, info.Measured{
 		Totals: f.totals, Times: f.times, Holders: n.holders(), Lags: n.replicaLags(),
-		DiskFault: n.disk.Report(n.disk.Needs(), time.Now()).Fault != "", DiskErrors: n.disk.Errors(),
+		DiskFault: n.disk.Report(n.disk.Needs(), time.Now()).Fault != "", DiskErrors: n.disk.Errors(), Damaged: n.repair.damagedFiles(),
 	})
 }
 

@@ -79,6 +79,7 @@ type Node struct {
 	replaced  standbyfeed.Replaced
 	feeder    standbyfeed.Feeder
 	lastCopy  lastCopy
+	repair    repair
 	backup    backup.Uploader
 	standby   standby.Coordinator
 	watchdog  health.Watchdog
@@ -197,6 +198,9 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 		return nil, err
 	}
 	if err := n.backup.Open(&n.timing.clock); err != nil {
+		return nil, err
+	}
+	if err := n.repair.checkStateFiles(cfg); err != nil {
 		return nil, err
 	}
 	if err := n.identity.Claim(cfg); err != nil {

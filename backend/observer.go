@@ -24,6 +24,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	reportVitals(&cs, o.readVitals(), n.SharedRole.Load())
 	n.upstream.Report(&cs)
 	o.reportRejoin(&cs)
+	n.repair.report(&cs)
 	n.keeper.Report(&cs)
 	n.clock.report(&cs)
 	cs = append(cs, n.setup.Notices()...)
@@ -109,7 +110,7 @@ func (o *observer) reportRejoin(cs *protocol.Conditions) {
 	if progress != "" {
 		cs.Noticef("loading", "the node is %s", progress)
 	}
-	if fault != nil && (!fault.Dropped || progress == "") {
+	if fault != nil && !fault.Damaged && (!fault.Dropped || progress == "") {
 		cs.Problemf("unfit", "the node confirms no writes and cannot become the master until a full resync succeeds: %s", fault.Reason)
 	}
 	if link.Refusal != "" && (fault == nil || !link.Stalled) { // report why replication fails, unless that would only repeat the "unfit" problem above

@@ -112,7 +112,7 @@ func linkWord(s repl.LinkStatus) string {
 
 // sealForReleased returns an error if the node must not be promoted, because it is loading or needs a full resync. A
 // sentinel of an older release (without CapProgress) gets this error in reply to SEAL, because it considers every node
-// that answers SEAL a candidate for promotion.
+// that answers SEAL a candidate for promotion. One of 0.4.0 gets it from a damaged node, which it would take for empty.
 func sealForReleased(reply protocol.SealReply) error {
 	switch {
 	case reply.Recovering:

@@ -199,13 +199,18 @@ func (r *resync) vacate(reason string, next *protocol.Position) (old *store.Stor
 	n.Fitness.SetRecoverable(next)
 	n.Fitness.SetFault(&fitness.Fault{Reason: reason, Dropped: true, Had: n.Stream.Position()})
 	n.Loading.Store(next != nil)
+	return n.forgetData(empty), nil
+}
+
+// forgetData gives an unfit node an empty store and stream, and returns the old store. The engine lock is held.
+func (n *Node) forgetData(empty *store.Store) (old *store.Store) {
 	n.aof.Stop()
 	old = n.replaceStore(empty)
 	_ = n.replaceFunctions(nil) // cannot fail with an empty list
 	n.Stream.Reset(repl.NewHistory(repl.NewID(), 0, 0), 0, 0)
 	n.gate.ResetKeyOffsets()
 	n.Feeds.DropAll("the data was freed for a full resync")
-	return old, nil
+	return old
 }
 
 // loadFromDisk loads the snapshot from its temporary file and closes the file. The old data has

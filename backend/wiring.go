@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"time"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/backup"
@@ -89,6 +91,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	deps := persist.Deps{State: state, Disk: &n.disk, Snapshots: n.snapshots, Describe: n.snapshotHeader}
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
 	n.lastCopy.unapplied = persist.Unapplied{Keeper: &n.keeper, Salvage: n.snapshots.With(salvageEngine{(*snapshotEngine)(n)})}
+	n.repair.n, n.repair.found = n, map[string]time.Time{}
 	n.saves.Keeper = &n.keeper
 	n.saves.Init(deps)
 	n.backup.Deps = backup.Deps{

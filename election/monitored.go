@@ -310,6 +310,11 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 // readJournal adds the journal in a node's INFO to the history, and announces the losses in it.
 func (l *loop) readJournal(g *group.Group, w *node) {
 	j := protocol.ParseJournal(w.info["holdfast_journal"])
+	for i, e := range j.Events {
+		if e.Kind == protocol.KindDamagedFile {
+			j.Events[i].Subject = w.addr
+		}
+	}
 	l.s.history.Journaled(g.Name, j, g.Master.Addr == w.addr)
 	for _, loss := range j.Losses {
 		if reason := l.s.history.Discarded(g, w.addr, loss); reason != "" {

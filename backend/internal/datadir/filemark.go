@@ -1,10 +1,7 @@
 package datadir
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"holdfast/conf"
@@ -35,12 +32,8 @@ func (m Mark) Proves() bool { return m.Born != "" }
 // system ID). To detect a copied file, the caller compares the result with the Mark stored in the
 // JSON.
 func Read(file string, v any) (Mark, error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
+	if err := conf.ReadCheckedJSON(file, v); err != nil {
 		return Mark{}, err
-	}
-	if err := json.NewDecoder(strings.NewReader(conf.DecodeText(data))).Decode(v); err != nil {
-		return Mark{}, fmt.Errorf("reading %s: %w", file, err)
 	}
 	return markOf(file)
 }
@@ -53,6 +46,7 @@ func Write(file string, content func(Mark) any) error {
 		if err != nil {
 			return err
 		}
-		return json.NewEncoder(temp).Encode(content(m))
+		_, err = temp.Write(conf.CheckedJSON(content(m)))
+		return err
 	})
 }

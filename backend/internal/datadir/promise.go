@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -49,27 +48,19 @@ const PromiseFile = "epoch"
 // joined a group, and found is false. An unreadable file is an error: a node that forgot its promised
 // epoch could acknowledge the writes of a master that has been replaced.
 func ReadPromise(dir string) (p Promise, found bool, err error) {
-	name := filepath.Join(dir, PromiseFile)
-	text, err := conf.ReadText(name)
+	err = conf.ReadCheckedJSON(filepath.Join(dir, PromiseFile), &p)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, false, nil
 	}
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &p)
-	}
 	if err != nil {
-		return p, true, fmt.Errorf("cannot read the promised epoch from %s: %w", name, err)
+		return Promise{}, true, fmt.Errorf("cannot read the promised epoch: %w. Make the file readable or, if it is damaged, move it away", err)
 	}
 	return p, true, nil
 }
 
 // Write stores the node's group membership in dir/epoch, and syncs the file and the directory.
 func (p Promise) Write(dir string) error {
-	b, err := json.Marshal(p)
-	if err != nil {
-		return err
-	}
-	if err := conf.WriteAtomic(filepath.Join(dir, PromiseFile), append(b, '\n'), 0o600); err != nil {
+	if err := conf.WriteAtomic(filepath.Join(dir, PromiseFile), conf.CheckedJSON(p), 0o600); err != nil {
 		return fmt.Errorf("cannot store the promised epoch: %w", err)
 	}
 	return nil

@@ -69,9 +69,12 @@ func ReadProof(dir string) (*Proof, error) {
 		p.By = ByLog
 	}
 	_, id := ReadID(dir)
+	_, promised, _ := ReadPromise(dir)
 	switch {
 	case len(p.Incarnation) != incarnationLen:
 		return nil, errors.New("the file named incarnation, which marks this node's data as complete, is probably corrupt: the ID in it has the wrong length")
+	case !promised && id == nil:
+		return nil, errors.New("the file named epoch is missing, so this node may break a promise that it has made")
 	case errors.Is(id, ErrCopied):
 		return nil, id
 	case p.Mark == Mark{} && errors.Is(id, ErrNoID):

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -27,7 +26,8 @@ func ResetGroup(dir string, p Promise) error {
 	next := Promise{Epoch: p.Epoch, Former: strings.Join(p.ids(), " ")}
 	owner := old.Sys().(*syscall.Stat_t).Uid // keep the file's owner, so that the node can read it even if root runs the reset
 	return conf.ReplaceFile(name, old.Mode().Perm(), func(temp *os.File) error {
-		return errors.Join(json.NewEncoder(temp).Encode(next), conf.SetOwner(temp, int(owner), -1))
+		_, err := temp.Write(conf.CheckedJSON(next))
+		return errors.Join(err, conf.SetOwner(temp, int(owner), -1))
 	})
 }
 

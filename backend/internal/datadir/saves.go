@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"path/filepath"
 
 	"holdfast/conf"
@@ -20,8 +19,7 @@ const savesFile = "saves"
 // repeats the group's ACL SAVE and CONFIG REWRITE.
 func ReadSaves(dir string) Saves {
 	var s Saves
-	text, err := conf.ReadText(filepath.Join(dir, savesFile))
-	if err != nil || json.Unmarshal([]byte(text), &s) != nil || s.Serials == nil {
+	if conf.ReadCheckedJSON(filepath.Join(dir, savesFile), &s) != nil || s.Serials == nil {
 		return Saves{Serials: map[string]int64{}}
 	}
 	return s
@@ -29,9 +27,5 @@ func ReadSaves(dir string) Saves {
 
 // Write durably stores s in the file dir/saves.
 func (s Saves) Write(dir string) error {
-	b, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return conf.WriteAtomic(filepath.Join(dir, savesFile), append(b, '\n'), 0o600)
+	return conf.WriteAtomic(filepath.Join(dir, savesFile), conf.CheckedJSON(s), 0o600)
 }

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -24,10 +23,7 @@ const SentinelsFile = "sentinels"
 // ReadSentinels reads dir/sentinels. The list is empty if the file is missing or cannot be read.
 func ReadSentinels(dir string) (*Sentinels, error) {
 	l := new(Sentinels)
-	text, err := conf.ReadText(filepath.Join(dir, SentinelsFile))
-	if err == nil {
-		err = json.Unmarshal([]byte(text), l)
-	}
+	err := conf.ReadCheckedJSON(filepath.Join(dir, SentinelsFile), l)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -39,9 +35,5 @@ func ReadSentinels(dir string) (*Sentinels, error) {
 
 // Write stores the list in dir, durably.
 func (l *Sentinels) Write(dir string) error {
-	b, err := json.Marshal(l)
-	if err != nil {
-		return err
-	}
-	return conf.WriteAtomic(filepath.Join(dir, SentinelsFile), append(b, '\n'), 0o600)
+	return conf.WriteAtomic(filepath.Join(dir, SentinelsFile), conf.CheckedJSON(l), 0o600)
 }

@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -37,10 +36,7 @@ type Tokens struct {
 
 // Load reads the file in dir, before any other call. After an error no token is valid.
 func (t *Tokens) Load(dir string) error {
-	text, err := conf.ReadText(filepath.Join(dir, TokensFile))
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &t.list)
-	}
+	err := conf.ReadCheckedJSON(filepath.Join(dir, TokensFile), &t.list)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -80,10 +76,10 @@ func (t *Tokens) Save(dir string) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for t.unsaved && !t.saving && err == nil {
-		b, _ := json.Marshal(t.list) // no field can fail to marshal
+		b := conf.CheckedJSON(t.list)
 		t.unsaved, t.saving = false, true
 		t.mu.Unlock()
-		err = conf.WriteAtomic(filepath.Join(dir, TokensFile), append(b, '\n'), 0o600)
+		err = conf.WriteAtomic(filepath.Join(dir, TokensFile), b, 0o600)
 		t.mu.Lock()
 		t.unsaved, t.saving = t.unsaved || err != nil, false
 	}

@@ -11,15 +11,15 @@ import (
 )
 
 // State records whether a node is fit, that is, whether its data in memory matches its replication
-// offset. A node becomes unfit when it cannot apply a command from its master, or frees its data for a
-// full resync. Until a full resync has succeeded, an unfit node:
+// offset. A node becomes unfit when it cannot apply a command from its master, frees its data for a
+// full resync, or finds its files damaged. Until a full resync has succeeded, an unfit node:
 //
 //  1. acknowledges nothing, and passes nothing on to its replicas or its append-only file;
 //  2. serves no reads to a proxy, and none to any client if it belongs to a sentinel group, has freed
 //     its data, or has applied only part of a transaction;
 //  3. cannot become the master of a group, and tells the sentinels why;
-//  4. writes no snapshot. Its files keep an earlier, correct state, so after a restart it is an ordinary
-//     replica that lags.
+//  4. writes no snapshot. Unless they are damaged, its files keep an earlier, correct state, so after a
+//     restart it is an ordinary replica that lags.
 //
 // A State is modified only under the engine lock, under which the node executes commands. Any
 // goroutine may read it.
@@ -35,6 +35,9 @@ type Fault struct {
 	Memory  bool              // the command failed for lack of memory, which casts no doubt on the master's data
 	Dropped bool              // the node has freed its data for a full resync, so the data is missing rather than wrong
 	Had     protocol.Position // replication position of the data before it was freed; the node must not load a snapshot older than this
+
+	Damaged       bool   // the node has Dropped its data because its files are damaged
+	VerifiedEpoch uint64 // the data epoch before that damage
 }
 
 // ErrUnfit is wrapped by the errors that Err returns.
@@ -83,6 +86,12 @@ func (f *State) Dropped() (had protocol.Position, ok bool) {
 	return had, false
 }
 
+// Damaged reports whether the node has no data because its files are damaged.
+func (f *State) Damaged() bool {
+	fault := f.fault.Load()
+	return fault != nil && fault.Damaged
+}
+
 // Restore records that the data matches the replication offset again. The caller has already set the
 // replication stream's new position.
 func (f *State) Restore() {
@@ -112,7 +121,7 @@ func (f *State) Describe(stream func() protocol.SealReply) protocol.SealReply {
 	case at != nil:
 		reply.Recovering, reply.DataEpoch, reply.Offset = true, at.Epoch, int64(at.Offset)
 	case fault != nil:
-		reply.Unfit = fault.Reason
+		reply.Unfit, reply.Damaged, reply.VerifiedEpoch = fault.Reason, fault.Damaged, fault.VerifiedEpoch
 	}
 	return reply
 }

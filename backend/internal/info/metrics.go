@@ -1,6 +1,7 @@
 package info
 
 import (
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,7 +17,8 @@ type Measured struct {
 	Holders    int                          // number of replicas whose acknowledgements count toward write-acks
 	Lags       map[string]Lag               // lag of each online replica, by address
 	DiskFault  bool
-	DiskErrors map[string]int64 // failed writes, by subsystem
+	DiskErrors map[string]int64     // failed writes, by subsystem
+	Damaged    map[string]time.Time // when each damaged file was found
 }
 
 // Lag says how far a replica is behind its master.
@@ -74,6 +76,7 @@ var (
 	lagSecondsDesc = node("replica_lag_seconds", "Age of the oldest change that a replica of this node has not acknowledged, with a resolution of 1 second.", "replica")
 	durationDesc   = node("command_duration_seconds", "Command execution time, including commands from scripts and from replication.", "kind")
 	diskErrorsDesc = node("disk_errors_total", "Failed disk writes, by subsystem.", "use")
+	damagedDesc    = node("damaged_file_timestamp_seconds", "Time at which this process found a file damaged.", "file")
 )
 
 // Roles lists the roles that a node can have.
@@ -98,6 +101,9 @@ func WriteMetrics(m admin.Metrics, s Source, x Measured) {
 	}
 	for use, n := range x.DiskErrors {
 		m.Counter(diskErrorsDesc, float64(n), use)
+	}
+	for file, at := range x.Damaged {
+		m.Gauge(damagedDesc, float64(at.Unix()), strings.ToValidUTF8(file, "?"))
 	}
 	x.Totals.write(m)
 	f.Backup.write(m)

@@ -42,6 +42,7 @@ type AOF struct {
 	delay   atomic.Int64    // DEBUG AOF-FLUSH-SLEEP: pause before each write, ns
 	failed  error           // the current write error, or nil
 	awaited bool            // see AwaitWrites
+	existed bool            // the node has loaded the files, and not created them
 	loaded  uint64          // stream offset at the end of the loaded files
 	drift   uint64          // aof.Messages.Drift of the loaded files
 	stamped bool            // the loaded files have timestamps
@@ -101,7 +102,10 @@ func (a *AOF) Writer() *aof.Log { return a.log }
 
 // MarkLoaded records that the stream up to its current offset was loaded from the file, and by how many
 // bytes earlier releases would fall short of that offset.
-func (a *AOF) MarkLoaded(drift uint64) { a.loaded, a.drift = a.Stream.Offset(), drift }
+func (a *AOF) MarkLoaded(drift uint64) { a.existed, a.loaded, a.drift = true, a.Stream.Offset(), drift }
+
+// WasLoaded reports whether the node has started from its append-only files.
+func (a *AOF) WasLoaded() bool { return a.existed }
 
 // MarkStamped records that the loaded files have timestamps.
 func (a *AOF) MarkStamped() { a.stamped = true }
@@ -211,6 +215,9 @@ func (a *AOF) fileHeader(at repl.Cut) (head []byte) {
 
 // ConfigChanged applies a new configuration to the file. The engine lock is held.
 func (a *AOF) ConfigChanged(next *conf.NodeConfig, changed []string) {
+	if a.Fitness.Damaged() { // the files must not change; the repair opens them with the configuration of that time
+		return
+	}
 	switch {
 	case !slices.Contains(changed, "appendonly"):
 	case next.AppendOnly:

@@ -1,17 +1,14 @@
 package standby
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
-
-const siteFile = "site"
 
 // storedRecord is a node's copy of what its sentinels have committed about the group's role in a pair of sites, stored in
 // dir/site. Without it, a standby that keeps no data files would take writes once its sentinels have lost their log.
@@ -26,19 +23,14 @@ func (s storedRecord) replaces(old storedRecord) bool {
 
 // readRecord loads the record in dir. It is zero if there is none.
 func readRecord(dir string) (s storedRecord, _ error) {
-	name := filepath.Join(dir, siteFile)
-	text, err := conf.ReadText(name)
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &s)
-	}
+	err := conf.ReadCheckedJSON(filepath.Join(dir, datadir.SiteFile), &s)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return storedRecord{}, fmt.Errorf("cannot read %s: %w", name, err)
+		return storedRecord{}, err
 	}
 	return s, nil
 }
 
 // write stores s in dir.
 func (s storedRecord) write(dir string) error {
-	b, _ := json.Marshal(s) // no field can fail to marshal
-	return conf.WriteAtomic(filepath.Join(dir, siteFile), append(b, '\n'), 0o600)
+	return conf.WriteAtomic(filepath.Join(dir, datadir.SiteFile), conf.CheckedJSON(s), 0o600)
 }

@@ -121,9 +121,13 @@ func (g *Setup) Capture(final bool) (write func()) {
 }
 
 // Recover applies the kept setup if the data that the node has loaded is older, or from elsewhere. A replica then gets
-// its master's whole setup, and a master sends its own. Recover acquires the engine lock.
-func (g *Setup) Recover() {
+// its master's whole setup, and a master sends its own. Recover acquires the engine lock. It returns the path of the
+// file if that is damaged.
+func (g *Setup) Recover() (damaged string) {
 	f := readKept(g.keptPath())
+	if f.damaged {
+		damaged = g.keptPath()
+	}
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
 	// The append-only file that the node makes from another group's snapshot has no setup at all.
@@ -141,6 +145,7 @@ func (g *Setup) Recover() {
 		g.apply([]byte(g.encode(append(f.changes, slices.DeleteFunc(g.all(), lasting)...))))
 		g.kept.recovered, g.diverged = &f, true
 	}
+	return damaged
 }
 
 // leadRecovered makes a new master replicate what it has recovered. The libraries wait until now, because the FUNCTION

@@ -26,7 +26,7 @@ const (
 	keptLibrary Kind = "library" // Text is the code of a function library
 	keptDropped Kind = "dropped" // Text is the code of a library that has been deleted or replaced
 	keptStruck  Kind = "-ibrary"
-	keptEnd     Kind = "end" // Text has keptEndFormat; Name is the checksum of an appended batch
+	keptEnd     Kind = "end" // Text has keptEndFormat; Name is the checksum of the batch, which 0.4.0 omits
 
 	keptEndFormat = "%d %d %t" // the epoch, the offset, and whether the group is a primary
 )
@@ -38,15 +38,16 @@ type keptFile struct {
 	codes   []string // sorted
 	at      protocol.Position
 	primary bool
+	damaged bool
 }
 
 func readKept(path string) (f keptFile) {
-	content, _ := os.ReadFile(path)
+	content, err := os.ReadFile(path)
 	group, text, _ := bytes.Cut(content, []byte(":"))
 	rest, _ := parseChanges(text)
 	for {
 		n := slices.IndexFunc(rest, func(c Change) bool { return c.Kind == keptEnd })
-		if n < 0 || f.group != "" && rest[n].Name != checksum(rest[:n], rest[n].Text) {
+		if n < 0 || (f.group != "" || rest[n].Name != "") && rest[n].Name != checksum(rest[:n], rest[n].Text) {
 			break
 		}
 		if _, err := fmt.Sscanf(rest[n].Text, keptEndFormat, &f.at.Epoch, &f.at.Offset, &f.primary); err != nil {
@@ -66,14 +67,18 @@ func readKept(path string) (f keptFile) {
 		f.group, rest = string(group), rest[n+1:]
 	}
 	slices.Sort(f.codes)
+	f.damaged = err == nil && f.group == ""
 	return f
 }
 
-// checksum leaves out the first byte of each kind, because rule 4 may change it later.
+// checksum treats a struck library like the original, because rule 4 changes it later.
 func checksum(batch []Change, end string) string {
 	sum := crc32.NewIEEE()
 	for _, c := range batch {
-		_, _ = fmt.Fprint(sum, c.Kind[min(1, len(c.Kind)):], c.Name, c.Text, c.Origin) // a hash never fails
+		if c.Kind == keptStruck {
+			c.Kind = keptLibrary
+		}
+		_, _ = fmt.Fprint(sum, c.Kind, c.Name, c.Text, c.Origin) // a hash never fails
 	}
 	return fmt.Sprint(crc32.Update(sum.Sum32(), crc32.IEEETable, []byte(end)))
 }
@@ -104,7 +109,7 @@ func (w *keptWriter) replace(path, group string, batch []Change, end string) err
 	if sum == w.sum {
 		return nil
 	}
-	b = Change{Key: Key{Kind: keptEnd}, Text: end}.AppendTo(b)
+	b = Change{Key: Key{keptEnd, checksum(batch, end)}, Text: end}.AppendTo(b)
 	w.size, w.sum = int64(len(b)), sum
 	return conf.WriteAtomic(path, b, 0o640)
 }

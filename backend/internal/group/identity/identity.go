@@ -159,12 +159,42 @@ func (i *Identity) Verify() error {
 		at := i.Stream.Position()
 		i.Log.Warn("The loaded data does not match the position recorded by the last run; starting as a new incarnation (a new ID for this node's data, so that the group does not rely on its earlier acknowledgements)",
 			"held", fmt.Sprintf("epoch %d, offset %d", p.Epoch, p.Offset), "has", fmt.Sprintf("epoch %d, offset %d", at.Epoch, at.Offset))
-		i.Stream.SetHolder(i.newIncarnation(), i.HeldOffset)
+		if err := i.forfeit(); err != nil {
+			return err
+		}
 	}
 	i.inherited.Store(i.claim)
 	i.claim = nil
+	if !i.AOF.Complete() {
+		return i.RetractProof()
+	}
+	return i.certify()
+}
+
+// Forfeit takes the place of Verify if the files are damaged.
+func (i *Identity) Forfeit() error {
+	i.Mu.Lock()
+	defer i.Mu.Unlock()
+	return i.forfeit()
+}
+
+// forfeit takes a new incarnation, and durably removes all that earlier processes have stated about the files.
+func (i *Identity) forfeit() error {
+	i.Stream.SetHolder(i.newIncarnation(), i.HeldOffset)
+	i.claim, i.proofDir = nil, ""
+	return datadir.RemoveEvidence(i.Home)
+}
+
+// Certify writes the proof file of rule 2 after Forfeit, once the damaged files are gone.
+func (i *Identity) Certify() error {
+	i.Mu.Lock()
+	defer i.Mu.Unlock()
+	return i.certify()
+}
+
+func (i *Identity) certify() error {
 	cfg := i.Config()
-	if !i.Role.Managed || !persist.FullyDurable(cfg) || !i.AOF.Complete() {
+	if !i.Role.Managed || !persist.FullyDurable(cfg) {
 		return i.RetractProof()
 	}
 	i.proofDir = cfg.Dir
@@ -178,7 +208,7 @@ func (i *Identity) matches(p *datadir.Proof) bool {
 	at, h := i.Stream.Position(), i.Stream.History()
 	proved := protocol.Position{Epoch: p.Epoch, Offset: p.Offset}
 	if p.By == datadir.ByLog {
-		return i.AOF.Enabled() && !at.Before(proved)
+		return i.AOF.WasLoaded() && !at.Before(proved)
 	}
 	same := h.ID == p.ReplID || h.ID2 == p.ReplID && h.Second == p.Offset
 	return same && at == proved

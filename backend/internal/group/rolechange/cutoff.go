@@ -11,8 +11,6 @@ import (
 	"holdfast/conf"
 )
 
-const cutoffName = "cutoff"
-
 type markedCutoff struct {
 	protocol.Cutoff
 	datadir.Mark
@@ -21,7 +19,7 @@ type markedCutoff struct {
 // readCutoff returns the cutoff in dir, if any. A copy does not count, because the master may have removed the original.
 func readCutoff(dir string) protocol.Cutoff {
 	var c markedCutoff
-	if own, err := datadir.Read(filepath.Join(dir, cutoffName), &c); err != nil || own != c.Mark || !own.Proves() {
+	if own, err := datadir.Read(filepath.Join(dir, datadir.CutoffFile), &c); err != nil || own != c.Mark || !own.Proves() {
 		return protocol.Cutoff{}
 	}
 	return c.Cutoff
@@ -35,7 +33,7 @@ type CutoffFile struct {
 
 // Store replaces the file durably.
 func (f *CutoffFile) Store(c protocol.Cutoff) error {
-	return datadir.Write(filepath.Join(f.Dir, cutoffName), func(m datadir.Mark) any {
+	return datadir.Write(filepath.Join(f.Dir, datadir.CutoffFile), func(m datadir.Mark) any {
 		f.mayExist = true
 		return markedCutoff{c, m}
 	})
@@ -46,7 +44,7 @@ func (f *CutoffFile) Remove() error {
 	if !f.mayExist {
 		return nil
 	}
-	err := os.Remove(filepath.Join(f.Dir, cutoffName))
+	err := os.Remove(filepath.Join(f.Dir, datadir.CutoffFile))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = conf.SyncDir(f.Dir)
 	}

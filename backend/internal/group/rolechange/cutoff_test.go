@@ -15,7 +15,7 @@ func TestOnlyTheOriginalCutoffCounts(t *testing.T) {
 	if err := f.Store(want); err != nil {
 		t.Fatal(err)
 	}
-	if m, _ := datadir.Read(filepath.Join(f.Dir, cutoffName), new(markedCutoff)); !m.Proves() {
+	if m, _ := datadir.Read(filepath.Join(f.Dir, datadir.CutoffFile), new(markedCutoff)); !m.Proves() {
 		t.Skip("the file system records no creation times")
 	}
 	if got := readCutoff(f.Dir); got != want {

@@ -27,6 +27,8 @@ func (m *Manager) Release(founding string) error {
 
 var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels monitor this node again; use SENTINEL FAILOVER there")
 
+var errDamaged = errors.New("ERR REPLICAOF is not allowed: this node's files are damaged; stop it, and repair them or move them away")
+
 // LeaveGroup prepares a released node for REPLICAOF, and does nothing on a node without sentinels. The
 // node gives up the group's ID, because its data may now diverge from that of the other members
 // within one epoch. A later failover must not compare their offsets.
@@ -39,6 +41,8 @@ func (m *Manager) LeaveGroup() error {
 		return nil
 	case !st.Released:
 		return errMonitoredAgain
+	case m.Fitness.Damaged():
+		return errDamaged
 	}
 	next := st.Leave()
 	if err := m.writePromise(next); err != nil {
