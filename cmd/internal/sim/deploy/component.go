@@ -116,10 +116,10 @@ func (c *Component) run(ctx context.Context) int {
 	return 1
 }
 
-// mayFailWith reports whether an exit has a cause in the day's faults: a full disk, or committed entries that were lost
-// with another sentinel's directory. The simulation damages no file.
+// mayFailWith reports whether an exit has a cause in the day's faults: a full or failing disk, or committed entries that
+// were lost with another sentinel's files.
 func (c *Component) mayFailWith(err error) bool {
-	return strings.Contains(err.Error(), syscall.ENOSPC.Error()) ||
+	return strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EIO.Error()) ||
 		c.machine.group.lostVotes && strings.Contains(err.Error(), "the leader lacks entries that this sentinel has applied")
 }
 
@@ -130,6 +130,9 @@ func (c *Component) tellSupervisor(status int) {
 	}
 }
 
-func (c *Component) file() string { return filepath.Join(Dir, c.Name, c.Name+".toml") }
+// Dir returns the directory of the component.
+func (c *Component) Dir() string { return filepath.Join(Dir, c.Name) }
+
+func (c *Component) file() string { return filepath.Join(c.Dir(), c.Name+".toml") }
 
 func (c *Component) log() *slog.Logger { return c.machine.log(c.Name) }

@@ -88,7 +88,7 @@ func (g *Group) ForgetLog() {
 func (g *Group) FinishBootstrap() {
 	for began := time.Now(); g.seen.opened == g.forgotten && time.Since(began) < time.Minute; time.Sleep(statusEvery) {
 		if time.Since(began) > 20*time.Second {
-			_ = g.send(g.Sentinels()[0], "SENTINEL", "FAILOVER", GroupName, "FORCE")
+			_ = g.Force()
 		}
 	}
 	if g.Spec.Witness {

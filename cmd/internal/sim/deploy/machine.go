@@ -35,11 +35,13 @@ type Machine struct {
 
 	group      *Group
 	components []*Component
-	unit       process // the supervisor
-	leaving    bool    // the operator has begun to remove it
-	departed   bool    // its supervisor has exited for that reason
-	removed    bool    // its unit is disabled
-	promised   uint64  // the highest epoch that its node has promised with this disk
+	unit       process  // the supervisor
+	leaving    bool     // the operator has begun to remove it
+	departed   bool     // its supervisor has exited for that reason
+	removed    bool     // its unit is disabled
+	promised   uint64   // the highest epoch that its node has promised with this disk
+	repair     process  // see Repair
+	damaged    []string // the files that Damage has changed
 
 	// The latest instances, which may have ended.
 	node        *backend.Node
@@ -49,6 +51,7 @@ type Machine struct {
 
 func newMachine(g *Group, host *kernel.Machine, witness bool) *Machine {
 	m := &Machine{Machine: host, group: g, unit: endedProcess(host)}
+	m.repair = m.unit
 	m.Sentinel = m.addComponent("sentinel", m.runSentinel, sentinelPort, raftPort)
 	if !witness {
 		m.Node = m.addComponent("node", m.runNode, nodePort, controlPort)

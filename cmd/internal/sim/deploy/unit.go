@@ -26,9 +26,9 @@ type installer interface {
 	Install(path string, program func(args []string, exited func(status int)) (signal func(syscall.Signal)))
 }
 
-// startUnit starts the machine's systemd unit, unless the machine was removed.
+// startUnit starts the machine's systemd unit, unless the machine was removed or is being repaired.
 func (m *Machine) startUnit() {
-	if m.removed {
+	if m.removed || m.repair.running() {
 		return
 	}
 	for _, c := range m.components {
