@@ -59,7 +59,7 @@ func TestShortenedFileIsRefused(t *testing.T) {
 				}
 				results := readByTools(t, m, file)
 				if size < len(whole) && (size < 11 || size > len(whole)-11 || whole[size] == '*') {
-					results["the node"] = run(t, append([]string{"--dir", m.dir}, flags...)...)
+					results["the node"] = run(t, append([]string{"--dir", m.dir, "--managed", "no"}, flags...)...)
 				}
 				for reader, err := range results {
 					if (err == nil) != (size == len(whole)) || err != nil && !strings.Contains(err.Error(), filepath.Base(file)) {

@@ -62,6 +62,7 @@ func edit(t *testing.T, file string, change func(text map[string]any, own datadi
 	}
 	if err == nil {
 		change(text, own)
+		delete(text, "checksum")
 		b, _ := json.Marshal(text)
 		err = os.WriteFile(file, b, 0o600)
 	}

@@ -65,6 +65,20 @@ tests:
       - eval_time: 2m
         alertname: HoldfastFailover
 
+  - name: a node has found a damaged file just now, and a sentinel long ago
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_node_damaged_file_timestamp_seconds{instance="n1", file="dump.rdb"}', values: "10x60"}
+      - {series: 'holdfast_sentinel_damaged_file_timestamp_seconds{instance="s1", file="raft.db"}', values: "-4000x60"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: HoldfastDamagedFile
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, file: dump.rdb}
+            exp_annotations:
+              summary: Component n1 has found dump.rdb damaged; check its disk.
+              manual: docs/recovery.md#damaged-files
+
   - name: writes stay in one zone, briefly in group h, and for a follower that lags in group i
     interval: 5s
     input_series:

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,11 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Released nodes read and write these files: their bytes must not change.
+// Released nodes read and write these files: their bytes must not change, except for the checksum, which they skip.
 func TestFilesInDir(t *testing.T) {
 	dir := t.TempDir()
 	is := func(name, want string) {
 		t.Helper()
+		fields := strings.TrimSuffix(want, "}\n")
+		want = fmt.Sprintf(`%s,"checksum":"%08x"}`+"\n", fields, crc32.ChecksumIEEE([]byte(fields)))
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(b) != want {
 			t.Errorf("%s: %q, %v; want %q", name, b, err, want)
 		}
@@ -87,7 +90,7 @@ func TestDamagedFiles(t *testing.T) {
 func TestCopiedProof(t *testing.T) {
 	dir, _ := inDir(t)
 	p := &Proof{Incarnation: strings.Repeat("a", 40), By: ByLog, ReplID: strings.Repeat("b", 40), Epoch: 1, Offset: 2}
-	if err := p.Write(dir); err != nil {
+	if err := errors.Join(p.Write(dir), Promise{Group: "g"}.Write(dir)); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := ReadProof(dir); err != nil || got.Incarnation != p.Incarnation {

@@ -99,6 +99,13 @@ groups:
           summary: Node {{ $labels.instance }} cannot write to its disk.
           manual: docs/recovery.md#full-disks
 
+      - alert: HoldfastDamagedFile
+        expr: time() - (holdfast_node_damaged_file_timestamp_seconds or holdfast_sentinel_damaged_file_timestamp_seconds) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: Component {{ $labels.instance }} has found {{ $labels.file }} damaged; check its disk.
+          manual: docs/recovery.md#damaged-files
+
       - alert: HoldfastMemoryShort
         expr: >-
           holdfast_node_maxmemory_used_bytes > 0.9 * (holdfast_node_maxmemory_bytes > 0) and holdfast_node_maxmemory_evicts == 0
