@@ -24,13 +24,16 @@ import (
 // the snapshot file has newer data, it loads the snapshot and creates the AOF from the loaded data.
 func (n *Node) startFromLog(snapshot string, found bool) error {
 	err := n.aof.Dir().Upgrade()
+	if err == nil {
+		err = n.aof.Dir().CheckUnlisted()
+	}
 	if err != nil {
 		return err
 	}
 	useSnapshot := found
 	if found && n.aof.Dir().Exists() {
 		files := persist.Files{Snapshot: snapshot, Log: n.aof.Dir(), Promised: n.SharedRole.Load().Promise.Epoch,
-			Watch: n.loading.Reader}
+			Watch: n.loading.Reader, Damaged: n.repair.note}
 		if useSnapshot, err = files.Choose(n.Log); err != nil {
 			return err
 		}
@@ -72,8 +75,11 @@ func (n *Node) loadLog() (head []byte, err error) {
 	n.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
 	defer n.gate.hideLoadedData()
 	if s.placed {
+		if at := n.Stream.Here(); s.edited { // no other node has this data, so none may resync partially
+			n.Stream.Reset(repl.NewHistory(repl.NewID(), at.Epoch, at.Offset), at.Offset, n.Stream.ResumePoint().DB)
+		}
 		n.continueHistory()
-		if n.Role.Kind != role.Master {
+		if n.Role.Kind != role.Master && !s.edited {
 			return nil, nil
 		}
 	} else {
@@ -107,6 +113,7 @@ type logSink struct {
 	n      *Node
 	resume bool // restore the replication ID and offset from the files
 	placed bool // a replication position has been read from the files
+	edited bool // a file was edited by hand
 
 	counted uint64 // the offset as earlier releases count it, which ignore omitted messages
 
@@ -121,6 +128,20 @@ func (s *logSink) drift() uint64 {
 		return at - s.counted
 	}
 	return 0
+}
+
+// OnEdit implements aof.EditSink. A member of a group takes no edits, because the others rely on its position to
+// tell which data it has.
+func (s *logSink) OnEdit() func(*aof.Fault) {
+	n := s.n
+	if st := n.SharedRole.Load(); st.Managed || st.Promise.Group != "" {
+		return nil
+	}
+	return func(f *aof.Fault) {
+		s.edited = true
+		n.Log.Warn(fmt.Sprintf("Loading the append-only file although it does not match its checksums: %v. "+
+			"Check the data, and then run BGREWRITEAOF", f))
+	}
 }
 
 // Snapshot loads a base file in RDB format.

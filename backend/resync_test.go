@@ -2,7 +2,6 @@ package backend_test
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,16 +38,16 @@ type fullFile struct{ aof.File }
 
 func (fullFile) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
-func (d *spoolDisk) Open(name string) (io.ReadCloser, int64, error) {
+func (d *spoolDisk) Open(name string) (aof.Contents, int64, error) {
 	f, size, err := d.Disk.Open(name)
 	if err == nil && isSpool(name) && d.load != nil {
-		f = &heldFile{ReadCloser: f, result: d.load}
+		f = &heldFile{Contents: f, result: d.load}
 	}
 	return f, size, err
 }
 
 type heldFile struct {
-	io.ReadCloser
+	aof.Contents
 	result chan error
 	err    error
 }
@@ -60,7 +59,7 @@ func (f *heldFile) Read(p []byte) (int, error) {
 	if f.err != nil {
 		return 0, f.err
 	}
-	return f.ReadCloser.Read(p)
+	return f.Contents.Read(p)
 }
 
 // asCurrentSentinel makes the connection to the control port that of a sentinel of this version.

@@ -2,15 +2,17 @@ package check
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"holdfast/backend/internal/format/aof"
-	"holdfast/conf"
+	"holdfast/backend/internal/rdb"
 )
 
 // ErrNotCut is wrapped by the errors that explain why a file could not be truncated to the requested time.
@@ -19,8 +21,11 @@ var ErrNotCut = errors.New("not cut")
 // AOFOptions selects the repairs that AOF makes in addition to checking.
 type AOFOptions struct {
 	// Fix truncates the last file after its last complete command or transaction. The removed bytes
-	// are saved in the file that AOFReport.Kept names.
+	// are saved in the file that AOFReport.Kept names. If the manifest has a checksum, Fix also cuts at
+	// damage in an earlier incremental file, and sets the later files aside.
 	Fix bool
+	// AcceptEdits gives new checksums to files that are well-formed, but do not match their old ones.
+	AcceptEdits bool
 	// Until is a Unix time in seconds. If it is not 0, the last file is truncated at the first
 	// timestamp annotation after that time. The removed bytes are saved but not checked. If the
 	// timestamps do not show that all remaining data is from that time or earlier, nothing is truncated,
@@ -34,79 +39,117 @@ type AOFReport struct {
 	Manifest bool // a manifest lists the files
 	Files    []Report
 	Kept     string // path of the file in which the truncated bytes were saved; empty if nothing was truncated
-	// Member is the directory of the node, if the files were truncated at a time and the node belongs to a
+	// Member is the directory of the node, if the files were truncated at a time or got new checksums, and the node belongs to a
 	// group. It would receive the removed writes again from the other nodes.
-	Member string
+	Member   string
+	Dropped  []string // paths of the files that Fix has removed from the manifest
+	Accepted bool     // the files got new checksums
 }
 
 // AOF checks an append-only file: all files that a manifest lists, or a single one. It stops at the first error.
 func AOF(name string, o AOFOptions) (AOFReport, error) {
+	report, err := checkFiles(name, o)
+	advice := aof.AcceptAdvice(err, name)
+	switch {
+	case o.AcceptEdits && (advice != "" || errors.As(err, new(*aof.Gap)) || errors.Is(err, aof.ErrTruncated)):
+		l, err := filesOf(name)
+		if err == nil {
+			err = l.accept()
+		}
+		if err != nil {
+			return report, err
+		}
+		report, err = checkFiles(name, o)
+		report.Accepted, report.Member = true, memberDir(name)
+		return report, err
+	case advice != "":
+		err = fmt.Errorf("%w%s", err, advice)
+	}
+	return report, err
+}
+
+func checkFiles(name string, o AOFOptions) (AOFReport, error) {
 	var report AOFReport
-	files, manifest, err := filesOf(name)
+	l, err := filesOf(name)
 	if err != nil {
 		return report, err
 	}
-	report.Manifest = manifest
+	report.Manifest = l.manifest != nil
 	at := position{files: aof.Sequence{Until: o.Until}}
-	for i, file := range files {
+	var edit error
+	if o.Fix { // what follows an edit is good data, which must not be cut off
+		at.files.Edited = func(f *aof.Fault) {
+			edit = &Fault{File: filepath.Join(filepath.Dir(name), f.File), Offset: f.At, Good: f.Good, Err: f.Err}
+		}
+	}
+	for i, file := range l.files {
 		file.until = o.Until
 		r, err := command(file, &at, o.Progress)
+		if o.Fix && i > 0 && errors.Is(err, fs.ErrNotExist) && l.verified() {
+			report.Dropped, err = l.dropFrom(i)
+			return report, cmp.Or(err, edit)
+		}
 		report.Files = append(report.Files, r)
-		last := i == len(files)-1
 		var late *aof.Late
 		var f *Fault
 		switch {
 		case err == nil:
 			continue
 		case errors.As(err, &late):
-			if !manifest && late.Unix == o.Until+1 { // a lone file may begin with a base, which has no timestamp
+			if !report.Manifest && late.Unix == o.Until+1 { // a lone file may begin with a base, which has no timestamp
 				at.untimed = ""
 			}
-			if report.Kept, err = cutLate(r, late, o.Until, last, &at.remainder); err == nil {
+			if report.Kept, err = cutLate(r, late, o.Until, file.Last, &at.remainder); err == nil {
 				report.Member = memberDir(name)
 			}
 		case o.Fix && errors.As(err, &f):
-			report.Kept, err = repair(f, last)
+			err = l.repair(i, f, &report)
 		}
-		return report, err
+		return report, cmp.Or(err, edit)
 	}
 	if o.Until != 0 {
 		err = at.check(o.Until)
 	}
-	return report, err
+	return report, cmp.Or(err, edit)
 }
 
 // part is a file to check.
 type part struct {
+	aof.Input
 	name  string
-	base  bool
 	until int64
 }
 
-// filesOf returns the files to check, and reports whether they come from a manifest.
-func filesOf(name string) (files []part, manifest bool, err error) {
+// listing is the files to check.
+type listing struct {
+	name     string        // of the manifest, or of the only file
+	manifest *aof.Manifest // nil if there is none
+	files    []part
+}
+
+// verified reports whether the files come from a manifest with a checksum.
+func (l *listing) verified() bool { return l.manifest != nil && l.manifest.Verified }
+
+func filesOf(name string) (*listing, error) {
 	text, err := head(name)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	if !strings.EqualFold(filepath.Ext(name), ".manifest") && !strings.HasPrefix(conf.DecodeText(text), "file ") {
-		return []part{{name: name}}, false, nil
+	if !strings.EqualFold(filepath.Ext(name), ".manifest") && !aof.IsManifest(text) {
+		return &listing{name: name, files: []part{{Input: aof.Input{Last: true}, name: name}}}, nil
 	}
 	if text, err = os.ReadFile(name); err != nil {
-		return nil, true, err
+		return nil, err
 	}
 	m, err := aof.ParseManifest(text)
 	if err != nil {
-		return nil, true, &Fault{File: name, Err: err}
+		return nil, &Fault{File: name, Err: fmt.Errorf("%w. %s", err, aof.ManifestRemedy)}
 	}
-	dir := filepath.Dir(name)
-	if m.Base != nil {
-		files = append(files, part{name: filepath.Join(dir, m.Base.Name), base: true})
+	l, parts := &listing{name: name, manifest: &m}, m.Loaded()
+	for i, p := range parts {
+		l.files = append(l.files, part{Input: aof.Input{Part: p, Last: i == len(parts)-1}, name: filepath.Join(filepath.Dir(name), p.Name)})
 	}
-	for _, p := range m.Incr {
-		files = append(files, part{name: filepath.Join(dir, p.Name)})
-	}
-	return files, true, nil
+	return l, nil
 }
 
 func head(name string) ([]byte, error) {
@@ -115,7 +158,7 @@ func head(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b := make([]byte, 5)
+	b := make([]byte, 64)
 	n, err := io.ReadFull(f, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		err = nil
@@ -126,22 +169,25 @@ func head(name string) ([]byte, error) {
 // command checks one append-only file, which contains commands, optionally preceded by an RDB
 // snapshot.
 func command(of part, at *position, p Progress) (Report, error) {
-	name := of.name
+	name, base := of.name, of.Kind == aof.Base
 	in, size, file, err := open(name, p)
 	if err != nil {
-		return Report{File: name, Base: of.base}, err
+		return Report{File: name, Base: base}, err
 	}
 	defer file.Close()
-	c := counter{Report: Report{File: name, Base: of.base, Size: size}, names: make(tally), at: at}
-	err = at.files.Read(in, filepath.Base(name), of.base, &c)
-	if stat, err := os.Stat(name); err == nil && of.base && stat.ModTime().Unix() <= of.until {
+	c := counter{Report: Report{File: name, Base: base, Size: size}, names: make(tally), at: at}
+	of.Name, of.Data = filepath.Base(name), io.NewSectionReader(file, 0, size)
+	err = at.files.Read(in, of.Input, &c)
+	if stat, err := os.Stat(name); err == nil && base && stat.ModTime().Unix() <= of.until {
 		at.untimed = "" // nothing is appended to a base
 	}
 	c.Names = c.names.list()
 	var f *aof.Fault
 	if errors.As(err, &f) {
-		_, hole := errors.AsType[*aof.Gap](f.Err)
-		err = &Fault{File: name, Offset: f.At, Good: f.Good, Err: f.Err, repairable: !hole, text: c.text}
+		wholeBase := (base || strings.HasSuffix(name, ".base.aof")) && (f.Good == 0 || of.Size > 0)
+		err = &Fault{File: name, Offset: f.At, Good: f.Good, Err: f.Err, repairable: !wholeBase && !errors.As(err, new(*fs.PathError)), text: c.text}
+	} else if strings.HasSuffix(name, ".rdb") && errors.Is(err, rdb.ErrUnsupported) {
+		err = c.unlessDamaged(of.Data, err)
 	} else if errors.Is(err, aof.ErrBase) {
 		err = fmt.Errorf("the append-only files in %s are %w: %w; truncating cannot repair them: restore the data from a backup or a replica",
 			filepath.Dir(name), ErrBroken, err)
@@ -173,6 +219,7 @@ func (c *counter) Snapshot(r *bufio.Reader) error {
 		return c.snapshotError(at, err)
 	}
 	c.text, c.Preamble, c.at.created = at, true, c.created
+	c.at.known, c.at.offset = c.placed, c.offset
 	return nil
 }
 

@@ -61,6 +61,8 @@ type Report struct {
 
 	whole   int64 // offset after the last complete key of the snapshot
 	created int64 // Unix time of the snapshot; 0 if unknown
+	placed  bool  // as a base, the snapshot has a replication offset
+	offset  uint64
 }
 
 // tally maps the name of a data type or command to its totals.
@@ -101,7 +103,7 @@ type Progress interface {
 
 // open opens a file for reading. If p is not nil, everything that is read is also written to p, to
 // report progress.
-func open(name string, p Progress) (in io.Reader, size int64, closer io.Closer, err error) {
+func open(name string, p Progress) (in io.Reader, size int64, file *os.File, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, 0, nil, err
@@ -126,6 +128,9 @@ func RDB(name string, p Progress) (Report, error) {
 	defer file.Close()
 	r := Report{File: name, Size: size}
 	at, err := r.snapshot(in)
+	if errors.Is(err, rdb.ErrUnsupported) {
+		return r, r.unlessDamaged(io.NewSectionReader(file, 0, size), r.snapshotError(at, err))
+	}
 	if err != nil {
 		return r, r.snapshotError(at, err)
 	}
@@ -144,6 +149,14 @@ func (r *Report) snapshotError(at int64, err error) error {
 	return &Fault{File: r.File, Offset: at, Good: r.whole, Err: err}
 }
 
+// unlessDamaged returns err, which is about unsupported data, unless the snapshot's checksum shows that it is damaged.
+func (r *Report) unlessDamaged(file *io.SectionReader, err error) error {
+	if found := rdb.Diagnose(file, err); found != nil {
+		return &Fault{File: r.File, Offset: r.whole, Good: r.whole, Err: found}
+	}
+	return err
+}
+
 // snapshot reads a snapshot and adds its contents to the report.
 func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 	types := make(tally)
@@ -158,7 +171,7 @@ func (r *Report) snapshot(in io.Reader) (at int64, err error) {
 			r.Expires++
 		}
 	})
-	r.created = info.Created
+	r.created, r.placed, r.offset = info.Created, info.AsLogBase().StreamID != "", info.StreamOffset
 	r.Version, r.Writer, r.Types, r.Warnings = info.Version, info.RedisVersion, types.list(), append(r.Warnings, info.Warnings...)
 	return at, err
 }

@@ -14,17 +14,55 @@ import (
 	"holdfast/conf"
 )
 
-// repair truncates the last file to its valid prefix.
-func repair(f *Fault, last bool) (kept string, err error) {
-	switch {
+// dropAdvice tells how to make a file the last one.
+const dropAdvice = "first move the later files aside and remove them from the manifest, together with any checksum line"
+
+// repair cuts the files at a fault of the i-th. As in Redis, that must be the last file, unless a checksum shows that
+// the manifest lists the right ones.
+func (l *listing) repair(i int, f *Fault, report *AOFReport) (err error) {
+	switch last := l.files[i].Last; {
+	case !f.repairable, errors.As(f, new(*aof.Gap)) && !l.verified():
+		return fmt.Errorf("%w; truncating the file cannot repair it: restore the data from a backup or a replica", f)
+	case !last && (!l.verified() || l.files[i].Kind == aof.Base):
+		return fmt.Errorf("%w. Failed to truncate AOF %s because it is not the last file: %s", f, filepath.Base(f.File), dropAdvice)
 	case !last:
-		return "", fmt.Errorf("%w. Failed to truncate AOF %s because it is not the last file", f, filepath.Base(f.File))
-	case !f.repairable:
-		return "", fmt.Errorf("%w; truncating the file cannot repair it: restore the data from a backup or a replica", f)
+		if report.Dropped, err = l.dropFrom(i + 1); err != nil {
+			return err
+		}
 	}
 	// An incomplete last command (ErrTruncated) never fully reached the disk, so it was never
 	// acknowledged.
-	return cut(f.File, f.Good, !errors.Is(f.Err, aof.ErrTruncated))
+	report.Kept, err = cut(f.File, f.Good, !errors.Is(f.Err, aof.ErrTruncated))
+	return err
+}
+
+// dropFrom removes the files from the i-th on from the manifest, and returns their paths. It renames them first,
+// because the node will use their names again.
+func (l *listing) dropFrom(i int) (dropped []string, err error) {
+	if err := disprove(l.name); err != nil {
+		return nil, err
+	}
+	for _, file := range l.files[i:] {
+		kept := keptName(file.name, 0)
+		if err := os.Rename(file.name, kept); errors.Is(err, fs.ErrNotExist) {
+			kept = file.name
+		} else if err != nil {
+			return nil, err
+		}
+		dropped = append(dropped, kept)
+	}
+	return dropped, l.writeManifest(l.files[:i])
+}
+
+// keptName returns an unused name for what is cut from a file.
+func keptName(name string, at int64) string {
+	kept := fmt.Sprintf("%s.cut-at-%d", name, at)
+	for n := 2; ; n++ {
+		if _, err := os.Lstat(kept); err != nil {
+			return kept
+		}
+		kept = fmt.Sprintf("%s.cut-at-%d.%d", name, at, n)
+	}
 }
 
 // cutLate truncates the last file before the first entry whose timestamp is later than the given Unix
@@ -36,7 +74,7 @@ func cutLate(r Report, late *aof.Late, until int64, last bool, rest *remainder) 
 		return "", fmt.Errorf("%w: AOF %s has nothing before timestamp %d, aborting", ErrNotCut, name, until)
 	case !last:
 		return "", fmt.Errorf("%w: Failed to truncate AOF %s to timestamp %d to offset %d because it is not the last file: "+
-			"first move the later files aside and remove them from the manifest", ErrNotCut, name, until, late.At)
+			dropAdvice, ErrNotCut, name, until, late.At)
 	case unproven != nil:
 		return "", unproven
 	}
@@ -61,16 +99,16 @@ func cut(name string, at int64, confirmed bool) (kept string, err error) {
 	if _, err := in.Seek(at, io.SeekStart); err != nil {
 		return "", err
 	}
-	kept = fmt.Sprintf("%s.cut-at-%d", name, at)
+	kept = keptName(name, at)
 	out, err := os.OpenFile(kept, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", err
 	}
 	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Sync(), out.Close()); err != nil {
+	if err = errors.Join(err, out.Sync(), out.Close(), conf.SyncDir(filepath.Dir(name))); err != nil {
 		return "", err
 	}
-	return kept, aof.OS.Truncate(name, at)
+	return kept, aof.Cut(aof.OS, name, at)
 }
 
 // disprove durably removes the marker files that state that the node's append-only files contain every

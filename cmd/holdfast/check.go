@@ -53,10 +53,14 @@ func checkAOFCommand() *cobra.Command {
 		Long: `Check-aof reads a Holdfast or Redis append-only file: either a single file or all files
 listed in a manifest. If one is corrupt, it prints the offset of the first error.
 
---fix truncates the last file after its last complete command. --truncate-to-timestamp
-removes, without checking it, everything written after the given Unix time. It fails if the
-file has no timestamps around that time (aof-timestamp-enabled), or was rewritten since.
+--fix truncates the files before the first damaged batch of commands, or after the last
+complete command, and sets later files aside. --truncate-to-timestamp removes, without
+checking it, everything written after the given Unix time. It fails if the file has no
+timestamps around that time (aof-timestamp-enabled), or was rewritten since.
 The removed data is saved in the same directory. Stop the node first.
+
+--accept-edits computes the checksums again after you have edited a file, for example to
+remove a FLUSHALL. It would also accept a value that the disk has changed.
 
 A member of a group replicates the removed writes again when it starts. To undo writes in
 a group, leave the files as they are, and use holdfast backup restore DIR --to TIME.
@@ -79,9 +83,10 @@ Holdfast does not support.`,
 			return verdict(cmd, err)
 		},
 	}
-	cmd.Flags().BoolVar(&o.Fix, "fix", false, "truncate the last file after its last complete command")
+	cmd.Flags().BoolVar(&o.Fix, "fix", false, "truncate the files before the first damage")
+	cmd.Flags().BoolVar(&o.AcceptEdits, "accept-edits", false, "give new checksums to files that were edited by hand")
 	cmd.Flags().Int64Var(&o.Until, untilFlag, 0, "truncate the last file before the first command that was written after this Unix time in `seconds`")
-	cmd.MarkFlagsMutuallyExclusive("fix", untilFlag)
+	cmd.MarkFlagsMutuallyExclusive("fix", "accept-edits", untilFlag)
 	return cmd
 }
 

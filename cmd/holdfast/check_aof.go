@@ -32,19 +32,25 @@ func printAOF(w io.Writer, r check.AOFReport, o check.AOFOptions, err error) {
 			printValid(w, file, r.Manifest, o.Until)
 		}
 	}
+	for _, file := range r.Dropped {
+		fmt.Fprintln(w, "No longer in the manifest:", file)
+	}
+	if r.Accepted {
+		fmt.Fprintln(w, "Accepted the edits: the files have new checksums")
+	}
 	printFault(w, r, err)
 	if err == nil && r.Manifest {
 		fmt.Fprintln(w, "All AOF files and manifest are valid")
 	}
-	if err == nil && o.Until != 0 {
+	if err == nil && (o.Until != 0 || r.Accepted) {
 		printOutcome(w, r, o.Until)
 	}
 }
 
-// printOutcome says if a truncation at a time will not have the effect that the user expects.
+// printOutcome says if a truncation at a time, or an edit, will not have the effect that the user expects.
 func printOutcome(w io.Writer, r check.AOFReport, until int64) {
 	switch {
-	case r.Kept == "":
+	case r.Kept == "" && !r.Accepted:
 		fmt.Fprintf(w, "Nothing was cut: no write is later than %s\n", time.Unix(until, 0).UTC().Format(time.RFC3339))
 	case r.Member != "":
 		fmt.Fprintf(w, `Warning: this node belongs to a group. When it starts, it replicates the removed writes again from any

@@ -32,6 +32,7 @@ type nodeFile struct {
 	*os.File
 	size     int64
 	modified time.Time
+	listed   aof.Part // its line in the manifest, if there is one
 }
 
 // lastSecond returns a second after which nothing was written to the file. The clock of a file system lags
@@ -76,10 +77,8 @@ func (f *nodeFiles) addListed(manifest []byte) error {
 	if err != nil {
 		return err
 	}
-	listed := m.Incr
-	if f.hasBase = m.Base != nil; f.hasBase {
-		listed = append([]aof.Part{*m.Base}, listed...)
-	}
+	listed := m.Loaded()
+	f.hasBase = m.Base != nil
 	if len(listed) == 0 {
 		return errors.New("it lists no file")
 	}
@@ -87,6 +86,7 @@ func (f *nodeFiles) addListed(manifest []byte) error {
 		if err := f.add(filepath.Join(filepath.Dir(f.name), part.Name)); err != nil {
 			return err
 		}
+		f.parts[len(f.parts)-1].listed = part
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (f *nodeFiles) add(path string) error {
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
-	f.parts = append(f.parts, nodeFile{file, stat.Size(), stat.ModTime()})
+	f.parts = append(f.parts, nodeFile{File: file, size: stat.Size(), modified: stat.ModTime()})
 	return nil
 }
 

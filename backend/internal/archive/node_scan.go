@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/zeebo/xxh3"
 
@@ -40,7 +41,10 @@ func (s *nodeScanner) scan(ctx context.Context) error {
 	var files aof.Sequence
 	for i, part := range parts {
 		s.inBase, s.end.file = i == 0 && s.files.hasBase, i
-		err := files.Read(part.read(ctx, nil), part.Name(), s.inBase, s)
+		file := aof.Input{Part: part.listed, Data: io.NewSectionReader(part, 0, part.size), Last: i == len(parts)-1}
+		file.Name = part.Name()
+		err := files.Read(part.read(ctx, nil), file, s)
+		advice := aof.AcceptAdvice(err, s.files.name)
 		switch {
 		case errors.Is(err, aof.ErrBase):
 			return err
@@ -48,9 +52,9 @@ func (s *nodeScanner) scan(ctx context.Context) error {
 			s.endBase(part.size)
 		case err == nil, errors.Is(err, aof.ErrTruncated) && i == len(parts)-1 && !s.inBase:
 		case s.inBase || ctx.Err() != nil:
-			return fmt.Errorf("cannot read %s: %w", part.Name(), err)
+			return fmt.Errorf("cannot read %s: %w%s", part.Name(), err, advice)
 		default:
-			s.damage = fmt.Errorf("%s is damaged: %w", part.Name(), err)
+			s.damage = fmt.Errorf("%s is damaged: %w%s", part.Name(), err, advice)
 			return nil
 		}
 	}

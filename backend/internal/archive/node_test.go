@@ -93,7 +93,7 @@ func (*nodeWrites) Snapshot(r *bufio.Reader) error {
 func (w *nodeWrites) Unit(u *aof.Unit) error {
 	for _, c := range u.Commands {
 		if c.Writes() {
-			fmt.Fprintf(w, "%.0d%s", c.DB, c.Args[len(c.Args)-1])
+			fmt.Fprintf(w, "%.0d%s", max(c.DB, 0), c.Args[len(c.Args)-1])
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func restoreNode(t *testing.T, timeline archive.Timeline, target archive.Target)
 	}
 	defer r.Close()
 	var w nodeWrites
-	if err := aof.Read(r, &w); err != nil {
+	if err := aof.ReadStream(r, &w); err != nil {
 		return p.Position, err.Error()
 	}
 	return p.Position, "[" + w.String() + "]" + strings.Join(p.Warnings, " ")

@@ -11,14 +11,17 @@ import (
 	"holdfast/conf"
 )
 
-// OpenDir reads the manifest of the append-only directory and removes obsolete files.
+// OpenDir reads the manifest of the append-only directory. It removes obsolete files, unless the others
+// are about to be loaded: Continue then does that, because a failed load must change nothing.
 func (a *AOF) OpenDir(cfg *conf.NodeConfig) error {
 	dir, err := aof.OpenDir(aof.DirConfig{Disk: a.Disk.FS, Root: cfg.Dir, Dir: cfg.AppendDirname, Name: cfg.AppendFilename, Log: a.Log})
 	if err != nil {
 		return err
 	}
 	dir.SetKeepHistory(cfg.AOFKeepsHistory)
-	dir.Purge()
+	if !cfg.AppendOnly {
+		dir.Purge()
+	}
 	a.Mu.Lock()
 	defer a.Mu.Unlock()
 	a.dir = dir
@@ -91,6 +94,7 @@ func (a *AOF) Continue(head []byte) error {
 	if err != nil {
 		return err
 	}
+	a.dir.Purge()
 	a.Mu.Lock()
 	defer a.Mu.Unlock()
 	a.start(a.Config(), file, size, head)

@@ -26,6 +26,7 @@ type Files struct {
 	Log      *aof.Dir
 	Promised uint64                    // highest epoch that the node has accepted from its sentinels; 0 outside a group
 	Watch    func(io.Reader) io.Reader // wraps every reader, for progress reports and cancellation
+	Damaged  func(file string)         // is told of a damaged snapshot that the node does without
 }
 
 // Choose reports whether the node must load the snapshot instead of the append-only files, and then
@@ -34,6 +35,9 @@ type Files struct {
 func (f Files) Choose(logger *slog.Logger) (useSnapshot bool, err error) {
 	snapshot, err := f.readSnapshot()
 	if err != nil {
+		if f.snapshotDamaged() {
+			f.Damaged(f.Snapshot)
+		}
 		logger.Warn("Ignoring the snapshot, which cannot be read, and loading the append-only file", "err", err)
 		return false, nil
 	}
@@ -42,8 +46,14 @@ func (f Files) Choose(logger *slog.Logger) (useSnapshot bool, err error) {
 		return false, nil // loading the append-only files will hit the same error and explain how to repair them
 	}
 	dir, logDir := filepath.Dir(f.Snapshot), filepath.Dir(f.Log.ManifestName())
-	switch {
-	case snapshot.supersedes(log, f.Promised):
+	switch newer := snapshot.supersedes(log, f.Promised); {
+	case newer && f.snapshotDamaged():
+		f.Damaged(f.Snapshot)
+		kept := unusedDir(dir, "rdb", snapshot.modified)
+		logger.Warn(fmt.Sprintf("Loading the append-only file: %s seems newer, but is damaged. Keeping it in %s. "+
+			"If the node last ran without appendonly, the writes of that time are missing: restore them from a backup", f.Snapshot, kept))
+		return false, preserve(kept, f.Snapshot)
+	case newer:
 		kept := unusedDir(dir, "aof", log.modified)
 		logger.Warn(fmt.Sprintf("Loading %s, which is newer than the append-only file. Keeping the stale files of %s in %s: "+
 			"delete that directory after you have verified the data", f.Snapshot, logDir, kept))

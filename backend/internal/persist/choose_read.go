@@ -17,13 +17,22 @@ import (
 )
 
 func (f Files) readSnapshot() (s snapshotState, err error) {
-	modified, err := f.read(f.Snapshot, func(r io.Reader) error {
-		info, empty, err := rdb.ReadHeader(r)
+	modified, err := f.read(f.Snapshot, func(data *io.SectionReader) error {
+		info, empty, err := rdb.ReadHeader(f.Watch(data))
 		s = snapshotState{stateOf(info), empty}
 		return err
 	})
 	s.modified = modified
 	return s, err
+}
+
+// snapshotDamaged reports whether the snapshot contradicts its checksum.
+func (f Files) snapshotDamaged() (damaged bool) {
+	_, _ = f.read(f.Snapshot, func(data *io.SectionReader) error { // loading reports a file that cannot be opened
+		_, damaged = rdb.VerifySum(data)
+		return nil
+	})
+	return damaged
 }
 
 // arrival returns when the file was last written, renamed or linked; zero if that is unknown.
@@ -43,8 +52,12 @@ func stateOf(info rdb.Info) fileState {
 // readLog finds the replication position at the end of the append-only files, without executing their
 // commands. If the base file is in RDB format, it reads only that file's header.
 func (f Files) readLog() (log logState, err error) {
-	for i, path := range f.Log.Paths() {
-		modified, err := f.read(path, func(r io.Reader) error { return aof.Read(r, &log) })
+	paths := f.Log.Paths()
+	for i, path := range paths {
+		modified, err := f.read(path, func(data *io.SectionReader) error {
+			file := aof.Sequence{Edited: func(*aof.Fault) {}} // loading decides whether an edit is allowed
+			return file.Read(f.Watch(data), aof.Input{Data: data, Last: i == len(paths)-1}, &log)
+		})
 		if err != nil && !errors.Is(err, errSkipFile) && !errors.Is(err, aof.ErrTruncated) && !errors.Is(err, aof.ErrBase) {
 			return log, err
 		}
@@ -55,7 +68,7 @@ func (f Files) readLog() (log logState, err error) {
 	return log, nil
 }
 
-func (f Files) read(path string, parse func(io.Reader) error) (modified time.Time, err error) {
+func (f Files) read(path string, parse func(*io.SectionReader) error) (modified time.Time, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return modified, err
@@ -65,7 +78,7 @@ func (f Files) read(path string, parse func(io.Reader) error) (modified time.Tim
 	if err != nil {
 		return modified, err
 	}
-	if err = parse(f.Watch(file)); err != nil {
+	if err = parse(io.NewSectionReader(file, 0, stat.Size())); err != nil {
 		err = fmt.Errorf("%s: %w", path, err)
 	}
 	return stat.ModTime(), err

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/damage"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/repl"
@@ -77,25 +78,30 @@ func (l *Loader) Progress() string {
 	return fmt.Sprintf("%d%% of %s", min(100*read/total, 100), info.Human(total))
 }
 
-// ReadSnapshot loads a snapshot file into a new store.
+// ReadSnapshot loads a snapshot file into a new store. The error for a damaged file is a *damage.Error.
 func (l *Loader) ReadSnapshot(name string) (*store.Store, rdb.Info, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, rdb.Info{}, err
 	}
 	defer f.Close()
+	stat, err := f.Stat()
+	if err != nil {
+		return nil, rdb.Info{}, err
+	}
 	fresh, err := l.NewStore()
 	if err != nil {
 		return nil, rdb.Info{}, err
 	}
-	if stat, err := f.Stat(); err == nil {
-		l.total.Store(stat.Size())
-	}
+	l.total.Store(stat.Size())
 	sum := xxh3.New()
 	defer l.setFingerprint(sum)
 	info, err := rdb.LoadUnder(l.Reader(io.TeeReader(f, sum)), fresh, l.Watch(l.Tasks.Context()))
 	if err != nil {
 		fresh.Close()
+		if found := rdb.Diagnose(io.NewSectionReader(f, 0, stat.Size()), err); found != nil {
+			err = &damage.Error{File: name, Err: found}
+		}
 		return nil, info, err
 	}
 	return fresh, info, nil

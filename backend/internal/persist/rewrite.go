@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"holdfast/backend/internal/fitness"
@@ -191,7 +192,7 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 			log.Withdraw(rotated)
 		}
 	}()
-	err = a.Snapshots.Take(ctx, a.baseEncoder(preamble), func() rdb.Info {
+	begin := func() rdb.Info {
 		cut := a.Stream.Cut()
 		if log = a.log; log != nil {
 			rotated = log.Rotate(cut.Offset, a.fileHeader(cut))
@@ -199,7 +200,13 @@ func (a *AOF) writeBase(ctx context.Context) (err error) {
 		info := a.Describe(cut)
 		info.AOFBase = true
 		return info
-	}, base)
+	}
+	take := func(w io.Writer) error { return a.Snapshots.Take(ctx, a.baseEncoder(preamble), begin, w) }
+	if preamble {
+		err = take(base)
+	} else {
+		err = aof.WriteBatch(f, base, take)
+	}
 	if err == nil {
 		err = f.Sync()
 	}

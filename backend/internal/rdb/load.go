@@ -101,6 +101,8 @@ type loader struct {
 	strict    bool // reject values with a corrupt listpack instead of preserving their raw bytes
 	damaged   bool // the current value is damaged
 	disputed  bool // a listpack was disputed (see types.Dialect) since the last visit
+	own       bool // Holdfast has written the snapshot, so it has a checksum
+	summed    bool // the checksum has been verified
 	cassette  tape
 }
 
@@ -124,15 +126,15 @@ func (l *loader) header() error {
 	return nil
 }
 
-// checksum verifies the checksum stored at the end of the snapshot. A stored value of 0 is accepted:
-// it means that the snapshot was written without a checksum.
+// checksum verifies the checksum stored at the end of the snapshot. A stored value of 0 is accepted
+// from other servers: it means that the snapshot was written without a checksum.
 func (l *loader) checksum() error {
-	if l.info.Version < 5 {
+	if l.info.Version < checksumVersion && !l.own {
 		return nil
 	}
 	want := l.sum
 	got, err := l.uint64()
-	if err == nil && got != 0 && got != want {
+	if l.summed = got == want; err == nil && !l.summed && (got != 0 || l.own) {
 		err = l.failf("RDB CRC error: wrong checksum: stored %016x, computed %016x", got, want)
 	}
 	return err
@@ -214,6 +216,7 @@ func (l *loader) aux() error {
 	if err != nil {
 		return err
 	}
+	l.own = l.own || strings.HasPrefix(name, "holdfast-")
 	switch name {
 	case "redis-ver", "valkey-ver":
 		l.info.RedisVersion = string(value)

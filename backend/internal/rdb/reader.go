@@ -75,7 +75,7 @@ func newReader(r io.Reader, ahead int) *reader {
 }
 
 func (r *reader) failf(format string, args ...any) error {
-	return fmt.Errorf(faultAt+": %s", r.at, fmt.Sprintf(format, args...))
+	return formatError{fmt.Errorf(faultAt+": %s", r.at, fmt.Sprintf(format, args...))}
 }
 
 func (r *reader) cut(err error) error {

@@ -8,6 +8,7 @@ import (
 // Versions of the format. Redis and Valkey share the versions up to 11. After that Redis counts on from
 // 12 and Valkey from 80, and the two give different meanings to the same new type codes and opcodes.
 const (
+	checksumVersion    = 5  // the first with a checksum
 	writeVersion       = 10 // Redis 7.0; written while no hash field expires
 	sharedVersion      = 11 // Redis 7.2 and Valkey 8
 	fieldExpiryVersion = 12 // Redis 7.4; written for hashes with expiring fields

@@ -68,7 +68,7 @@ func TestManifest(t *testing.T) {
 	if err != nil || m.Base.Name != "a.2.base.rdb" || len(m.History) != 1 || m.Incr[0].Name != " x\n.3.incr.aof" {
 		t.Fatalf("%+v, %v", m, err)
 	}
-	if got := string(m.Format()); got != text {
+	if got := string(m.Format()); got != "# holdfast-checksum bce601b8\n"+text {
 		t.Errorf("printed\n%s\nwant\n%s", got, text)
 	}
 	for want, text := range map[string]string{
@@ -95,7 +95,7 @@ func TestRead(t *testing.T) {
 	in := commands("#TS:5", "SET a 1", "SELECT 3", "SET b 2", "MULTI", "INCR a", "#TS:6", "SELECT 0", "INCR c", "EXEC", "PING hf:epoch:4:x",
 		"#HF:0123456789012345678901234567890123456789:77:4")
 	var s story
-	if err := aof.Read(bytes.NewReader(append([]byte("REDIS0010"), in...)), &s); err != nil {
+	if err := read(bytes.NewReader(append([]byte("REDIS0010"), in...)), &s); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"REDIS0010", "0:SET a 1", "", "3:SET b 2", "3:INCR a;0:INCR c", "0:PING hf:epoch:4:x"}
@@ -112,7 +112,7 @@ func TestReadGarbage(t *testing.T) {
 		"#HF:0123456789012345678901234567890123456789:77\r\n",
 		"*1\r\n$5\r\nMULTI\r\n*1\r\n$5\r\nMULTI\r\n", "#" + strings.Repeat("x", 300<<10)} {
 		good := commands("SET a 1")
-		err := aof.Read(strings.NewReader(string(good)+tail), &story{})
+		err := read(strings.NewReader(string(good)+tail), &story{})
 		var f *aof.Fault
 		if !errors.As(err, &f) || !errors.Is(err, aof.ErrFormat) || f.Good != int64(len(good)) {
 			t.Errorf("%.40q: %v", tail, err)
@@ -127,7 +127,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(commands("MULTI", "INCR a", "#TS:6", "SELECT 0", "INCR c", "EXEC", "PING hf:epoch:4:x"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var all, first story
-		err := aof.Read(bytes.NewReader(b), &all)
+		err := read(bytes.NewReader(b), &all)
 		var fault *aof.Fault
 		if !errors.As(err, &fault) {
 			if err != nil {
@@ -138,7 +138,7 @@ func FuzzRead(f *testing.F) {
 		if fault.Good < 0 || fault.Good > fault.At || fault.At > int64(len(b)) {
 			t.Fatalf("good up to %d, broken at %d of %d", fault.Good, fault.At, len(b))
 		}
-		if err := aof.Read(bytes.NewReader(b[:fault.Good]), &first); err != nil || strings.Join(first.told, "|") != strings.Join(all.told, "|") {
+		if err := read(bytes.NewReader(b[:fault.Good]), &first); err != nil || strings.Join(first.told, "|") != strings.Join(all.told, "|") {
 			t.Fatalf("what is good gives %q (%v), the whole gave %q", first.told, err, all.told)
 		}
 	})
@@ -147,7 +147,7 @@ func FuzzRead(f *testing.F) {
 // What was stored under a higher proto-max-bulk-len is read back under any.
 func TestReadLongArguments(t *testing.T) {
 	t.Parallel()
-	err := aof.Read(strings.NewReader("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000000\r\nxx"), &story{})
+	err := read(strings.NewReader("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000000\r\nxx"), &story{})
 	if !errors.Is(err, aof.ErrTruncated) {
 		t.Errorf("a value of 1 GB that does not come: %v", err)
 	}
@@ -309,4 +309,13 @@ func TestFailedCommitLeavesNoBase(t *testing.T) {
 	if names := strings.Join(d.Names(), " "); strings.Contains(names, ".base.") {
 		t.Errorf("left are %s", names)
 	}
+}
+
+// read reads a file that stands alone.
+func read(file interface {
+	io.ReaderAt
+	Size() int64
+}, sink aof.Sink) error {
+	data := io.NewSectionReader(file, 0, file.Size())
+	return new(aof.Sequence).Read(data, aof.Input{Data: data, Last: true}, sink)
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+
+	"holdfast/backend/internal/format/damage"
 )
 
 // Parts of the names of the manifest and of temporary files, as in Redis's aof.c.
@@ -67,7 +69,7 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 		return nil, err
 	}
 	if d.m, err = ParseManifest(text); err != nil {
-		return nil, fmt.Errorf("%s: %w", manifest, err)
+		return nil, &damage.Error{File: manifest, Err: fmt.Errorf("%s: %w. %s", manifest, err, ManifestRemedy)}
 	}
 	if d.m.Base != nil {
 		d.baseSeq = d.m.Base.Seq
@@ -119,7 +121,7 @@ func (d *Dir) make() error {
 // either the old or the new manifest on disk. The caller holds mu.
 // If the disk refuses the new manifest's text, persist removes the files in unlisted, which only that manifest needs.
 func (d *Dir) persist(next Manifest, unlisted ...string) error {
-	temp := d.file(tempPrefix + d.cfg.Name + manifestSuffix)
+	temp := d.tempManifest()
 	f, err := d.disk.Create(temp)
 	if err == nil {
 		_, err = f.Write(next.Format())
@@ -174,7 +176,7 @@ func (d *Dir) Continue() (File, int64, error) {
 // syncLoaded syncs the files that Load reads. What a killed process has written, or an operator has copied, can be
 // read although it is not on disk yet.
 func (d *Dir) syncLoaded() error {
-	parts := d.m.loaded()
+	parts := d.m.Loaded()
 	if len(parts) == 0 {
 		return nil
 	}
@@ -210,6 +212,9 @@ func (d *Dir) nextIncr() (File, error) {
 	d.incrSeq = p.Seq
 	next := d.m
 	next.Incr = append(append([]Part(nil), d.m.Incr...), p)
+	if n := len(d.m.Incr); n > 0 {
+		next.Incr[n-1].Size = d.sizeOf(d.m.Incr[n-1:])
+	}
 	if err := d.persist(next); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -220,7 +225,7 @@ func (d *Dir) nextIncr() (File, error) {
 
 func (d *Dir) incr() Part {
 	seq := d.incrSeq + 1
-	return Part{fmt.Sprintf("%s.%d.incr.aof", d.cfg.Name, seq), seq, Incr}
+	return Part{fmt.Sprintf("%s.%d.incr.aof", d.cfg.Name, seq), seq, Incr, 0}
 }
 
 func (d *Dir) create(name string) (File, error) {

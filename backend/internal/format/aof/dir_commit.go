@@ -12,6 +12,11 @@ func (d *Dir) NewBase() (File, error) {
 	if err := d.make(); err != nil {
 		return nil, err
 	}
+	if len(d.m.Loaded()) == 0 {
+		if err := d.allowUnlisted(); err != nil {
+			return nil, err
+		}
+	}
 	return d.disk.Create(d.file(tempBase))
 }
 
@@ -36,7 +41,7 @@ func (d *Dir) Commit(size int64, snapshot bool, file int64) error {
 		suffix = "rdb"
 	}
 	seq := d.baseSeq + 1
-	base := &Part{fmt.Sprintf("%s.%d.base.%s", d.cfg.Name, seq, suffix), seq, Base}
+	base := &Part{fmt.Sprintf("%s.%d.base.%s", d.cfg.Name, seq, suffix), seq, Base, size}
 	if err := d.disk.Rename(d.file(tempBase), d.file(base.Name)); err != nil {
 		return err
 	}
@@ -83,10 +88,10 @@ func (d *Dir) lastIncr() (Part, error) {
 func (m *Manifest) replaced(base *Part) Manifest {
 	next := Manifest{Base: base, History: append([]Part(nil), m.History...)}
 	if m.Base != nil {
-		next.History = append([]Part{{m.Base.Name, m.Base.Seq, History}}, next.History...)
+		next.History = append([]Part{{m.Base.Name, m.Base.Seq, History, 0}}, next.History...)
 	}
 	for _, p := range m.Incr {
-		next.History = append([]Part{{p.Name, p.Seq, History}}, next.History...)
+		next.History = append([]Part{{p.Name, p.Seq, History, 0}}, next.History...)
 	}
 	return next
 }

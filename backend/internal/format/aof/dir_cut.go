@@ -1,6 +1,9 @@
 package aof
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // ProofFile is the name of a file in the node's directory. It serves as proof that the append-only
 // files contain every write that the node has acknowledged. It must therefore be removed before any
@@ -29,19 +32,24 @@ func (d *Dir) CutAt(file string, offset int64) error {
 	}
 	next.Incr = append([]Part(nil), d.m.Incr[:last+1]...)
 	gone := d.m.Incr[last+1:]
-	if len(gone) > 0 {
+	if last >= 0 {
+		next.Incr[last].Size = 0
+	} else if file != "" {
+		next.Base = &Part{file, next.Base.Seq, Base, 0}
+	}
+	if !slices.Equal(next.Loaded(), d.m.Loaded()) {
 		if err := d.persist(next); err != nil {
 			return err
 		}
 	}
 	if file != "" {
-		if err := d.disk.Truncate(d.file(file), offset); err != nil {
+		if err := Cut(d.disk, d.file(file), offset); err != nil {
 			return fmt.Errorf("cannot truncate the append-only file %s at offset %d: %w", file, offset, err)
 		}
 	}
 	for _, p := range gone {
 		_ = d.disk.Remove(d.file(p.Name)) // a failure is harmless: the manifest no longer lists the file
 	}
-	d.size.Store(d.sizeOf(next.loaded()))
+	d.size.Store(d.sizeOf(next.Loaded()))
 	return nil
 }

@@ -6,16 +6,17 @@ package aof
 func (d *Dir) Discard() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.m.loaded()) == 0 {
+	if len(d.m.Loaded()) == 0 {
 		return nil
 	}
+	_ = d.allowUnlisted() // a full disk may refuse it, and needs the room all the more
 	if err := d.disk.Remove(d.ManifestName()); err != nil {
 		return err
 	}
 	if err := d.disk.SyncDir(d.path); err != nil {
 		return err
 	}
-	for _, p := range d.m.loaded() {
+	for _, p := range d.m.Loaded() {
 		_ = d.disk.Remove(d.file(p.Name)) // a leftover file only wastes space
 	}
 	d.m = Manifest{History: d.m.History}

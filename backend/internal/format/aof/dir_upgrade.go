@@ -25,7 +25,7 @@ func (d *Dir) Upgrade() error {
 		return err
 	}
 	if !half {
-		next := Manifest{Base: &Part{d.cfg.Name, 1, Base}}
+		next := Manifest{Base: &Part{d.cfg.Name, 1, Base, 0}}
 		if err := d.persist(next); err != nil {
 			return err
 		}

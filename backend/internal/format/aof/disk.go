@@ -22,7 +22,7 @@ type Disk interface {
 	// Append opens a file for writing at its end, and returns its size.
 	Append(name string) (File, int64, error)
 	// Open opens a file for reading, and returns its size in bytes.
-	Open(name string) (io.ReadCloser, int64, error)
+	Open(name string) (Contents, int64, error)
 	Truncate(name string, size int64) error
 	Rename(from, to string) error
 	Remove(name string) error
@@ -32,13 +32,18 @@ type Disk interface {
 	SyncDir(dir string) error
 }
 
+// Contents is a file that is being read.
+type Contents interface {
+	io.ReadCloser
+	io.ReaderAt
+}
+
 // File is a file that is being written. Written bytes are durable once Sync has returned nil. After
 // an error of Sync nothing is known about them, and a later Sync that succeeds proves nothing: the
 // kernel may have dropped the bytes.
-//
-// A File that is also an io.WriterAt lets a Log update its last annotation in place.
 type File interface {
 	io.WriteCloser
+	io.WriterAt
 	Sync() error
 	Truncate(size int64) error
 }
@@ -92,7 +97,7 @@ func (osDisk) Append(name string) (File, int64, error) {
 	return osFile{f}, size, nil
 }
 
-func (osDisk) Open(name string) (io.ReadCloser, int64, error) {
+func (osDisk) Open(name string) (Contents, int64, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, 0, err

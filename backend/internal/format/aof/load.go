@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/format/damage"
 	"holdfast/backend/internal/rdb"
 )
 
@@ -25,6 +26,13 @@ type Sink interface {
 	// error if the data loaded so far does not reach that position. A Place for EarlierReleases is not
 	// the true position.
 	Place(p Place) error
+}
+
+// EditSink is a Sink that may take files which were edited by hand.
+type EditSink interface {
+	Sink
+	// OnEdit returns the value for Sequence.Edited.
+	OnEdit() func(*Fault)
 }
 
 // SnapshotBuffer is the size in bytes of the bufio.Reader passed to Sink.Snapshot. An RDB decoder that
@@ -100,11 +108,11 @@ func (d *Dir) Exists() bool {
 // Total returns how many bytes there are to load.
 func (d *Dir) Total() int64 {
 	m := d.Manifest()
-	return d.sizeOf(m.loaded())
+	return d.sizeOf(m.Loaded())
 }
 
-// loaded lists the files that Load reads, in order.
-func (m *Manifest) loaded() []Part {
+// Loaded lists the files that Load reads, in order.
+func (m *Manifest) Loaded() []Part {
 	if m.Base == nil {
 		return m.Incr
 	}
@@ -113,20 +121,27 @@ func (m *Manifest) loaded() []Part {
 
 // Load reads all files into sink. If wrap is not nil, each file is read through the reader that wrap
 // returns. If mend is true (aof-load-truncated), an incomplete command or transaction at the end of
-// the last file is truncated. A *Fault error locates the damage in a file.
+// the last file is truncated. An error contains a *damage.Error if a file is damaged or missing, and then no file
+// has changed. An edited file counts as damaged, unless sink is an EditSink that takes edits.
 func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 	m := d.Manifest()
-	parts := m.loaded()
+	parts := m.Loaded()
 	var total int64
 	var files Sequence
+	if s, ok := sink.(EditSink); ok {
+		files.Edited = s.OnEdit()
+	}
 	for i, p := range parts {
 		began := time.Now()
-		size, err := d.loadPart(&files, p, sink, wrap)
 		last := i == len(parts)-1
+		size, err := d.loadPart(&files, Input{Part: p, Last: last}, sink, wrap)
 		if err != nil {
-			if size, err = d.mend(p, err, mend, last); err != nil {
-				return err
-			}
+			size, err = d.mend(p, err, mend, last && p.Size == 0)
+		}
+		if isDamage(err) {
+			return &damage.Error{File: d.file(p.Name), Err: err}
+		} else if err != nil {
+			return err
 		}
 		total += size
 		if size > 0 {
@@ -150,37 +165,42 @@ func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
 	if !errors.As(err, &f) {
 		return 0, err
 	}
-	if errors.Is(err, ErrFormat) && d.endsInZeros(p, f.Good) {
-		f.Err = ErrTruncated
-	}
-	switch {
-	case errors.Is(err, ErrFormat):
+	switch accept := AcceptAdvice(err, d.ManifestName()); {
+	case errors.Is(err, ErrEdited), accept != "" && p.Kind == Base:
+		return 0, fmt.Errorf("cannot load the append only file %w%s. Otherwise restore the data from a backup or a replica", f, accept)
+	case errors.Is(err, ErrFormat), accept != "":
 		return 0, fmt.Errorf("Bad file format reading the append only file %s: make a backup of your AOF file, "+
-			"then use holdfast check-aof --fix %s. %w", p.Name, d.ManifestName(), f)
+			"then use holdfast check-aof --fix %s. %w%s", p.Name, d.ManifestName(), f, accept)
 	case !errors.Is(err, ErrTruncated):
 		return 0, fmt.Errorf("Unrecoverable error reading the append only file %s: %w", p.Name, f)
 	case may && last:
 		d.cfg.Log.Warn(fmt.Sprintf("!!! Warning: short read while loading the AOF file %s!!!", p.Name))
 		d.cfg.Log.Warn(fmt.Sprintf("!!! Truncating the AOF %s at offset %d !!!", p.Name, f.Good))
-		if err := d.disk.Truncate(d.file(p.Name), f.Good); err != nil {
+		if err := cutFrom(d.disk, d.file(p.Name), f.from, f.Good); err != nil {
 			return 0, fmt.Errorf("Error truncating the AOF file %s: %w", p.Name, err)
 		}
 		d.cfg.Log.Warn(fmt.Sprintf("AOF %s loaded anyway because aof-load-truncated is enabled", p.Name))
-		return f.Good, nil
+		return d.sizeOf([]Part{p}), nil
 	case may && p.Kind == Base:
 		return 0, fmt.Errorf("Fatal error: the truncated file is not the last file: %w: %w", ErrBase, f)
 	case may:
-		return 0, fmt.Errorf("Fatal error: the truncated file is not the last file: %w", f)
+		return 0, fmt.Errorf("Fatal error: the truncated file is not the last file: %w. Use holdfast check-aof --fix %s", f, d.ManifestName())
 	}
 	return 0, fmt.Errorf("Unexpected end of file reading the append only file %s. You can: 1) Make a backup of your AOF file, "+
 		"then use holdfast check-aof --fix %s. 2) Alternatively you can set the 'aof-load-truncated' configuration option "+
 		"to yes and restart the server. %w", p.Name, d.ManifestName(), f)
 }
 
-func (d *Dir) loadPart(files *Sequence, p Part, sink Sink, wrap func(io.Reader) io.Reader) (size int64, err error) {
+func (d *Dir) loadPart(files *Sequence, p Input, sink Sink, wrap func(io.Reader) io.Reader) (size int64, err error) {
 	f, size, err := d.disk.Open(d.file(p.Name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("The append log file %s doesn't exist: No such file or directory", p.Name)
+		remedy := "Restore it from a backup"
+		if p.Kind == Incr && !d.Manifest().Verified {
+			remedy += ", or remove it and all later files from the manifest to continue without their writes"
+		} else if p.Kind == Incr {
+			remedy += ", or continue without its writes and all later ones: holdfast check-aof --fix " + d.ManifestName()
+		}
+		return 0, &damage.Error{File: d.file(p.Name), Err: fmt.Errorf("The append log file %s doesn't exist: No such file or directory. %s", p.Name, remedy)}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("Fatal error: can't open the append log file %s for reading: %w", p.Name, err)
@@ -190,26 +210,30 @@ func (d *Dir) loadPart(files *Sequence, p Part, sink Sink, wrap func(io.Reader) 
 	if wrap != nil {
 		in = wrap(f)
 	}
-	err = files.Read(in, p.Name, p.Kind == Base, sink)
-	var fault *Fault
-	if errors.As(err, &fault) {
+	p.Data = io.NewSectionReader(f, 0, size)
+	err = files.Read(in, p, sink)
+	switch fault, ok := errors.AsType[*Fault](err); {
+	case ok:
 		fault.File = p.Name
+	case err == nil, isDamage(err):
+	case strings.HasSuffix(p.Name, ".rdb"):
+		if found := rdb.Diagnose(p.Data, err); found != nil {
+			err = &damage.Error{File: d.file(p.Name), Err: fmt.Errorf("%s: %w. Restore the data from a backup or a replica", p.Name, found)}
+		}
+	case rdb.IsMalformed(err): // of a snapshot that commands may follow
+		err = &damage.Error{File: d.file(p.Name), Err: err}
 	}
 	return size, err
 }
 
-// Read reads one file into sink. The file contains commands, optionally preceded by an RDB snapshot,
-// as in base files and the files of old Redis versions. Read returns a *Fault if the file ends in the
-// middle of a command or transaction, or has invalid data where a command should begin.
-func Read(in io.Reader, sink Sink) error { return new(Sequence).Read(in, "", false, sink) }
-
 // Unselected is the database of the commands that precede the first SELECT in the input of ReadStream.
 const Unselected = -1
 
-// ReadStream is like Read for input whose commands may be those of a replication stream, which has
+// ReadStream is like Sequence.Read for input whose commands may be those of a replication stream, which has
 // fillers. Commands that follow a snapshot without a SELECT belong to the database that its header names.
+// A damaged batch is reported only after sink has received its units.
 func ReadStream(in io.Reader, sink Sink) error {
-	r, err := readPreamble(in, sink)
+	r, err := readPreamble(in, sink.Snapshot)
 	if err != nil {
 		return err
 	}
@@ -217,15 +241,15 @@ func ReadStream(in io.Reader, sink Sink) error {
 	return r.each(sink.Unit, sink.Place)
 }
 
-// readPreamble passes the snapshot at the beginning of in, if there is one, to sink. It returns a reader
+// readPreamble passes the snapshot at the beginning of in, if there is one, to snapshot. It returns a reader
 // for the rest.
-func readPreamble(in io.Reader, sink Sink) (*unitReader, error) {
+func readPreamble(in io.Reader, snapshot func(*bufio.Reader) error) (*unitReader, error) {
 	counted := &counter{r: in}
 	buf := bufio.NewReaderSize(counted, SnapshotBuffer)
 	magic, err := buf.Peek(rdb.MagicSize)
 	switch {
 	case rdb.IsSnapshot(magic):
-		err = sink.Snapshot(buf)
+		err = snapshot(buf)
 	case err == io.EOF:
 		err = nil
 	case err != nil:
@@ -258,7 +282,7 @@ func (r *unitReader) each(unit func(*Unit) error, place func(Place) error) error
 		}
 		if p, ok := note.place(); ok {
 			if err := place(p); err != nil {
-				return r.fault(err, r.at)
+				return &Fault{Good: r.unit.Start, At: r.at, Err: err}
 			}
 		}
 	}

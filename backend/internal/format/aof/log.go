@@ -111,8 +111,10 @@ type Log struct {
 	omitter    omitter
 	tally      tally
 	decoy      decoy
-	line       [128]byte // room for the text of a tally
-	loose      bool      // an annotation of omitted messages has not been synced, and no reply needs that
+	framed     [][]byte                      // the pieces of a batch
+	frames     [maxHeader + trailerSize]byte // room for its header and trailer
+	line       [128]byte                     // room for the text of a tally
+	loose      bool                          // an annotation of omitted messages has not been synced, and no reply needs that
 
 	mu      sync.Mutex
 	tasks   []task

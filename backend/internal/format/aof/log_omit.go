@@ -42,6 +42,7 @@ func (l *Log) appendOmitting(kept [][]byte, end lull, omitted uint64) error {
 		return err
 	}
 	decoy.drift += omitted
+	next.sum = l.tally.sum
 	l.decoy, l.tally = decoy, next
 	return nil
 }

@@ -144,6 +144,7 @@ func testAnnotationsOutliveAFullDisk(t *testing.T) {
 		if name == "rotate" { // the new manifest still goes
 			m := dir.Manifest()
 			m.Incr = append(m.Incr, m.Incr[0])
+			m.Incr[0].Size, _ = dir.Size()
 			room += len(m.Format())
 		}
 		d.Limit(int64(room))

@@ -33,7 +33,7 @@ func (l *Log) write(stop uint64) error {
 	return nil
 }
 
-// put appends pieces, which hold complete commands, transactions or annotations, to the file. If the
+// put appends pieces, which hold complete commands, transactions or annotations, to the file as one batch. If the
 // write fails, put truncates the partial data. content is false if the pieces stand only for messages.
 func (l *Log) put(pieces [][]byte, content bool) error {
 	if l.torn {
@@ -45,16 +45,34 @@ func (l *Log) put(pieces [][]byte, content bool) error {
 	if err := l.tally.repair(l.file, l.size, nil); err != nil {
 		return err
 	}
-	n, err := writePieces(l.file, pieces)
+	if l.unsynced && l.is(Always) && !l.cfg.Lazy() && !l.Fresh() { // a power failure may tear only the last batch
+		if err := l.file.Sync(); err != nil {
+			return l.syncFailed(err)
+		}
+	}
+	beforeLast := l.frame(pieces)
+	n, err := writePieces(l.file, l.framed)
+	clear(l.framed)
 	if err != nil {
 		l.torn = l.file.Truncate(l.size) != nil
 		return err
 	}
 	l.cfg.Dir.size.Add(n)
 	l.size += n
-	l.tally = tally{}
+	l.tally = tally{sum: beforeLast}
 	l.wrote(content)
 	return nil
+}
+
+// frame sets l.framed to the batch of pieces. It returns the checksum before the last piece, which may be a tally.
+func (l *Log) frame(pieces [][]byte) (beforeLast checksum) {
+	sum, length := seed(l.size), 0
+	for _, p := range pieces {
+		beforeLast, sum, length = sum, sum.with(p), length+len(p)
+	}
+	head := appendHeader(l.frames[:0], l.size, int64(length), 1)
+	l.framed = append(append(append(l.framed[:0], head), pieces...), appendTrailer(head[len(head):], trailerMark, sum))
+	return beforeLast
 }
 
 // wrote notes that the file has changed, and whether that calls for a sync.

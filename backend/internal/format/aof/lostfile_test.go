@@ -39,7 +39,7 @@ func TestLostFileHasWhatChangesData(t *testing.T) {
 	}
 	var s story
 	after := d.Crash(nil)
-	if err := aof.Read(bytes.NewReader(after.Read("/data/lost-6.aof")), &s); err != nil {
+	if err := read(bytes.NewReader(after.Read("/data/lost-6.aof")), &s); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := strings.Join(s.told, "|"), "|2:SET a 1||3:SET b 2;4:INCR c|4:INCR c||2:DEL a"; got != want {

@@ -26,6 +26,7 @@ type Part struct {
 	Name string // without a path
 	Seq  int64
 	Kind Kind
+	Size int64 // in bytes, of a file to which nothing is appended any more; 0 if unknown
 }
 
 // Manifest lists the files that together make up the append-only file (aof.c, aofManifest): the
@@ -34,9 +35,19 @@ type Manifest struct {
 	Base    *Part
 	Incr    []Part
 	History []Part // newest first
+
+	Verified bool // ParseManifest has found a checksum
 }
 
-// Format prints the manifest as Redis does.
+// sumPrefix begins the comment with the checksum of the other lines. It is the first line, so that it survives a cut.
+const sumPrefix = "# holdfast-checksum "
+
+// manifestSum ignores what an editor may change: the kind of line endings, and the last one.
+func manifestSum(text string) string {
+	return fmt.Sprintf("%08x", checksum(0).with([]byte(strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n"))))
+}
+
+// Format prints the manifest as Redis does, and adds the checksum and the sizes, which Redis skips.
 func (m *Manifest) Format() []byte {
 	var b []byte
 	if m.Base != nil {
@@ -47,11 +58,14 @@ func (m *Manifest) Format() []byte {
 			b = p.append(b)
 		}
 	}
-	return b
+	return append([]byte(sumPrefix+manifestSum(string(b))+"\n"), b...)
 }
 
 func (p Part) append(b []byte) []byte {
 	line := conf.JoinArgs([]string{"file", p.Name, "seq", strconv.FormatInt(p.Seq, 10), "type", string(rune(p.Kind))})
+	if p.Size > 0 {
+		line += " size " + strconv.FormatInt(p.Size, 10)
+	}
 	return append(append(b, line...), '\n')
 }
 
@@ -69,6 +83,12 @@ var (
 	errManifestKind   = errors.New("Unknown AOF file type")
 )
 
+var errManifestSum = errors.New("the manifest does not match its checksum. If you changed it on purpose, delete this line")
+
+// ManifestRemedy says how to replace a manifest that is damaged or lost.
+const ManifestRemedy = `To replace the manifest, write the line "file NAME seq NUMBER type b" for the newest base, ` +
+	`and such a line with "type i" for each incremental file after it`
+
 // ManifestError names the line of a manifest that is wrong.
 type ManifestError struct {
 	Line int // 1-based
@@ -83,12 +103,27 @@ func (e *ManifestError) Error() string {
 // Unwrap returns the cause.
 func (e *ManifestError) Unwrap() error { return e.Err }
 
+// IsManifest reports whether head is the beginning of a manifest.
+func IsManifest(head []byte) bool {
+	text := conf.DecodeText(head)
+	return strings.HasPrefix(text, "file ") || strings.HasPrefix(text, sumPrefix)
+}
+
 // ParseManifest reads a manifest. Its errors are of type *ManifestError.
 func ParseManifest(data []byte) (Manifest, error) {
 	var m Manifest
 	text := conf.DecodeText(data)
 	if len(text) == 0 {
 		return m, &ManifestError{1, "", errManifestEmpty}
+	}
+	first, others, _ := strings.Cut(text, "\n")
+	sum := manifestSum(others)
+	m.Verified = strings.TrimSuffix(first, "\r") == sumPrefix+sum
+	if !m.Verified && strings.HasPrefix(first, "#") && (strings.HasPrefix(first, sumPrefix) || strings.Contains(first, sum)) {
+		return m, &ManifestError{1, first[:min(len(first), 128)], errManifestSum}
+	}
+	if strings.HasPrefix(sumPrefix, text) {
+		return m, &ManifestError{1, text, errManifestEmpty}
 	}
 	for n := 1; len(text) > 0; n++ {
 		line, rest, _ := strings.Cut(text, "\n")
@@ -111,6 +146,9 @@ func (m *Manifest) line(line string) error {
 	if err != nil {
 		return err
 	}
+	if !m.Verified {
+		p.Size = 0 // after an edit, a file that was closed may be the last one again
+	}
 	switch p.Kind {
 	case Base:
 		if m.Base != nil {
@@ -131,7 +169,7 @@ func (m *Manifest) line(line string) error {
 }
 
 // parsePart parses a manifest line, which consists of name-value pairs. It skips names other than
-// file, seq and type, because later versions may add more.
+// file, seq, type and size, because later versions may add more.
 func parsePart(line string) (p Part, err error) {
 	words, ok := conf.SplitArgs(line)
 	if !ok || len(words) < 6 || len(words)%2 != 0 {
@@ -147,6 +185,8 @@ func parsePart(line string) (p Part, err error) {
 			p.Name = value
 		case "seq":
 			p.Seq, _ = strconv.ParseInt(value, 10, 64)
+		case "size":
+			p.Size, _ = strconv.ParseInt(value, 10, 64)
 		case "type":
 			if value != "" {
 				p.Kind = Kind(value[0])

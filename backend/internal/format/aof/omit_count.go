@@ -3,7 +3,6 @@ package aof
 import (
 	"bytes"
 	"errors"
-	"io"
 	"strconv"
 )
 
@@ -81,8 +80,9 @@ func (l lull) appendTo(b []byte, width int) []byte {
 // file does not grow. The zero tally stands for a file that ends otherwise.
 type tally struct {
 	lull
-	width  int // number of digits of each annotation
-	length int // of the text, in bytes
+	width  int      // number of digits of each annotation
+	length int      // of the text and the trailer after it, in bytes
+	sum    checksum // of the batch before the text
 
 	torn bool // a write in place has failed, so the file may have any part of its text
 }
@@ -91,13 +91,12 @@ type tally struct {
 // tally. The text must share one sector with the byte after it: a power failure then leaves the old or the
 // new text, and never the old one before later commands.
 func (t *tally) raise(file File, size int64, by lull, scratch []byte) (bool, error) {
-	w, canWrite := file.(io.WriterAt)
 	joined, ok := t.join(by)
-	text, at := joined.appendTo(scratch[:0], t.width), size-int64(t.length)
-	if !canWrite || !ok || len(text) != t.length || at/sector != size/sector {
+	text, at := t.ending(joined, scratch), size-int64(t.length)
+	if !ok || len(text) != t.length || at/sector != size/sector {
 		return false, nil
 	}
-	_, err := w.WriteAt(text, at)
+	_, err := file.WriteAt(text, at)
 	if t.torn = err != nil; t.torn {
 		return false, errors.Join(err, t.repair(file, size, scratch))
 	}
@@ -105,14 +104,19 @@ func (t *tally) raise(file File, size int64, by lull, scratch []byte) (bool, err
 	return true, nil
 }
 
+// ending returns the end of the file if the tally stands for l: its text, and the trailer of the batch.
+func (t *tally) ending(l lull, scratch []byte) []byte {
+	text := l.appendTo(scratch[:0], t.width)
+	return appendTrailer(text, trailerMark, t.sum.with(text))
+}
+
 // repair undoes a failed raise. Nothing may be appended before it has succeeded, because the file could then
 // count messages twice.
 func (t *tally) repair(file File, size int64, scratch []byte) error {
-	w, canWrite := file.(io.WriterAt)
-	if !t.torn || !canWrite {
+	if !t.torn {
 		return nil
 	}
-	_, err := w.WriteAt(t.appendTo(scratch[:0], t.width), size-int64(t.length))
+	_, err := file.WriteAt(t.ending(t.lull, scratch), size-int64(t.length))
 	t.torn = err != nil
 	return err
 }
@@ -122,5 +126,5 @@ func (t *tally) repair(file File, size int64, scratch []byte) error {
 func (t *tally) next(l lull, scratch []byte) (tally, []byte) {
 	width := max(len(strconv.AppendUint(scratch[:0], l.omitted(), 10)), min(2*t.width, omittedDigits))
 	text := l.appendTo(scratch[:0], width)
-	return tally{lull: l, width: width, length: len(text)}, text
+	return tally{lull: l, width: width, length: len(text) + trailerSize}, text
 }

@@ -267,7 +267,7 @@ func TestFailedUpdateInPlaceIsUndone(t *testing.T) {
 
 func TestDamagedOmissionsAreRefused(t *testing.T) {
 	for _, line := range []string{"#HF+", "#HF+-1", "#HF+1x", "#HF+99999999999999999999", "#HF=" + trueID + ":x:1"} {
-		if err := aof.Read(bytes.NewReader(commands("SET a 1", line)), &story{}); err == nil {
+		if err := read(bytes.NewReader(commands("SET a 1", line)), &story{}); err == nil {
 			t.Errorf("%s is accepted", line)
 		}
 	}
@@ -280,7 +280,7 @@ func TestLostFileHasNoMessages(t *testing.T) {
 		"MULTI", "PUBLISH c m", "SELECT 2", "SET a 1", "SELECT 3", "publish c m", "EXEC", "DEL a")
 	keep(t, l, "lost-6.aof")
 	var s story
-	if err := aof.Read(bytes.NewReader(d.Read("/data/lost-6.aof")), &s); err != nil {
+	if err := read(bytes.NewReader(d.Read("/data/lost-6.aof")), &s); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := strings.Join(s.told, "|"), "|2:SET a 1||3:DEL a"; got != want || l.Writes != 2 {

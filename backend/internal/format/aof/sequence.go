@@ -27,29 +27,53 @@ const (
 //     keeps only the commands of a base.
 //  3. A base of commands may be empty, unless a member of a group has written it, which shows in the epoch of the Place
 //     that begins the next file.
+//  4. A file has the size that the manifest records, unless it was edited.
 //
 // The zero Sequence is ready for the first file.
 type Sequence struct {
 	// Until is a Unix time in seconds. Unless it is 0, Read returns *Late at the first later timestamp.
 	Until int64
+	// Edited, unless it is nil, is told of the first edit of each file, and reading continues. Otherwise Read fails with ErrEdited.
+	Edited func(*Fault)
 
-	empty string // the name of a base of commands, until the first entry of any file
+	empty     string // the name of a base of commands, until the first entry of any file
+	shortened bool   // an edit since the last Place may have removed commands
 }
 
-// Read is like the function Read for the next file. base says that the manifest lists it as the base.
-func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
-	first := &snapshotWatcher{Sink: sink}
-	r, err := readPreamble(in, first)
+// Input is a file for Sequence.Read.
+type Input struct {
+	Part
+	Data *io.SectionReader
+	Last bool // no file follows
+}
+
+// Read reads the next file into sink. in delivers file.Data from its beginning. The file contains commands, optionally
+// preceded by a snapshot. sink gets no unit of a damaged batch. Faults in the commands are of type *Fault.
+func (s *Sequence) Read(in io.Reader, file Input, sink Sink) error {
+	name, base, size := file.Name, file.Kind == Base, file.Data.Size()
+	snapshot, edited := false, false
+	r, err := readPreamble(io.LimitReader(in, size), func(in *bufio.Reader) error {
+		snapshot = true
+		return sink.Snapshot(in)
+	})
 	switch {
 	case err != nil:
 		return err
-	case first.seen:
+	case snapshot:
 	case strings.HasSuffix(name, ".rdb"):
 		return fmt.Errorf("%w: %s is not a snapshot", ErrBase, name)
 	case base:
 		s.empty = name
 	}
 	r.unit.File, r.until = name, cmp.Or(s.Until, math.MaxInt64)
+	r.file, r.closed = file.Data, !file.Last || file.Size > 0
+	r.edited = func(at int64) bool {
+		if s.Edited != nil && !edited {
+			s.Edited(&Fault{File: name, Good: at, At: at, Err: ErrEdited})
+		}
+		edited, s.shortened = true, !snapshot
+		return s.Edited != nil
+	}
 	lacksEnd := false
 	unit := func(u *Unit) error {
 		s.empty = ""
@@ -64,12 +88,18 @@ func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
 			return ErrBase
 		}
 		s.empty = ""
-		return sink.Place(p)
+		return s.place(p, r, sink)
 	})
+	// A Log continues its file if the manifest that closes it cannot be synced, so an incremental file may be longer.
+	wrongSize := size < file.Size || base && file.Size > 0 && size > file.Size
+	if err == nil && wrongSize && !edited && !(snapshot && r.edited(size)) {
+		err = r.fault(ErrSize, size)
+	}
+	lacksEnd = lacksEnd || base && err != nil && (file.Size > 0 && !snapshot || r.batch.open())
 	switch { // these are no Faults, because truncating this file would not help
 	case errors.Is(err, ErrBase):
 		return fmt.Errorf("%w: %s is empty, although a member of a group wrote it", ErrBase, s.empty)
-	case lacksEnd && (err == nil || errors.Is(err, ErrTruncated)):
+	case lacksEnd && (err == nil || errors.Is(err, ErrTruncated) || errors.Is(err, ErrSize)):
 		return fmt.Errorf("%w: %s lacks its last commands", ErrBase, name)
 	case lacksEnd && errors.Is(err, ErrFormat):
 		return fmt.Errorf("%w: %s is unreadable after offset %d", ErrBase, name, r.good)
@@ -77,13 +107,13 @@ func (s *Sequence) Read(in io.Reader, name string, base bool, sink Sink) error {
 	return err
 }
 
-// snapshotWatcher is a Sink that notes whether the file begins with a snapshot.
-type snapshotWatcher struct {
-	Sink
-	seen bool
-}
-
-func (w *snapshotWatcher) Snapshot(r *bufio.Reader) error {
-	w.seen = true
-	return w.Sink.Snapshot(r)
+// place passes p to sink. The commands that an edit has removed count as omitted, so that they leave no Gap.
+func (s *Sequence) place(p Place, r *unitReader, sink Sink) error {
+	err := sink.Place(p)
+	if gap, ok := errors.AsType[*Gap](err); ok && s.shortened {
+		r.unit.Omitted = gap.Begin - gap.End
+		err = errors.Join(sink.Unit(r.build()), sink.Place(p))
+	}
+	s.shortened = s.shortened && p.For == EarlierReleases
+	return err
 }

@@ -85,6 +85,16 @@ type unitReader struct {
 	until int64 // Unix time in seconds; nothing that was written later is read
 
 	stream bool // the input is a replication stream, which has fillers of spaces, and from Redis empty lines
+
+	// With file, a batch is verified before its units are returned. Without it, that happens at the trailer.
+	file       *io.SectionReader
+	closed     bool // the file was complete once, so its end cannot be torn
+	unchecked  bool // headers and trailers are only skipped
+	batch      batch
+	afterBatch int64               // file offset after the last trailer
+	shift      int64               // of the last header
+	edited     func(at int64) bool // is told of an edit, and reports whether to continue
+	torn       *Fault              // ends the reading at its offset Good
 }
 
 type piece struct{ from, to int }
@@ -92,12 +102,26 @@ type piece struct{ from, to int }
 type member struct{ db, from, to int }
 
 func newUnitReader(in *bufio.Reader, at int64) *unitReader {
-	return &unitReader{in: in, at: at, good: at, until: math.MaxInt64}
+	return &unitReader{in: in, at: at, good: at, until: math.MaxInt64, edited: func(int64) bool { return false }}
 }
 
 // next reads the next command, transaction or annotation. It returns io.EOF at a clean end of the
-// file, and a *Fault if the file is truncated, invalid or unreadable.
+// file, and a *Fault if the file is truncated, invalid or unreadable. All results are nil for a header or trailer.
 func (r *unitReader) next() (*Unit, Annotation, error) {
+	if r.torn != nil && r.at >= r.torn.Good {
+		return nil, nil, r.torn
+	}
+	u, note, err := r.parse()
+	if err == nil && r.at > r.batch.end {
+		r.batch = batch{} // if it had no trailer, another writer has cut it and continued
+	}
+	if f, ok := err.(*Fault); ok && r.file != nil && !r.batch.verified && (!r.batch.open() || r.batch.start != f.Good) {
+		err = r.diagnose(f, f.Good) // verify has done that for a fault of a whole batch
+	}
+	return u, note, err
+}
+
+func (r *unitReader) parse() (*Unit, Annotation, error) {
 	r.raw, r.args, r.cmds = r.raw[:0], r.args[:0], r.cmds[:0]
 	if cap(r.raw) > keepUnit {
 		r.raw = nil
@@ -128,11 +152,13 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 			r.unit.Omitted++
 			continue
 		}
+		from := len(r.raw)
 		kind, err := r.command()
 		if err != nil {
 			r.db = before
 			return nil, nil, err
 		}
+		r.batch.add(r.raw[from:])
 		switch {
 		case kind == isMulti && !multi:
 			multi = true
@@ -153,6 +179,10 @@ func (r *unitReader) note() (Annotation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if framing, err := r.frame(line, start); framing {
+		return nil, err
+	}
+	r.batch.add(line)
 	note := Annotation(bytes.TrimRight(line, "\r\n"))
 	if note.broken() {
 		return nil, r.badly(start)
@@ -223,11 +253,15 @@ func (r *unitReader) count(mark byte) (int64, error) {
 		return 0, err
 	}
 	r.raw = append(r.raw, line...)
-	n, err := strconv.ParseInt(string(bytes.TrimRight(line[1:], "\r\n")), 10, 64)
+	digits := line[1:]
+	for n := len(digits); n > 0 && (digits[n-1] == '\n' || digits[n-1] == '\r'); n-- { // bytes.TrimRight is much slower
+		digits = digits[:n-1]
+	}
+	n, err := strconv.Atoi(string(digits))
 	if line[0] != mark || err != nil {
 		return 0, r.badly(start)
 	}
-	return n, nil
+	return int64(n), nil
 }
 
 // bulk reads one argument.
@@ -280,7 +314,7 @@ func (r *unitReader) line() ([]byte, error) {
 func plausible(line []byte) bool {
 	switch line[0] {
 	case '#':
-		return true
+		return !bytes.Contains(line[:len(line)-1], []byte("\r"))
 	case '*', '$':
 		for _, c := range bytes.TrimSuffix(line[1:], []byte("\r")) {
 			if c < '0' || c > '9' {

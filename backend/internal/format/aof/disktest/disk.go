@@ -4,7 +4,6 @@ package disktest
 import (
 	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
@@ -180,15 +179,19 @@ func (d *Disk) Append(name string) (aof.File, int64, error) {
 }
 
 // Open implements aof.Disk.
-func (d *Disk) Open(name string) (io.ReadCloser, int64, error) {
+func (d *Disk) Open(name string) (aof.Contents, int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.names[name]
 	if f == nil {
 		return nil, 0, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
-	return io.NopCloser(bytes.NewReader(bytes.Clone(f.data))), int64(len(f.data)), d.alive()
+	return contents{bytes.NewReader(bytes.Clone(f.data))}, int64(len(f.data)), d.alive()
 }
+
+type contents struct{ *bytes.Reader }
+
+func (contents) Close() error { return nil }
 
 // Truncate implements aof.Disk. Its effect is durable at once.
 func (d *Disk) Truncate(name string, size int64) error {
