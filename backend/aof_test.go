@@ -2,6 +2,7 @@ package backend_test
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -464,7 +465,7 @@ func TestFullDisk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if text := disk.Read("/data/appendonlydir/" + dir.Manifest().Incr[0].Name); strings.Contains(string(text), "b") {
+			if text := disk.Read("/data/appendonlydir/" + dir.Manifest().Incr[0].Name); !strings.HasSuffix(string(text), "\r\n") || strings.Contains(string(text), "\nb") {
 				t.Errorf("the file ends in %q", text)
 			}
 			disk.Limit(-1)
@@ -754,7 +755,11 @@ func TestHoleBetweenFiles(t *testing.T) {
 	if err := os.WriteFile(first, text[:last], 0o644); err != nil {
 		t.Fatal(err)
 	}
-	want := fmt.Sprintf("%d bytes of the stream are missing", len(text)-last)
+	if err := run(t, "--dir", p.dir, "--appendonly", "yes"); !errors.Is(err, aof.ErrSize) {
+		t.Errorf("with the size in the manifest: %v", err)
+	}
+	change(t, p.manifest(), withoutChecksum)
+	want := fmt.Sprintf("%d bytes of the stream are missing", bytes.LastIndexByte(text, '#')-last)
 	if err := run(t, "--dir", p.dir, "--appendonly", "yes"); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "appendonly.aof.2.incr.aof") {
 		t.Errorf("got %v, want %q", err, want)
 	}
@@ -779,7 +784,7 @@ func TestLogKeepsReplacedFilesWhileAsked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Count(string(text), " type "+kind+"\n")
+		return strings.Count(string(text), " type "+kind)
 	}
 	there := func() int {
 		entries, err := os.ReadDir(files)

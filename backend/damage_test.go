@@ -49,14 +49,6 @@ func TestShortenedFileIsRefused(t *testing.T) {
 				if err := os.Truncate(file, int64(size)); err != nil {
 					t.Fatal(err)
 				}
-				if filepath.Ext(file) == ".aof" && size == bytes.LastIndexByte(whole, '#') { // a rewind can leave this
-					for reader, err := range readByTools(t, m, file) {
-						if err != nil {
-							t.Errorf("without the last line, %s returns %v", reader, err)
-						}
-					}
-					continue
-				}
 				results := readByTools(t, m, file)
 				if size < len(whole) && (size < 11 || size > len(whole)-11 || whole[size] == '*') {
 					results["the node"] = run(t, append([]string{"--dir", m.dir, "--managed", "no"}, flags...)...)

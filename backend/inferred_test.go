@@ -2,6 +2,7 @@ package backend_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"holdfast/backend"
+	"holdfast/backend/internal/rdb"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
@@ -304,6 +306,9 @@ func TestMisfiledRepliesInFilesOf030(t *testing.T) {
 			r.must(tc.save)
 			r.rewritten()
 			r.stop()
+			for _, manifest := range r.files("*/*.manifest") {
+				change(t, manifest, withoutChecksum)
+			}
 			names, _ := filepath.Glob(filepath.Join(r.dir, tc.file))
 			for _, name := range names {
 				file, err := os.ReadFile(name)
@@ -311,7 +316,7 @@ func TestMisfiledRepliesInFilesOf030(t *testing.T) {
 					t.Fatal(err)
 				}
 				file = bytes.Replace(file, []byte("\xfa\x13holdfast-kept-exact\xc0\x01"), nil, 1)
-				clear(file[len(file)-8:]) // no checksum
+				binary.LittleEndian.PutUint64(file[len(file)-8:], rdb.Checksum(0, file[:len(file)-8]))
 				if err := os.WriteFile(name, file, 0o600); err != nil {
 					t.Fatal(err)
 				}

@@ -62,7 +62,7 @@ var walk = map[string]string{
 	"backup restore missing --output out.rdb":           "group branch to dry-run",
 	"ca issue missing shop":                             "out days",
 	"ca retire missing":                                 "dir force",
-	"check-aof missing":                                 "fix truncate-to-timestamp",
+	"check-aof missing":                                 "accept-edits fix truncate-to-timestamp",
 	"confirm --dir missing":                             "",
 	"reload 0":                                          "timeout",
 }

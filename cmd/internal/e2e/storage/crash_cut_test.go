@@ -30,7 +30,7 @@ func TestCutsAreFoundAndMended(t *testing.T) {
 		sent[i] = w.sent
 	}
 	manifest, files := logFiles(t, k.dir)
-	refused, loaded, unseen := 0, 0, 0
+	refused, loaded := 0, 0
 	for round := range *crashCuts {
 		c := &killable{t: t, port: k.port, dir: t.TempDir(), args: k.args, out: new(harness.SafeBuffer)}
 		at := filepath.Join(c.dir, "appendonlydir")
@@ -49,11 +49,11 @@ func TestCutsAreFoundAndMended(t *testing.T) {
 		}
 		last := which == len(files)-1
 		fix := round%2 == 0 // otherwise the node repairs the file, which is the default
-		switch broken := c.judge(filepath.Join(at, manifest), cut, last, fix); {
+		switch broken := c.judge(filepath.Join(at, manifest), cut, which > 0, fix); {
 		case broken:
 			refused++
 		case !last && cut < stat.Size():
-			unseen++ // truncated between two units, which cannot be detected
+			t.Errorf("nobody has noticed the cut of %s at %d", file, cut)
 		}
 		if !last {
 			continue
@@ -67,8 +67,8 @@ func TestCutsAreFoundAndMended(t *testing.T) {
 		ws.audit(c.addr(), make([]int, len(ws.all)))
 		c.kill()
 	}
-	t.Logf("%d cuts: %d broke a file, and node and check-aof named the same place; %d of the last file, each loaded as a state of the past; %d behind a whole unit of another file, which nobody can see",
-		*crashCuts, refused, loaded, unseen)
+	t.Logf("%d cuts: %d broke a file, and node and check-aof named the same place; %d of the last file, each loaded as a state of the past",
+		*crashCuts, refused, loaded)
 }
 
 // logFiles names the manifest and the files that it lists, in order.
@@ -80,7 +80,7 @@ func logFiles(t *testing.T, dir string) (manifest string, files []string) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if words := strings.Fields(line); words[5] != "h" {
+		if words := strings.Fields(line); words[0] == "file" && words[5] != "h" {
 			files = append(files, words[1])
 		}
 	}
@@ -103,8 +103,8 @@ func faultPlace(message string) string {
 
 // judge runs check-aof and a node without automatic repair on truncated files, and reports
 // whether they reject them. They must agree. If they accept, all units before the cut are
-// complete. With fix, the last file is repaired.
-func (c *killable) judge(manifest string, cut int64, last, fix bool) (refused bool) {
+// complete. With fix, an incremental file is repaired.
+func (c *killable) judge(manifest string, cut int64, incremental, fix bool) (refused bool) {
 	c.t.Helper()
 	c.launch("--aof-load-truncated no")
 	var loads bool
@@ -137,10 +137,10 @@ func (c *killable) judge(manifest string, cut int64, last, fix bool) (refused bo
 		return true
 	}
 	_, fault, status = harness.Execute(c.t, 20*time.Second, "check-aof", "--fix", manifest)
-	if mends := status == 0; mends != last {
-		c.t.Fatalf("cut at %d, in the last file: %v; check-aof --fix exits with %d: %s", cut, last, status, fault)
+	if mends := status == 0; mends != incremental {
+		c.t.Fatalf("cut at %d, in an incremental file: %v; check-aof --fix exits with %d: %s", cut, incremental, status, fault)
 	}
-	if !last {
+	if !incremental {
 		return true
 	}
 	if _, fault, status = harness.Execute(c.t, 20*time.Second, "check-aof", manifest); status != 0 {

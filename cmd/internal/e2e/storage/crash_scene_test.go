@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -46,6 +47,8 @@ type killable struct {
 	args string // passed at every start
 	out  *harness.SafeBuffer
 	p    *child.Process
+
+	program string // a release; "" for this build
 }
 
 // newKillable prepares a node on a port that is free now: start it before the
@@ -82,7 +85,7 @@ func (k *killable) start(args string) {
 func (k *killable) launch(args string) {
 	k.t.Helper()
 	all := fmt.Sprintf("node --managed no --enable-debug-command yes --bind 127.0.0.1 --port %d --dir %s %s %s", k.port, k.dir, k.args, args)
-	cmd := exec.Command(harness.Program(), append(strings.Fields(all), "--save", "")...)
+	cmd := exec.Command(cmp.Or(k.program, harness.Program()), append(strings.Fields(all), "--save", "")...)
 	cmd.Stdout, cmd.Stderr = k.out, k.out
 	var err error
 	if k.p, err = child.Start(cmd); err != nil {
