@@ -53,6 +53,9 @@ func debugReload(s *session, x *commands.Ctx) {
 }
 
 func (n *Node) reload(how reloading) error {
+	if err := n.Fitness.Err(); err != nil {
+		return err
+	}
 	name := filepath.Join(n.Config().Dir, n.Config().DBFilename)
 	if !how.noSave {
 		if err := n.saveAtOnce(name); err != nil {

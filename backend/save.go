@@ -71,6 +71,8 @@ var aofRows = []row{
 func rewriteLog(s *session, x *commands.Ctx) {
 	n := s.node
 	switch {
+	case n.Fitness.Damaged():
+		x.Err("ERR this node's files are damaged, and must not be rewritten; see holdfast status")
 	case n.aof.Rewriting():
 		x.Err("ERR Background append only file rewriting already in progress")
 	case n.saves.Busy() || !x.CanWait:

@@ -100,7 +100,7 @@ groups:
           manual: docs/recovery.md#full-disks
 
       - alert: HoldfastDamagedFile
-        expr: time() - (holdfast_node_damaged_file_timestamp_seconds or holdfast_sentinel_damaged_file_timestamp_seconds) < 3600
+        expr: time() - (holdfast_node_damaged_file_timestamp_seconds > 0 or holdfast_sentinel_damaged_file_timestamp_seconds > 0) < 3600
         labels: {severity: warning}
         annotations:
           summary: Component {{ $labels.instance }} has found {{ $labels.file }} damaged; check its disk.

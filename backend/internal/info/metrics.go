@@ -76,7 +76,7 @@ var (
 	lagSecondsDesc = node("replica_lag_seconds", "Age of the oldest change that a replica of this node has not acknowledged, with a resolution of 1 second.", "replica")
 	durationDesc   = node("command_duration_seconds", "Command execution time, including commands from scripts and from replication.", "kind")
 	diskErrorsDesc = node("disk_errors_total", "Failed disk writes, by subsystem.", "use")
-	damagedDesc    = node("damaged_file_timestamp_seconds", "Time at which this process found a file damaged.", "file")
+	damagedDesc    = node("damaged_file_timestamp_seconds", "Time at which this process found a file damaged; 0 if there is none.", "file")
 )
 
 // Roles lists the roles that a node can have.
@@ -101,6 +101,9 @@ func WriteMetrics(m admin.Metrics, s Source, x Measured) {
 	}
 	for use, n := range x.DiskErrors {
 		m.Counter(diskErrorsDesc, float64(n), use)
+	}
+	if len(x.Damaged) == 0 {
+		m.Gauge(damagedDesc, 0, "")
 	}
 	for file, at := range x.Damaged {
 		m.Gauge(damagedDesc, float64(at.Unix()), strings.ToValidUTF8(file, "?"))

@@ -112,6 +112,9 @@ func (a *AOF) Resume() {
 // BeginReload waits until the file contains every executed command, then atomically puts the node into the
 // loading state.
 func (a *AOF) BeginReload() error {
+	if err := a.Fitness.Err(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(a.Tasks.Context(), CloseTimeout)
 	defer cancel()
 	for {

@@ -65,6 +65,14 @@ var alertStories = []alertStory{
 			harness.Pipelined(s.t, s.machines[0].addr("proxy"), []string{"SET", "key", "value"})
 		}},
 	}},
+	{"files", func(s *scene) { s.serve(3) }, []alertStep{
+		{"a replica starts with a damaged file", "DamagedFile", "", func(s *scene) {
+			m := s.replicas()[0]
+			s.must(os.WriteFile(filepath.Join(m.dir, "data", "node", "epoch"), nil, 0o600))
+			s.await("the node knows its sentinels", func() bool { _, err := os.Stat(filepath.Join(m.dir, "data", "node", "sentinels")); return err == nil })
+			m.restart()
+		}},
+	}},
 	{"zones", func(s *scene) { s.zones = "aab"; s.serve(3) }, []alertStep{
 		{"the only node of the other zone is dead", "ZoneDegraded NodeDown NotWhole PartDown", "", func(s *scene) {
 			s.detectFailures()
