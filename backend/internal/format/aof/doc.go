@@ -19,6 +19,12 @@
 //
 // At startup, Dir.Load reads the files in order into a Sink. A unit is applied completely or not at all.
 //
+// # Checksums
+//
+// Each write is a batch between a header and a trailer (see headerMark). Sequence verifies a batch before its units
+// reach the Sink, and tells damage from a torn end (see unitReader.diagnose), from an edit, and from what a writer
+// without checksums has appended. Files are truncated only by Cut, which leaves them valid.
+//
 // # Replication position
 //
 // Apart from messages, the files hold the replication stream byte for byte. The data's replication
