@@ -2,7 +2,6 @@ package conf
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -61,8 +60,7 @@ var selfWritten = []string{"replicaof", "sentinels", "join", "raft.members", "ra
 func (s *Settings[C]) noteOrigins(said *allSources) {
 	var machine struct{ Origins map[string]map[string]Origin }
 	if s.origins.generated { // without the record, as under a supervisor of 0.2.0, it counts as an ordinary file
-		text, _ := ReadText(filepath.Join(filepath.Dir(s.File()), "..", MachineFile))
-		s.origins.generated = json.Unmarshal([]byte(text), &machine) == nil && machine.Origins != nil
+		s.origins.generated = ReadCheckedJSON(filepath.Join(filepath.Dir(s.File()), "..", MachineFile), &machine) == nil && machine.Origins != nil
 	}
 	for name, o := range machine.Origins[s.part.String()] {
 		if o.Pending != nil && Lookup(s.part, name) != nil { // the generated file may have no line for it yet

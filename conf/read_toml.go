@@ -21,10 +21,9 @@ var (
 	errNameString = errors.New("the name must be a string")
 )
 
-// toml reads a TOML document. The library decodes the values, and package tomlspan locates them.
-func (r *reader) toml(name, data string) {
-	data = unmasked(data)
-	var doc map[string]any
+// decodeTOML returns the values of a document. For a syntax error it records a problem and returns nil.
+func (r *reader) decodeTOML(name, data string) map[string]any {
+	doc := map[string]any{}
 	if _, err := toml.Decode(data, &doc); err != nil {
 		var parse toml.ParseError
 		if errors.As(err, &parse) {
@@ -32,6 +31,16 @@ func (r *reader) toml(name, data string) {
 		} else {
 			r.problems.add(Place{name, 0}, "", err)
 		}
+		return nil
+	}
+	return doc
+}
+
+// toml reads a TOML document. The library decodes the values, and package tomlspan locates them.
+func (r *reader) toml(name, data string) {
+	data = unmasked(data)
+	doc := r.decodeTOML(name, data)
+	if doc == nil {
 		return
 	}
 	t := tomlReader{reader: r, name: name, source: data, outline: tomlspan.Scan(data)}

@@ -36,6 +36,10 @@ func edit(file, text string, part Part, changes []Change) (string, error) {
 	}
 	one := editLines
 	if !inRedisSyntax(file) {
+		r := reader{part: part}
+		if r.decodeTOML(file, unmasked(text)) == nil { // an edit could land inside an unfinished value
+			return "", r.problems.err()
+		}
 		one = editTOML
 	}
 	text = unmasked(text)

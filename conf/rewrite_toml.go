@@ -28,7 +28,8 @@ func editTOML(text string, d *Directive, c Change) string {
 				return text
 			}
 			text = strings.TrimRight(text, "\n") + "\n\n[[monitor]]\nname = " + strconv.Quote(c.Monitor) + "\n"
-			return editTOML(text, d, c)
+			o = tomlspan.Scan(text)
+			table = monitorTable(o, text, c.Monitor)
 		}
 		if d.Name == "monitor.name" {
 			return text // the group already exists

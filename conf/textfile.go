@@ -12,9 +12,14 @@ import (
 const byteOrderMark = "\ufeff"
 
 // ReadText reads a text file and decodes it with DecodeText. Every file that a person may have edited is read this way.
+// The checksum of a generated file is verified and left out, so that no rewrite gives damage a valid one.
 func ReadText(file string) (string, error) {
 	data, err := os.ReadFile(file)
-	return DecodeText(data), err
+	if err != nil {
+		return "", err
+	}
+	text, _, err := withoutHeaderChecksum(file, DecodeText(data))
+	return text, err
 }
 
 // DecodeText returns the content of a text file without byte-order marks, converted to UTF-8 if it is UTF-16. Lines of the

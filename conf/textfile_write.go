@@ -39,7 +39,7 @@ func WriteText(file, text string) error {
 	mode := modeFor(text, info.Mode().Perm())
 	err = ReplaceFile(target, mode, func(temp *os.File) error {
 		copyOwner(temp, info)
-		_, err := temp.Write(data)
+		_, err := temp.WriteString(withHeaderChecksum(temp.Name(), string(data)))
 		return err
 	})
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {

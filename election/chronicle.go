@@ -1,8 +1,10 @@
 package election
 
 import (
+	"path/filepath"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
@@ -44,6 +46,9 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 			}
 		}
 		h.Add(g.Name, history.Event{At: l.s.started, After: h.LastAlive, Kind: "sentinel", Subject: l.s.announced(), Text: "started"})
+		for _, f := range l.s.setAside {
+			h.Add(g.Name, history.Event{At: f.At, Kind: protocol.KindDamagedFile, Subject: l.s.announced(), Text: f.Name + " was damaged, and is kept in " + filepath.Base(f.Folder)})
+		}
 	}
 	h.Outlined(g.Name, conf.Sentinel, "self", l.s.announced(), l.s.settings.Outline())
 	note := func(s subject, text string, at time.Time) {

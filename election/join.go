@@ -20,7 +20,7 @@ const joinRetry = 250 * time.Millisecond
 // fails if they refuse. It does nothing if this sentinel is already a member, or uses discovery.
 func (s *Sentinel) join(ctx context.Context) error {
 	switch {
-	case membership.Contains(s.raft.Members(), s.id), s.discovery != nil:
+	case membership.Contains(s.raft.Members(), s.id), s.discovery != nil, s.repaired:
 		return nil
 	case s.cfg.Join == "":
 		s.log.Warn("This sentinel has no vote: start it with --join and the address of another one that is already a raft member")

@@ -61,6 +61,7 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 		return &api.Snapshot{At: time.Now(), Stopped: true}
 	}
 	reportSpace(&snap.Conditions, lc.s.settings.Config().Dir)
+	reportDamage(&snap.Conditions, lc.s.damagedFiles())
 	if warning, _ := lc.s.settings.Config().Comments(); warning != "" {
 		snap.Conditions.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}

@@ -58,6 +58,9 @@ type Sentinel struct {
 	runID   string // the reply to SENTINEL MYID; saved in the data directory
 	started time.Time
 
+	repaired bool               // this process has set its raft log aside, and the others list it as a member
+	setAside []conf.DamagedFile // as of the start
+
 	failure    atomic.Uint32          // bits of SENTINEL SIMULATE-FAILURE
 	leaderless atomic.Pointer[string] // explains why there is no leader; empty if there is one
 
@@ -94,9 +97,12 @@ func New(settings *conf.Settings[conf.SentinelConfig], log *slog.Logger) (*Senti
 	return s, nil
 }
 
-// Start opens the ports and the raft log, and starts monitoring. On error it leaves nothing open.
-func (s *Sentinel) Start() error {
-	if err := s.start(); err != nil {
+// Start opens the ports and the raft log, and starts monitoring. On error it leaves nothing open. Unlike Run,
+// it does not wait for the repair of a damaged raft log.
+func (s *Sentinel) Start() error { return s.finishStart(s.start()) }
+
+func (s *Sentinel) finishStart(err error) error {
+	if err != nil {
 		s.Close()
 		return err
 	}
@@ -142,6 +148,7 @@ func (s *Sentinel) start() error {
 			s.log.Warn(err.Error())
 		}
 	})
+	s.setAside = conf.DamagedFiles(s.cfg.Dir)
 	s.settings.BeginOutline()
 	s.loop = newLoop(s)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -163,7 +170,7 @@ func (s *Sentinel) listen() (*api.Server, error) {
 
 // serve starts the admin endpoint and begins to accept clients.
 func (s *Sentinel) serve() (err error) {
-	m := &metrics.Source{Local: local{s}, Raft: s.raft, Machine: s.machine, History: s.history}
+	m := &metrics.Source{Local: local{s}, Raft: s.raft, Machine: s.machine, History: s.history, Damaged: s.damagedFiles}
 	write := func(to admin.Metrics) {
 		m.Write(to)
 		to.Certificates(&s.tls.inventory)
@@ -194,7 +201,7 @@ func (s *Sentinel) OnReady(f func()) { s.ready = f }
 // Run starts the sentinel and serves until ctx is canceled, Close is called, or a client sends
 // SHUTDOWN. If the sentinel is the raft leader, it transfers leadership before it stops.
 func (s *Sentinel) Run(ctx context.Context) error {
-	if err := s.Start(); err != nil {
+	if err := s.finishStart(s.startOrRepair(ctx)); err != nil {
 		return err
 	}
 	if err := s.join(ctx); err != nil {
@@ -216,11 +223,15 @@ func (s *Sentinel) Run(ctx context.Context) error {
 // Close stops everything the sentinel started and returns when it has ended.
 func (s *Sentinel) Close() error {
 	s.shutdown()
+	s.closeAll()
+	return nil
+}
+
+func (s *Sentinel) closeAll() {
 	for i := len(s.closers) - 1; i >= 0; i-- {
 		s.closers[i]()
 	}
 	s.closers = nil
-	return nil
 }
 
 // shutdown ends Run.
@@ -241,7 +252,7 @@ func (s *Sentinel) Topology(group string) *topology.Topology { return s.machine.
 func (s *Sentinel) raftConfig() consensus.Config {
 	r := s.cfg.Raft
 	c := consensus.Config{
-		ID: r.ID, Addr: r.Advertise, Listen: r.Listen, Join: s.cfg.Join != "", Single: r.Single, Dir: s.cfg.Dir, Timeout: r.Timeout, TLS: s.tls.raft,
+		ID: r.ID, Addr: r.Advertise, Listen: r.Listen, Join: s.cfg.Join != "" || s.repaired, Single: r.Single, Dir: s.cfg.Dir, Timeout: r.Timeout, TLS: s.tls.raft,
 		Passwords: s.raftPasswords, Foundings: s.foundings, Fail: s.endWith, Logger: s.log, Network: s.network, NoSync: s.network != nil,
 	}
 	c.Departed = func(id string) bool { return s.machine.State().HasDeparted(id) }
@@ -287,7 +298,7 @@ func (s *Sentinel) raftHost() string {
 func loadRunID(dir string) (string, error) {
 	path := filepath.Join(dir, "sentinel-id")
 	text, err := conf.ReadText(path)
-	if id := strings.TrimSpace(text); err == nil && len(id) == 40 {
+	if id := strings.TrimSpace(text); err == nil && len(id) == 40 && strings.Trim(id, "0123456789abcdef") == "" {
 		return id, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

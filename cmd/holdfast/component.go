@@ -19,6 +19,7 @@ import (
 
 	"holdfast/backend/netio/systemd"
 	"holdfast/cmd/internal/successor"
+	supervisor "holdfast/cmd/internal/supervise"
 	"holdfast/conf"
 	"holdfast/election"
 )
@@ -66,6 +67,10 @@ the file. With --check, the command only checks this configuration.`,
 			}
 			if errors.Is(err, election.ErrRemoved) {
 				return exitForGood(err)
+			}
+			if errors.Is(err, conf.ErrDamaged) && name != "node" { // a node exits as Redis does
+				printFatal(err.Error())
+				return exitStatus(supervisor.ExitDamaged)
 			}
 			return err
 		},

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/successor"
+	"holdfast/conf"
 )
 
 // exitForGood prints err, and returns the exit status that tells a supervisor not to restart the program.
@@ -86,7 +87,7 @@ func runServe(ctx context.Context, args []string) error {
 	signal.Ignore(syscall.SIGPIPE) // the machine must outlive the reader of its log
 	ctx, cancel := untilGoRunExits(ctx, program)
 	defer cancel()
-	if err = serve.Run(ctx, args, program, os.Stdout, queue, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) {
+	if err = serve.Run(ctx, args, program, os.Stdout, queue, log); errors.Is(err, serve.ErrRemoved) || errors.Is(err, serve.ErrClaimed) || errors.Is(err, conf.ErrDamaged) {
 		return exitForGood(err)
 	}
 	return err

@@ -24,6 +24,9 @@ import (
 // that the start follows at once.
 func Check(ctx context.Context, args []string, starting bool) (warnings []string, err error) {
 	defer func() { err = advised(err) }()
+	if _, damage := findDamage(Dir(args)); damage != nil { // the start repairs the file, or exits with ExitForGood
+		return []string{damage.Error() + ". Nothing else was checked"}, nil
+	}
 	p, err := readPlan(ctx, args)
 	if err != nil {
 		return nil, err

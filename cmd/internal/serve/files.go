@@ -2,7 +2,6 @@ package serve
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,17 +54,14 @@ func (r record) written(kind conf.Part) []string {
 // readRecord returns the record in dir, or the zero record if there is none.
 func readRecord(dir string) (r record, _ error) {
 	file := filepath.Join(dir, recordFile)
-	text, err := conf.ReadText(file)
+	err := conf.ReadCheckedJSON(file, &r)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
 	} else if errors.Is(err, fs.ErrPermission) {
 		return r, fmt.Errorf("dir: %w", err)
 	}
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &r)
-	}
 	if err != nil {
-		return r, fmt.Errorf("cannot read %s: %w; if it is damaged, delete it", file, err)
+		return r, fmt.Errorf("cannot read the machine's record: %w; if it is damaged, delete it", err)
 	}
 	return r, nil
 }
@@ -134,11 +130,7 @@ func (p plan) write(membership supervise.Settings) error {
 	if reflect.DeepEqual(p.record(), before) {
 		return nil
 	}
-	text, err := json.MarshalIndent(p.record(), "", "  ")
-	if err != nil {
-		return err
-	}
-	return conf.WriteAtomic(filepath.Join(p.dir, recordFile), append(text, '\n'), 0o600)
+	return conf.WriteAtomic(filepath.Join(p.dir, recordFile), conf.CheckedJSON(p.record()), 0o600)
 }
 
 // check returns the configuration that write would produce, or the reason why it is invalid. It changes none

@@ -127,7 +127,7 @@ func TestKeysRemovedForAnEarlierReleaseStayRemoved(t *testing.T) {
 	must(t, p.write(p.membership(p.presumed())))
 	text, err := os.ReadFile(filepath.Join(dir, recordFile))
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, recordFile), []byte(strings.Replace(string(text), "masked_keys", "dropped", 1)), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, recordFile), []byte(strings.NewReplacer("masked_keys", "dropped", "checksum", "dropped").Replace(string(text))), 0o600))
 	_, cfg, err := checked(t, dir, "", "--peers ::1")
 	must(t, err)
 	if cfg.node.Zone != "" || cfg.proxy.AuthClientsUser != "off" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os/exec"
 	"strings"
 	"sync"
@@ -61,16 +62,21 @@ func (m *machine) supervise(ctx context.Context, cfg *configs, s start) error {
 }
 
 // keepRunning restarts a component until ctx is done. It calls end instead if the sentinel has learned of
-// its removal, or someone has emptied or replaced a directory.
+// its removal, someone has emptied or replaced a directory, or a file is damaged.
 func (m *machine) keepRunning(ctx context.Context, kind conf.Part, end func(error)) {
 	service, dir := m.services[kind], m.plan.dir
+	first := service.Current()
 	exited := func() {
-		if e, ok := errors.AsType[*exec.ExitError](service.Current().Err()); ok && kind == conf.Sentinel && e.ExitCode() == ExitForGood {
+		switch e, ok := errors.AsType[*exec.ExitError](service.Current().Err()); {
+		case !ok || kind != conf.Sentinel:
+		case e.ExitCode() == ExitForGood:
 			end(ErrRemoved)
+		case e.ExitCode() == supervise.ExitDamaged && service.Current() == first && m.plan.isOnlyMember(): // the node would never get a role
+			end(fmt.Errorf("the raft log in %s: %w: the sentinel's last message has the remedy", componentDir(dir, kind), conf.ErrDamaged))
 		}
 	}
 	start := func() error {
-		if !exists(File(dir, kind)) || !m.held.Load() && isHeld(dir) {
+		if !exists(File(dir, kind)) || errors.Is(verify(File(dir, kind)), conf.ErrDamaged) || !m.held.Load() && isHeld(dir) {
 			end(errStartAgain)
 			return errStartAgain
 		}

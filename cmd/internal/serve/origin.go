@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"encoding/json"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -30,7 +29,7 @@ func originFile(dir string) string { return filepath.Join(componentDir(dir, conf
 
 // readOrigin returns the zero value if the file is missing or damaged.
 func readOrigin(dir string) (o origin) {
-	if text, err := conf.ReadText(originFile(dir)); err != nil || json.Unmarshal([]byte(text), &o) != nil {
+	if conf.ReadCheckedJSON(originFile(dir), &o) != nil {
 		return origin{}
 	}
 	return o
@@ -40,7 +39,8 @@ func readOrigin(dir string) (o origin) {
 func (o origin) write(dir string) error {
 	return conf.ReplaceFile(originFile(dir), 0o600, func(temp *os.File) error {
 		o.File = idOf(temp.Name())
-		return json.NewEncoder(temp).Encode(o)
+		_, err := temp.Write(conf.CheckedJSON(o))
+		return err
 	})
 }
 

@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// 0.2.0 reads and writes the origin: its bytes must not change.
+// 0.2.0 reads and writes the origin: its fields must not change. It ignores the checksum.
 func TestOriginHasTheReleasedFormat(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "sentinel", "origin")
@@ -24,7 +25,7 @@ func TestOriginHasTheReleasedFormat(t *testing.T) {
 		var s unix.Statx_t
 		must(t, unix.Statx(unix.AT_FDCWD, file, 0, unix.STATX_INO|unix.STATX_BTIME, &s))
 		want := fmt.Sprintf(`{"file":{"inode":%d,"born":%d}%s}`+"\n", s.Ino, s.Btime.Sec*1e9+int64(s.Btime.Nsec), rest)
-		if got, err := os.ReadFile(file); string(got) != want {
+		if got, err := os.ReadFile(file); regexp.MustCompile(`,"checksum":"\w+"`).ReplaceAllString(string(got), "") != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 		if sentinelIsCopy(dir) != o.Copied {

@@ -100,7 +100,7 @@ func (p plan) membership(e entrance) supervise.Settings {
 
 // lostMembership is like membership, for those of a member's components whose files are gone.
 func (p plan) lostMembership(members []string) supervise.Settings {
-	return slices.DeleteFunc(p.membership(entrance{machines: members}), func(s supervise.Setting) bool { return exists(File(p.dir, s.Kind)) })
+	return slices.DeleteFunc(p.membership(entrance{machines: members}), func(s supervise.Setting) bool { return hasSettings(File(p.dir, s.Kind)) })
 }
 
 // presumed returns the entrance that the options suggest. It serves to check the configuration before any

@@ -57,7 +57,7 @@ func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
 func TestReadsOfAnExistingDirectory(t *testing.T) {
 	const (
 		comment      = ` # holdfast: only for releases without "fresh"`
-		freshDefault = `"fresh_default": true,`
+		freshDefault = `"fresh_default":true,`
 	)
 	for name, c := range map[string]struct {
 		policy string      // replaces the value and the comment in the proxy's file
@@ -76,6 +76,7 @@ func TestReadsOfAnExistingDirectory(t *testing.T) {
 			m := machineDir{t, t.TempDir()}
 			m.start("", "", "fresh prefer-replica")
 			m.edit("proxy/proxy.toml", `"master"`+comment, c.policy)
+			m.edit(recordFile, "checksum", "dropped")
 			for _, edit := range c.record {
 				m.edit(recordFile, edit[0], edit[1])
 			}

@@ -56,8 +56,8 @@ type machine struct {
 	notes   []string         // what the components have not applied in the current reload
 }
 
-// ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved and
-// ErrClaimed. The systemd unit does not restart after it.
+// ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved,
+// ErrClaimed and, for a machine, conf.ErrDamaged. The systemd unit does not restart after it.
 const ExitForGood = 3
 
 // Run runs this machine's components until ctx is done, the machine is removed from its group, or its
@@ -86,6 +86,9 @@ func runOnce(ctx context.Context, args []string, program string, sink *os.File, 
 }
 
 func (m *machine) run(ctx context.Context) (err error) {
+	if err := m.setDamagedAside(ctx, Dir(m.args)); err != nil {
+		return err
+	}
 	if m.plan, err = readPlan(ctx, m.args); err != nil {
 		return err
 	}
@@ -110,6 +113,9 @@ func (m *machine) run(ctx context.Context) (err error) {
 	cfg, s, err := m.configure(ctx)
 	if err != nil {
 		return err
+	}
+	for _, file := range generatedFiles(m.plan.dir) {
+		_ = conf.AddChecksum(file) // a full disk must not keep the machine down
 	}
 	if addr := cfg.proxy.FloatingAddress; addr != "" {
 		if m.agent, err = startAgent(func() *exec.Cmd { return m.command(addressagent.Command, addr, m.plan.hook()) }, m.out); err != nil {
@@ -164,7 +170,7 @@ func (m *machine) configure(ctx context.Context) (*configs, start, error) {
 		m.log.Warn("This machine is the only member of its group, and peers counts only at the first start: start the others with --join " + p.self)
 	}
 	s := restarted
-	if !exists(File(p.dir, conf.Node)) {
+	if !hasSettings(File(p.dir, conf.Node)) {
 		s = nodeEmptied
 	}
 	lost := p.lostMembership(members)

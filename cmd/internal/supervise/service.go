@@ -2,6 +2,7 @@ package supervise
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -65,6 +66,10 @@ func (s *Service) PID() int {
 	return 0
 }
 
+// ExitDamaged is the exit status of a sentinel or proxy with a damaged file that it cannot repair. Neither KeepRunning nor
+// the systemd units restart it. Status 3 would tell a supervisor that the machine was removed.
+const ExitDamaged = 4
+
 // Restart tells KeepRunning what to do when the process exits.
 type Restart struct {
 	After  time.Duration // delay before the next start; 0: never start again
@@ -86,7 +91,7 @@ func (s *Service) KeepRunning(ctx context.Context, r Restart) {
 		if r.Exited(); ctx.Err() != nil {
 			return
 		}
-		if r.After == 0 {
+		if e, ok := errors.AsType[*exec.ExitError](p.Err()); r.After == 0 || ok && e.ExitCode() == ExitDamaged {
 			s.say(slog.LevelError, "ended (%s); it is not started again", HowEnded(p))
 			return
 		}

@@ -37,8 +37,8 @@ func (o *Options) checkLayout() error {
 	case err != nil:
 		return err
 	case strings.TrimSpace(had) != strings.TrimSpace(o.layout()):
-		return fmt.Errorf("the data in %s belongs to a group started with %s; use the same options or another --dir",
-			o.Dir, strings.TrimSpace(had))
+		return fmt.Errorf("the data in %s belongs to a group started with %s; use the same options or another --dir, or delete %s if it is damaged",
+			o.Dir, strings.TrimSpace(had), file)
 	}
 	return nil
 }

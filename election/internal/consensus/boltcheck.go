@@ -29,14 +29,14 @@ func u32(b []byte) uint64 { return uint64(binary.NativeEndian.Uint32(b)) }
 func u64(b []byte) uint64 { return binary.NativeEndian.Uint64(b) }
 
 // boltMeta is the content of page 0 or 1, which transactions write alternately.
-type boltMeta struct{ pageSize, root, freelist, pages, txid uint64 }
+type boltMeta struct{ version, pageSize, root, freelist, pages, txid uint64 }
 
 // newestMeta returns the meta page that bbolt will use, and how many of the two are valid.
 func newestMeta(file []byte) (newest boltMeta, valid int) {
 	for at := uint64(0); at+pageHeaderSize+metaSize <= uint64(len(file)); at = max(2*at, 1024) { // the page size is unknown, so try each possible offset of page 1
 		b, sum := file[at+pageHeaderSize:], fnv.New64a()
 		sum.Write(b[:metaSize-8])
-		m := boltMeta{pageSize: u32(b[8:]), root: u64(b[16:]), freelist: u64(b[32:]), pages: u64(b[40:]), txid: u64(b[48:])}
+		m := boltMeta{version: u32(b[4:]), pageSize: u32(b[8:]), root: u64(b[16:]), freelist: u64(b[32:]), pages: u64(b[40:]), txid: u64(b[48:])}
 		if sum.Sum64() != u64(b[metaSize-8:]) || m.pageSize < 1024 || at != 0 && at != m.pageSize {
 			continue
 		}
@@ -52,6 +52,9 @@ func checkBolt(file []byte) error {
 	meta, valid := newestMeta(file)
 	if valid == 0 {
 		return errors.New("the file has no valid header")
+	}
+	if meta.version > 2 {
+		return errNewerFormat
 	}
 	if uint64(len(file))/meta.pageSize < meta.pages {
 		return fmt.Errorf("the file is truncated: it ends after %d of %d bytes", len(file), meta.pages*meta.pageSize)

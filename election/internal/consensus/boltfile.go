@@ -41,6 +41,9 @@ func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // read returns everything in the file.
 func (f boltFile) read() (values map[string][]byte, entries []*raft.Log, err error) {
+	if err := f.View(func(tx *bbolt.Tx) error { return verifyValues(tx.Bucket(valueBucket), tx.ID()) }); err != nil {
+		return nil, nil, err
+	}
 	values = map[string][]byte{}
 	err = f.each(valueBucket, func(key, value []byte) error {
 		if k := string(key); (k == termKey || k == voteTermKey) && len(value) != 8 {
@@ -52,6 +55,7 @@ func (f boltFile) read() (values map[string][]byte, entries []*raft.Log, err err
 	if err != nil {
 		return nil, nil, err
 	}
+	delete(values, string(checksumKey))
 	err = f.each(logBucket, func(key, value []byte) error {
 		e, err := decodeEntry(key, bytes.Clone(value))
 		if err != nil {
@@ -81,6 +85,9 @@ func decodeEntry(key, value []byte) (*raft.Log, error) {
 		return e, nil
 	case raft.LogConfiguration:
 		return e, codec.NewDecoderBytes(e.Data, msgpack).Decode(new(raft.Configuration))
+	}
+	if decoder.NumBytesRead() < len(value) { // the checksum confirms the type
+		return nil, errNewerFormat
 	}
 	return nil, fmt.Errorf("unknown type %d of raft log entry", e.Type)
 }
@@ -116,10 +123,38 @@ func putValues(tx *bbolt.Tx, values map[string][]byte) error {
 	if err != nil {
 		return err
 	}
+	if err := verifyValues(b, tx.ID()-1); err != nil { // damage since the start must not get a valid checksum
+		return err
+	}
 	for key, value := range values {
 		if err := b.Put([]byte(key), value); err != nil {
 			return err
 		}
+	}
+	return b.Put(checksumKey, valuesChecksum(b, tx.ID()))
+}
+
+// checksumKey holds the ID of the last transaction, and a checksum of the other values: raft accepts nothing after its
+// term or vote. Releases up to 0.4.0 change the values but not this key, so it counts only in that transaction.
+var checksumKey = []byte("HoldfastChecksum")
+
+func valuesChecksum(b *bbolt.Bucket, txID int) []byte {
+	var all []byte
+	c := b.Cursor()
+	for key, value := c.First(); key != nil; key, value = c.Next() {
+		if !bytes.Equal(key, checksumKey) {
+			all = fmt.Appendf(all, "%s %d %s", key, len(value), value)
+		}
+	}
+	return append(bigEndian(uint64(txID)), checksum(all)...)
+}
+
+func verifyValues(b *bbolt.Bucket, txID int) error {
+	if b == nil {
+		return nil
+	}
+	if stored := b.Get(checksumKey); bytes.HasPrefix(stored, bigEndian(uint64(txID))) && !bytes.Equal(stored, valuesChecksum(b, txID)) {
+		return errors.New("the term and the vote have a wrong checksum")
 	}
 	return nil
 }

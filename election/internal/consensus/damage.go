@@ -6,18 +6,39 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
-	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"holdfast/conf"
 )
 
-// damageError reports a damaged file of the store, and how to recover.
-func damageError(path string, cause error) error {
-	return fmt.Errorf("raft: %s is damaged (%w): restore the whole dir, or move raft.db and the folder snapshots out of it "+
-		"while the other sentinels run: this one then learns everything from them", path, cause)
+// DamageError is the error of Open for a damaged raft.db or snapshot. See Repair.
+type DamageError struct {
+	path  string
+	cause error
+}
+
+func (e *DamageError) Error() string {
+	return fmt.Sprintf("raft: %s is damaged (%v): start the other sentinels, which repair it. If there are none, or no majority has intact files, "+
+		"stop all sentinels, move raft.db and snapshots out of the dir of each, and start them: see docs/recovery.md#most-sentinels-are-lost", e.path, e.cause)
+}
+
+// Unwrap returns conf.ErrDamaged.
+func (e *DamageError) Unwrap() error { return conf.ErrDamaged }
+
+var errNewerFormat = errors.New("a newer release has written it: run that release")
+
+// loadError returns a DamageError, unless the file is only unreadable. Wrong permissions or a downgrade can strike all
+// members together, so they must not start a repair.
+func loadError(path string, cause error) error {
+	if errors.Is(cause, errNewerFormat) || errors.As(cause, new(*os.PathError)) && !errors.Is(cause, os.ErrNotExist) {
+		return fmt.Errorf("raft: cannot read %s: %w", path, cause)
+	}
+	return &DamageError{path, cause}
 }
 
 // inspectFile prepares raft.db for bbolt. It empties a file whose creation was interrupted, and refuses a damaged one
@@ -39,14 +60,14 @@ func inspectFile(path string, log *slog.Logger) error {
 	}
 	content, err := io.ReadAll(f)
 	if err != nil {
-		return damageError(path, err)
+		return loadError(path, err)
 	}
 	if unfinished(content) {
 		log.Warn("raft.db has no data: the first start was interrupted, or the file is damaged. Starting with an empty log", "file", path)
 		return f.Truncate(0)
 	}
 	if err := checkBolt(content); err != nil {
-		return damageError(path, err)
+		return loadError(path, err)
 	}
 	if _, valid := newestMeta(content); valid < 2 {
 		log.Warn("One of the two headers of raft.db is damaged, as after a power failure. The last write to it may be lost", "file", path)
@@ -66,52 +87,33 @@ func unfinished(content []byte) bool {
 	return len(content) <= 2*created && len(bytes.TrimLeft(content, "\x00")) == 0
 }
 
-// checkContinuity verifies that no log entries are missing after the snapshot that raft will restore.
+// checkContinuity verifies that raft.db, with the given term and entries, continues the snapshot that raft will restore.
 // Missing entries would make raft panic.
-func checkContinuity(dir string, snapshots raft.SnapshotStore, entries []*raft.Log) error {
-	listed, err := snapshots.List()
+func checkContinuity(cfg *Config, snapshots snapshotFiles, term []byte, entries []*raft.Log) error {
+	intact, failures, err := snapshots.scan()
 	if err != nil {
-		return err
+		return loadError(snapshots.folder(), err)
 	}
-	reached, err := restorableIndex(snapshots, listed)
-	if err != nil {
-		return err
+	var reached uint64
+	if len(intact) > 0 {
+		if reached = intact[0].Index; bytes.Compare(term, bigEndian(intact[0].Term)) < 0 { // see syncedSnapshots
+			return loadError(cfg.storePath(), errors.New("it is older than the snapshot"))
+		}
 	}
 	for _, e := range entries {
 		if e.Index > reached+1 {
-			return fmt.Errorf("raft log entries %d to %d are neither in raft.db nor in a readable snapshot", reached+1, e.Index-1)
+			err = fmt.Errorf("raft log entries %d to %d are neither in raft.db nor in a snapshot", reached+1, e.Index-1)
+			break
 		}
 		reached = max(reached, e.Index)
 	}
-	folders, err := os.ReadDir(filepath.Join(dir, "snapshots")) // snapshots.List omits snapshots with unreadable metadata
-	for _, f := range folders {
-		var term, index uint64
-		if n, _ := fmt.Sscanf(f.Name(), snapshotPrefix, &term, &index); n == 2 && index > reached && filepath.Ext(f.Name()) != ".tmp" {
-			return fmt.Errorf("snapshot %s cannot be read", f.Name())
+	for _, index := range slices.Sorted(maps.Keys(failures)) {
+		if index > reached {
+			err = failures[index]
 		}
 	}
-	if errors.Is(err, os.ErrNotExist) { // the disk has not allowed creating the folder yet
-		return nil
+	if err != nil {
+		return loadError(snapshots.folder(), err)
 	}
-	return err
-}
-
-// snapshotPrefix is how raft begins the name of a snapshot: term and index.
-const snapshotPrefix = "%d-%d-"
-
-// restorableIndex returns the index of the newest snapshot with a valid checksum, or 0 if none is listed.
-func restorableIndex(snapshots raft.SnapshotStore, listed []*raft.SnapshotMeta) (index uint64, err error) {
-	for _, m := range listed {
-		var state io.ReadCloser
-		if _, state, err = snapshots.Open(m.ID); err != nil {
-			err = fmt.Errorf("snapshot %s: %w", m.ID, err)
-			continue
-		}
-		state.Close()
-		if m.Version == 0 || len(m.Configuration.Servers) == 0 || !strings.HasPrefix(m.ID, fmt.Sprintf(snapshotPrefix, m.Term, m.Index)) {
-			return 0, fmt.Errorf("snapshot %s has invalid metadata", m.ID)
-		}
-		return m.Index, nil
-	}
-	return 0, err
+	return nil
 }

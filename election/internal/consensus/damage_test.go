@@ -62,7 +62,7 @@ func damaged(intact []byte) iter.Seq2[string, []byte] {
 				page, kind := b[at:at+size], []string{"cut", "zeros", "noise", "bit flip", "other page"}[i%5]
 				switch kind {
 				case "cut":
-					b = b[:max(at+offset, 80)] // less than a header cannot be told from an interrupted first start
+					b = b[:max(at+offset, min(80, size-1))] // less than a header cannot be told from an interrupted first start
 				case "zeros":
 					clear(page[offset:])
 				case "noise":

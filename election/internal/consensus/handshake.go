@@ -80,16 +80,8 @@ func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 // identities, and returns the connection for raft to use. It also returns an error if the caller
 // wanted only the Greeting and then disconnected.
 func (n *Node) acceptMember(conn net.Conn) (net.Conn, error) {
-	g := n.greeting()
-	g.Identifies = true
-	if err := answerGreeting(conn, g); err != nil {
-		return nil, err
-	}
-	if g.ID == "" {
-		return nil, errStarting
-	}
-	var peer Identity
-	if err := readLine(conn, identityLimit, &peer); err != nil {
+	peer, err := identifyCaller(conn, n.greeting())
+	if err != nil {
 		return nil, err
 	}
 	own, err := n.reply(peer)
@@ -97,6 +89,18 @@ func (n *Node) acceptMember(conn net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	return n.admitted(conn, peer), nil
+}
+
+func identifyCaller(conn net.Conn, g Greeting) (peer Identity, err error) {
+	g.Identifies = true
+	if err := answerGreeting(conn, g); err != nil {
+		return peer, err
+	}
+	if g.ID == "" {
+		return peer, errStarting
+	}
+	err = readLine(conn, identityLimit, &peer)
+	return peer, err
 }
 
 func (n *Node) admitted(conn net.Conn, peer Identity) net.Conn {

@@ -18,7 +18,8 @@ func TestPasswordsAtThePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	var current atomic.Pointer[Passwords]
-	p := member(func() Passwords { return *current.Load() }).newPort(ln)
+	listener := member(func() Passwords { return *current.Load() })
+	p := listener.newPort(ln, listener.acceptMember)
 	defer p.Close()
 	go func() { // in place of raft
 		for conn, err := p.Accept(); err == nil; conn, err = p.Accept() {

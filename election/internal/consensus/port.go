@@ -37,8 +37,8 @@ type port struct {
 // to send, so its first byte arrives promptly.
 const firstByteWait = 10 * time.Second
 
-func (n *Node) newPort(ln net.Listener) *port {
-	p := &port{Listener: ln, handshake: n.acceptMember, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), strangers: &n.strangers, accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
+func (n *Node) newPort(ln net.Listener, handshake func(net.Conn) (net.Conn, error)) *port {
+	p := &port{Listener: ln, handshake: handshake, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), strangers: &n.strangers, accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
 	p.wg.Add(1)
 	go func() { defer p.wg.Done(); p.serve() }()
 	return p

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/crc64"
 	"io"
 	"io/fs"
@@ -13,8 +14,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/conf"
 )
 
 // snapshotFiles is the store of raft snapshots. raft.FileSnapshotStore defines the format and writes the
@@ -50,24 +54,60 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, member
 	if err != nil {
 		return nil, err
 	}
-	return writer.Create(v, index, term, members, membersIndex, t)
-}
-
-// List returns the finished snapshots that have a readable header, newest first.
-func (s snapshotFiles) List() (all []*raft.SnapshotMeta, _ error) {
-	entries, err := os.ReadDir(s.folder())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	sink, err := writer.Create(v, index, term, members, membersIndex, t)
+	if err != nil {
 		return nil, err
 	}
+	sum := metaChecksum(&raft.SnapshotMeta{Version: v, Configuration: members, ConfigurationIndex: membersIndex})
+	if err := conf.WriteAtomic(filepath.Join(s.folder(), sink.ID()+".tmp", metaChecksumFile), sum, 0o600); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return sink, nil
+}
+
+// metaChecksumFile is next to meta.json, to which raft lets nobody add a field. Snapshots of 0.4.0 have none.
+const metaChecksumFile = "meta.crc"
+
+// metaChecksum covers the fields that neither the snapshot's name nor its state confirms.
+func metaChecksum(m *raft.SnapshotMeta) []byte {
+	fields := fmt.Appendf(nil, "%d %d", m.Version, m.ConfigurationIndex)
+	for _, s := range m.Configuration.Servers {
+		fields = fmt.Appendf(fields, " %d %s %s", s.Suffrage, s.ID, s.Address)
+	}
+	return checksum(fields)
+}
+
+// snapshotPrefix is how raft begins the name of a snapshot: term and index.
+const snapshotPrefix = "%d-%d-"
+
+// List returns the intact snapshots, newest first. A leader sends only the first, so a damaged one must not be listed.
+func (s snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
+	intact, _, err := s.scan()
+	return intact, err
+}
+
+// scan is like List, and also returns why each other finished snapshot cannot be opened, by its index.
+func (s snapshotFiles) scan() (all []*raft.SnapshotMeta, failures map[uint64]error, _ error) {
+	entries, err := os.ReadDir(s.folder())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	failures = map[uint64]error{}
 	for _, e := range entries {
-		if h, err := s.header(e.Name()); err == nil && filepath.Ext(e.Name()) != ".tmp" && h.Version >= 0 && h.Version <= raft.SnapshotVersionMax {
-			all = append(all, &h.SnapshotMeta)
+		var term, index uint64
+		if n, _ := fmt.Sscanf(e.Name(), snapshotPrefix, &term, &index); n < 2 || filepath.Ext(e.Name()) == ".tmp" {
+			continue
+		}
+		if m, _, err := s.Open(e.Name()); err != nil {
+			failures[index] = fmt.Errorf("snapshot %s: %w", e.Name(), err)
+		} else {
+			all = append(all, m)
 		}
 	}
 	slices.SortFunc(all, func(a, b *raft.SnapshotMeta) int {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(b.ID, a.ID))
 	})
-	return all[:min(len(all), keptSnapshots)], nil
+	return all[:min(len(all), keptSnapshots)], failures, nil
 }
 
 // Open returns a snapshot's state, if its checksum is right.
@@ -80,8 +120,8 @@ func (s snapshotFiles) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	if err != nil {
 		return nil, nil, err
 	}
-	if sum := crc64.Checksum(state, crc64.MakeTable(crc64.ECMA)); !bytes.Equal(h.CRC, binary.BigEndian.AppendUint64(nil, sum)) {
-		return nil, nil, errors.New("wrong checksum")
+	if sum := crc64.Checksum(state, crc64.MakeTable(crc64.ECMA)); h.Size != int64(len(state)) || !bytes.Equal(h.CRC, binary.BigEndian.AppendUint64(nil, sum)) {
+		return nil, nil, errors.New("state.bin has a wrong size or checksum")
 	}
 	return &h.SnapshotMeta, io.NopCloser(bytes.NewReader(state)), nil
 }
@@ -92,5 +132,18 @@ func (s snapshotFiles) header(id string) (*snapshotHeader, error) {
 		return nil, err
 	}
 	h := new(snapshotHeader)
-	return h, json.NewDecoder(bytes.NewReader(text)).Decode(h)
+	if err := json.NewDecoder(bytes.NewReader(text)).Decode(h); err != nil {
+		return nil, fmt.Errorf("meta.json: %w", err)
+	}
+	switch sum, err := os.ReadFile(filepath.Join(s.folder(), id, metaChecksumFile)); {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	case err == nil && !bytes.Equal(sum, metaChecksum(&h.SnapshotMeta)):
+		return nil, errors.New("meta.json has a wrong checksum")
+	case h.Version > raft.SnapshotVersionMax:
+		return nil, errNewerFormat
+	case h.Version <= 0 || len(h.Configuration.Servers) == 0 || h.ID != id || !strings.HasPrefix(id, fmt.Sprintf(snapshotPrefix, h.Term, h.Index)):
+		return nil, errors.New("meta.json is invalid")
+	}
+	return h, nil
 }

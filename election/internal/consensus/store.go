@@ -44,11 +44,11 @@ func openStore(ctx context.Context, cfg *Config, waitFor func([]*raft.Log) diskW
 func (s *store) load(cfg *Config) error {
 	values, entries, err := s.file.read()
 	if err != nil {
-		return damageError(cfg.storePath(), err)
+		return loadError(cfg.storePath(), err)
 	}
 	snapshots := snapshotFiles{cfg.Dir, cfg.Logger}
-	if err := checkContinuity(cfg.Dir, snapshots, entries); err != nil {
-		return damageError("the log in "+cfg.Dir, err)
+	if err := checkContinuity(cfg, snapshots, values[termKey], entries); err != nil {
+		return err
 	}
 	if err := snapshots.prepare(); err != nil {
 		cfg.Logger.Warn("Cannot make the snapshots private: other local users may be able to read the passwords in the raft snapshots directory", "error", err.Error())
@@ -69,8 +69,8 @@ func openFile(cfg *Config) (*bbolt.DB, error) {
 	if errors.Is(err, bolterr.ErrTimeout) {
 		return nil, fmt.Errorf("raft: another sentinel uses %s: give each sentinel a dir of its own", path)
 	}
-	if errors.Is(err, bolterr.ErrInvalid) || errors.Is(err, bolterr.ErrChecksum) || errors.Is(err, bolterr.ErrVersionMismatch) {
-		return nil, damageError(path, err)
+	if errors.Is(err, bolterr.ErrInvalid) || errors.Is(err, bolterr.ErrChecksum) {
+		return nil, loadError(path, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft: cannot open %s: %w", path, err)

@@ -41,7 +41,7 @@ func (n *Node) listen() (raft.Transport, error) {
 		return nil, fmt.Errorf("raft: cannot listen on %s: %w", at, err)
 	}
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  &stream{port: n.newPort(ln), own: advertised(own), dial: n.dialMember, ctx: n.ctx},
+		Stream:  &stream{port: n.newPort(ln, n.acceptMember), own: advertised(own), dial: n.dialMember, ctx: n.ctx},
 		MaxPool: poolPerMember,
 		Timeout: rpcTimeout,
 		Logger:  newLogger(n.log),

@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,17 +33,17 @@ type recordFile struct {
 func openRecord(dir string) (*recordFile, error) {
 	f, r := &recordFile{path: filepath.Join(dir, "discovery.json")}, new(record)
 	f.current.Store(r)
-	data, err := os.ReadFile(f.path)
+	_, err := os.Stat(f.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return f, nil
 	case err == nil && !consensus.Exists(dir):
 		err = f.update(func(*record) error { return nil })
 	case err == nil:
-		err = json.Unmarshal(data, r)
+		err = conf.ReadCheckedJSON(f.path, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w. To start as a new sentinel, move that file, raft.db and snapshots aside", f.path, err)
+		return nil, fmt.Errorf("%w. To start as a new sentinel, move that file, raft.db and snapshots aside", err)
 	}
 	return f, nil
 }
@@ -59,8 +58,7 @@ func (f *recordFile) update(change func(*record) error) error {
 	if err := change(&next); err != nil {
 		return err
 	}
-	data, _ := json.Marshal(next) // no field can fail to marshal
-	if err := conf.WriteAtomic(f.path, data, 0o600); err != nil {
+	if err := conf.WriteAtomic(f.path, conf.CheckedJSON(next), 0o600); err != nil {
 		return err
 	}
 	f.current.Store(&next)

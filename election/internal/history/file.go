@@ -35,10 +35,7 @@ func Open(dir string, log *slog.Logger) *Log {
 		path: filepath.Join(dir, FileName), log: log, underWay: map[string]*Failover{},
 		news: make(chan struct{}, 1), minor: make(chan struct{}, 1), quit: make(chan struct{}), ended: make(chan struct{}),
 	}
-	text, err := conf.ReadText(l.path)
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &l.content)
-	}
+	err := conf.ReadCheckedJSON(l.path, &l.content)
 	switch {
 	case l.content.Version > version:
 		l.foreign = true
@@ -111,12 +108,12 @@ func (l *Log) save() error {
 		return nil
 	}
 	l.mu.Lock()
-	raw, err := json.MarshalIndent(&l.content, "", " ")
+	raw, err := json.Marshal(&l.content) // a time may be out of range
 	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return conf.WriteAtomic(l.path, append(raw, '\n'), 0o600)
+	return conf.WriteAtomic(l.path, conf.CheckedJSON(json.RawMessage(raw)), 0o600)
 }
 
 // closeWait limits how long Close waits for the history file to be written, in case the disk hangs.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/election/internal/group"
 )
 
@@ -122,7 +123,7 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 			t.Errorf("after %q: %+v", content, got)
 		}
 		raw, err := os.ReadFile(file)
-		if kept := string(raw) == content; err != nil || kept != keeps || !kept && !strings.Contains(string(raw), `"epoch": 2`) {
+		if kept := string(raw) == content; err != nil || kept != keeps || !kept && !strings.Contains(string(raw), `"epoch":2`) {
 			t.Errorf("%q became %q, %v", content, raw, err)
 		}
 	}
@@ -139,4 +140,18 @@ func TestRemovedGroup(t *testing.T) {
 	if got := l.Failovers("g"); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
+}
+
+func TestDamagedHistoryIsDropped(t *testing.T) {
+	dir := t.TempDir()
+	want := Open(dir, quiet())
+	tell(want, 1).then(group.Sealing, sealFor(group.ForODown)).then(group.Promoting, choose("b")).then(group.Stable, nil)
+	want.Close()
+	testkit.EachDamage(t, want.path, func(damage string) {
+		l := Open(dir, quiet())
+		defer l.Close()
+		if got := l.Failovers("g"); l.foreign || len(got) > 0 && got[0] != want.Failovers("g")[0] {
+			t.Errorf("%s: %+v", damage, got)
+		}
+	})
 }

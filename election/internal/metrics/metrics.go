@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holdfast/backend/netio/admin"
+	"holdfast/conf"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/fsm"
@@ -25,6 +26,7 @@ var (
 	leaderlessDesc = desc("leaderless_seconds", "Seconds since this sentinel last knew a leader; 0 while there is one.")
 	membersDesc    = desc("members", "Number of voting raft members.")
 	answeringDesc  = desc("members_answering", "Voting members with recent raft contact, including this sentinel.")
+	setAsideDesc   = desc("damaged_file_timestamp_seconds", "Unix time at which a damaged file of this sentinel or of holdfast serve was set aside; 0 or absent once its copy is deleted.", "file")
 	tiltDesc       = desc("tilt", "1 while failure detection is suspended after a clock jump or a long pause (TILT mode).")
 
 	phaseDesc       = desc("group_phase", "1 for the phase that the group is in.", "group", "phase")
@@ -53,6 +55,7 @@ type Source struct {
 	Raft    *consensus.Node
 	Machine *fsm.Machine
 	History *history.Log
+	Damaged func() []conf.DamagedFile
 }
 
 // Health returns an error if this sentinel cannot take part in a failover, or a group is waiting for a
@@ -85,6 +88,13 @@ func (s *Source) Write(m admin.Metrics) {
 	m.Gauge(membersDesc, float64(len(s.Raft.Members())))
 	m.Gauge(answeringDesc, float64(snap.HeardVoters()))
 	m.Flag(tiltDesc, snap.Tilt)
+	damaged := map[string]time.Time{"raft.db": {}}
+	for _, f := range s.Damaged() {
+		damaged[f.Name] = f.At
+	}
+	for name, at := range damaged {
+		m.Gauge(setAsideDesc, seconds(at), name)
+	}
 	for name, g := range state.Groups {
 		writeGroup(m, g)
 		s.writeHistory(m, name)

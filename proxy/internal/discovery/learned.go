@@ -3,7 +3,6 @@ package discovery
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -25,10 +24,7 @@ type learned struct {
 
 // recall follows the stored sentinels, unless the operator has since configured another group or another sentinel.
 func (s *Source) recall() (stored learned) {
-	text, err := os.ReadFile(s.File)
-	if err == nil {
-		err = json.Unmarshal(text, &stored)
-	}
+	err := conf.ReadCheckedJSON(s.File, &stored)
 	isNew := func(addr string) bool { return !slices.Contains(stored.Sentinels, addr) }
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("cannot read the stored sentinels, so the proxy starts with the configured ones; delete the file if this repeats", "file", s.File, "err", err)
@@ -54,8 +50,7 @@ func (s *Source) keepLearned(ctx context.Context, stored learned) {
 			continue
 		}
 		next := learned{s.cfg.Group, group.Topology.GroupID, addrs}
-		text, _ := json.Marshal(next) // no field can fail to marshal
-		err := cmp.Or(os.MkdirAll(filepath.Dir(s.File), 0o700), conf.WriteAtomic(s.File, text, 0o600))
+		err := cmp.Or(os.MkdirAll(filepath.Dir(s.File), 0o700), conf.WriteAtomic(s.File, conf.CheckedJSON(next), 0o600))
 		if err == nil {
 			stored = next
 		} else if !warned {

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -10,6 +11,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"slices"
 	"time"
@@ -46,7 +48,7 @@ func loadIdentity(file string) (*identity, error) {
 	}
 	id, err := parseIdentity(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged (%w): delete it, and join with a new token", file, err)
+		return nil, fmt.Errorf("%s: %w (%w): delete it, and join with a new token", file, conf.ErrDamaged, err)
 	}
 	return id, nil
 }
@@ -69,10 +71,20 @@ func encodeIdentity(key any, r protocol.JoinReply) ([]byte, error) {
 	certs, keyText, err := groupca.Encode(tls.Certificate{Certificate: r.Chain, PrivateKey: key})
 	r.Chain = nil
 	rest, _ := json.Marshal(r) // no field can fail to marshal
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: replyBlock, Bytes: rest}), certs, keyText), err
+	return withChecksum(slices.Concat(pem.EncodeToMemory(&pem.Block{Type: replyBlock, Bytes: rest}), certs, keyText)), err
+}
+
+// checksumPrefix begins the first line, which readers of PEM skip. Releases up to 0.4.0 write none.
+const checksumPrefix = "crc32 "
+
+func withChecksum(blocks []byte) []byte {
+	return fmt.Appendf(nil, "%s%08x\n%s", checksumPrefix, crc32.ChecksumIEEE(blocks), blocks)
 }
 
 func parseIdentity(text []byte) (id *identity, err error) {
+	if first, blocks, _ := bytes.Cut(text, []byte("\n")); bytes.HasPrefix(first, []byte(checksumPrefix)) && !bytes.Equal(text, withChecksum(blocks)) {
+		return nil, errors.New("wrong checksum")
+	}
 	id = &identity{text: text}
 	if id.cert, err = tls.X509KeyPair(text, text); err != nil {
 		return nil, err
