@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"holdfast/backend/internal/datadir"
+	"holdfast/conf"
 )
 
 // ResetGroupID erases the group ID from the data directory of a stopped node, so that the node accepts
@@ -12,6 +13,9 @@ import (
 // member of a group. With dryRun, the function only checks that the node is stopped.
 func ResetGroupID(dir string, dryRun bool) (found bool, err error) {
 	p, found, err := datadir.ReadPromise(dir)
+	if errors.Is(err, conf.ErrDamaged) {
+		return true, fmt.Errorf("the file %s in %s is damaged: start and stop the node, which replaces it", datadir.PromiseFile, dir)
+	}
 	if !found || err != nil {
 		return found, err
 	}

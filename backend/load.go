@@ -47,9 +47,10 @@ func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 // loadData loads the data. After an error the node must exit, because it would otherwise serve an empty data set or
 // report one to its group.
 func (n *Node) loadData(load func() error) error {
+	cfg := n.Config()
 	n.loading.Begin(0)
 	if err := load(); err != nil {
-		return n.repair.begin(err)
+		return n.repair.begin(cfg, err)
 	}
 	if err := n.identity.Verify(); err != nil {
 		return err

@@ -26,8 +26,9 @@ import (
 //  3. Once the node has received a whole snapshot from the master that the sentinels have named, it moves them to
 //     unused-damaged-….
 type repair struct {
-	n     *Node
-	files persist.DamagedFiles // set before the node becomes unfit
+	n      *Node
+	files  persist.DamagedFiles // set before the node becomes unfit
+	hasLog bool                 // files includes the append-only files
 
 	mu    sync.Mutex
 	found map[string]time.Time // when this process found each damaged file
@@ -62,14 +63,16 @@ func (r *repair) note(file string) {
 	}
 }
 
-// begin applies rule 1 after a load has failed. It returns an error if the node must exit instead.
-func (r *repair) begin(failure error) error {
-	n, cfg := r.n, r.n.Config()
+// begin applies rule 1 after a load has failed. cfg is the configuration from before the load, which may have changed
+// it. begin returns an error if the node must exit instead.
+func (r *repair) begin(cfg *conf.NodeConfig, failure error) error {
+	n := r.n
 	damaged, ok := errors.AsType[*damage.Error](failure)
 	if !ok || !n.SharedRole.Load().Managed {
 		return failure
 	}
 	var err error
+	r.hasLog = cfg.AppendOnly
 	if r.files, err = persist.FindDamagedFiles(cfg); err == nil {
 		err = n.identity.Forfeit()
 	}
@@ -87,11 +90,14 @@ func (r *repair) begin(failure error) error {
 		Dropped: true, Damaged: true, VerifiedEpoch: n.Stream.History().DataEpoch()})
 	partial := n.forgetData(empty)
 	n.setup.Forget()
+	n.Mu.Unlock()
+	partial.Close()
+	n.setup.Recover() // the sentinels may log in as a user that only the group has
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
 	n.Loading.Store(false)
 	n.Fitness.SetRecoverable(nil)
 	n.refreshFlags()
-	n.Mu.Unlock()
-	partial.Close()
 	return nil
 }
 
@@ -112,7 +118,7 @@ func (r *repair) keepFiles() error {
 // removeFiles is the second half of rule 3. Afterwards the directory is that of a node that has started empty.
 func (r *repair) removeFiles() error {
 	err := r.files.Remove()
-	if err == nil && r.n.Config().AppendOnly {
+	if err == nil && r.hasLog {
 		err = r.n.aof.ReopenDir()
 	}
 	if err != nil {

@@ -56,6 +56,7 @@ func TestDamagedNodeRepairsItself(t *testing.T) {
 			t.Parallel()
 			all := found(t, 2, 1, flags...)
 			m, r := all[0], all[1]
+			m.must("ACL SETUSER app on >secret +ping")
 			m.must("SET k v")
 			before := r.incarnation()
 			r.stop()
@@ -67,6 +68,9 @@ func TestDamagedNodeRepairsItself(t *testing.T) {
 				r.group("ERR", "SEAL g 1") // a sentinel of 0.4.0
 				if s := r.sealAgain(); !s.Damaged || s.CanLead() || s.Offset != 0 || s.Incarnation == before || !strings.Contains(s.Unfit, file) {
 					t.Fatalf("it answers %+v", s)
+				}
+				if _, err := ask(t, r.dial(r.port), "AUTH", "app", "secret"); err != nil {
+					t.Errorf("it has forgotten the group's users: %v", err)
 				}
 				r.group("NOTMASTER", "PROMOTE g 1 "+r.fact("g 1 1 0", "run-id")+" 2 0")
 				for _, line := range []string{"BGREWRITEAOF", "BGSAVE", "SAVE", "DEBUG RELOAD", "DEBUG RELOAD NOSAVE", "DEBUG LOADAOF", "FLUSHALL", "CONFIG SET aof-disable-auto-gc yes"} {

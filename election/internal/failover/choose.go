@@ -76,7 +76,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss, reason = doubtLog(g, a, counted, waited)
 	}
 	if reason != "" {
-		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
+		return nil, waitText(g, a, answered, damaged, reason)
 	}
 	best, forced, reason := pick(g, sealed)
 	loss = cmp.Or(loss, forced)
@@ -92,7 +92,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss = cmp.Or(loss, lacks)
 	}
 	if reason != "" {
-		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
+		return nil, waitText(g, a, answered, damaged, reason)
 	}
 	n, members, reason := firstHolders(g, a, best, slices.Concat(sealed, damaged), waited)
 	if reason != "" {

@@ -10,8 +10,8 @@ import (
 // may still have acknowledged writes that an operator can recover. The rules:
 //
 //  1. It is never chosen, and the choice treats it as missing. It may become a holder, through a full resync.
-//  2. It counts as emptied if it cannot be the only node that has received a write (dispensable). Every node has sealed
-//     then, so the choice announces possible data loss unless the others prove that they have every write.
+//  2. It counts as emptied if it cannot be the only node that has received a write (dispensable). The choice then
+//     announces possible data loss unless the others prove that they have every write.
 
 // damaged reports whether the node could not load its files because they are damaged.
 func (n sealedNode) damaged() bool { return n.Damaged }
@@ -31,28 +31,38 @@ func splitDamaged(g *group.Group, answered []sealedNode) (present, absent []seal
 // dispensable reports whether every write of the damaged node n has also reached one of the others, and nothing shows
 // that this node has lost more than the unsynced end of its file:
 //
-//  1. Writes needed an acknowledgement, and all other nodes have sealed undamaged.
+//  1. Writes needed an acknowledgement, and no other node is damaged.
 //  2. A node that can be chosen has data of the last epoch that served, and of the last that n could verify.
-//  3. That node is the last master, or no other node is empty. An empty one may have been the second copy.
+//  3. That node is the last master, or all other nodes have sealed with data. Any of them may have been the second copy.
 func (n sealedNode) dispensable(g *group.Group, answered []sealedNode) bool {
 	others := slices.DeleteFunc(slices.Clone(answered), sealedNode.damaged)
-	emptied := slices.ContainsFunc(others, func(o sealedNode) bool { return !o.hasGroupData(g) })
+	all := len(answered) == len(g.Nodes) && !slices.ContainsFunc(others, func(o sealedNode) bool { return !o.hasGroupData(g) })
 	replaces := func(o sealedNode) bool {
-		return o.eligible() && !o.foreign(g) && o.DataEpoch >= max(1, g.Opened.Epoch, n.VerifiedEpoch) && (o.addr == g.Opened.Addr || !emptied)
+		recent := o.eligible() && !o.foreign(g) && o.DataEpoch >= max(1, g.Opened.Epoch, n.VerifiedEpoch)
+		return recent && (all || lastMasterSealed(g, []sealedNode{o}))
 	}
-	return g.Holders.N > 0 && len(others) == len(g.Nodes)-1 && slices.ContainsFunc(others, replaces)
+	return g.Holders.N > 0 && len(others) == len(answered)-1 && slices.ContainsFunc(others, replaces)
 }
 
 // sealedDamaged reports whether the node has answered this epoch's SEAL as damaged, so that waiting for it is useless.
 func (n *node) sealedDamaged(epoch uint64) bool { return n.sealedEpoch == epoch && n.sealed.Damaged }
 
-// damageAdvice tells the operator how to end a wait for the damaged nodes in absent. It is "" if there are none.
-func damageAdvice(g *group.Group, present, absent []sealedNode) (text string) {
-	for _, n := range absent {
-		text += ". " + n.addr + " may have the only copy of acknowledged writes, but " + n.Unfit
+// waitText completes the reason why the choice waits. With damaged nodes, the usual advice to start the missing nodes
+// would mislead, so it is replaced.
+func waitText(g *group.Group, a *Answers, present, damaged []sealedNode, reason string) string {
+	if len(damaged) == 0 {
+		return reason + witnessesText(present)
 	}
-	if text != "" && slices.ContainsFunc(present, sealedNode.eligible) {
-		text += ". To continue with the data of the other nodes instead, run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel"
+	text := "waiting, because a damaged file may have the only copy of acknowledged writes" + missing(g, a, present) + witnessesText(present)
+	if len(present)+len(damaged) < len(g.Nodes) {
+		text += ". First start the nodes that are down, which may be enough"
+	}
+	if slices.ContainsFunc(present, sealedNode.eligible) {
+		text += ". To continue with the data of the other nodes, run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel"
+	}
+	text += ". To continue with the writes before the damage, stop that node, repair its file, and start it"
+	for _, n := range damaged {
+		text += ". At " + n.addr + ", " + n.Unfit
 	}
 	return text
 }

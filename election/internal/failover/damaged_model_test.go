@@ -108,6 +108,26 @@ func TestModelDamagedNodeBecomesHolder(t *testing.T) {
 	w.until(3000, "a master serves", serves)
 }
 
+// The master's cutoff excuses a node that died earlier, also beside a damaged replica. A damaged master has none.
+func TestModelDamageAfterCutoff(t *testing.T) {
+	for victim, continues := range []bool{false, true} {
+		w := newWorldWithFiles(t, 1, group.Settings{WriteAcks: 1}, logs)
+		w.cutoffs = true
+		master, first, gone := w.cast()
+		killAll(gone)
+		w.until(9000, "the cutoff is stored", func() bool { return w.heldOnlyBy(first)() && master.store.cutoff.HoldersVersion == w.group().LastVersion })
+		w.run(20)
+		w.crashAll()
+		serves := w.servesAfter(w.group().Epoch)
+		[]*modelNode{master, first}[victim].damage()
+		master.start()
+		first.start()
+		if w.run(2000); serves() != continues {
+			w.fail("serves: %v; reason %q", serves(), w.group().Reason)
+		}
+	}
+}
+
 // damages is a history in which files are damaged while replicas lag or are away. The nodes return in any order.
 func (w *world) damages() {
 	for range 3 {
@@ -140,7 +160,9 @@ func (w *world) damages() {
 
 func TestModelRandomDamage(t *testing.T) {
 	for seed := range uint64(few()) {
-		newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1 + int(seed%5/4)}, logs).damages()
+		w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1 + int(seed%5/4)}, logs)
+		w.cutoffs = seed%2 == 0
+		w.damages()
 	}
 }
 

@@ -134,7 +134,7 @@ func (g *Setup) Recover() (damaged string) {
 	isValue := func(c Change) bool { return c.Kind == User || c.Kind == Setting }
 	foreign := g.kept.foreign || !g.whole && !slices.ContainsFunc(g.all(), isValue) && slices.ContainsFunc(f.changes, isValue)
 	switch empty := !g.whole && g.Store.Len()+len(g.Scripts.Codes()) == 0; {
-	case !g.Role.Managed || empty:
+	case !g.Role.Managed || empty && !g.Fitness.Damaged():
 	case !g.Role.HasHad(f.group):
 		if g.whole {
 			g.Log.Warn("Taking the users, functions and settings of the data files, because the node has no other record of them. If those files are from a backup, check holdfast config", "file", g.keptPath())
