@@ -199,8 +199,8 @@ func TestDamagedSnapshotBesideTheLog(t *testing.T) {
 	}
 	p.stop()
 	change(t, p.files("dump.rdb")[0], func(b []byte) []byte { b[len(b)-10] ^= 1; return b })
-	if p = begin(t, p.dir, "--appendonly", "yes").loaded(); p.must("GET a").Text != "1" || p.files("unused-rdb-*/dump.rdb") == nil {
-		t.Error("the node has not loaded the append-only file, or not kept the snapshot")
+	if err := run(t, "--dir", p.dir, "--appendonly", "yes"); !errors.As(err, new(*damage.Error)) {
+		t.Errorf("the snapshot has the only copy of a write, and the node ends with %v", err)
 	}
 }
 

@@ -130,6 +130,9 @@ func (s *logSink) drift() uint64 {
 	return 0
 }
 
+// OnTear implements aof.TearSink.
+func (s *logSink) OnTear(file string, t aof.Tear) bool { return s.n.repair.mayCut(file, t) }
+
 // OnEdit implements aof.EditSink. A member of a group takes no edits, because the others rely on its position to
 // tell which data it has.
 func (s *logSink) OnEdit() func(*aof.Fault) {

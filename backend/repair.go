@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/fitness"
+	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/format/damage"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/protocol"
@@ -61,6 +62,18 @@ func (r *repair) note(file string) {
 		r.n.journal.Damaged(file)
 		r.n.Log.Warn("A file is damaged or missing: check the disk", "file", file)
 	}
+}
+
+// mayCut reports whether a torn end may be cut off. If the way in which the last process ended does not explain it,
+// acknowledged writes may be missing. The node then gives up its incarnation first, so that the sentinels look for those
+// writes elsewhere, or announce their loss. What is left of them stays for the operator.
+func (r *repair) mayCut(file string, t aof.Tear) bool {
+	n, claim := r.n, r.n.identity.Claimed()
+	if unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && n.alone.KeptPower(); !unexplained {
+		return true
+	}
+	r.note(file)
+	return !t.Remains && n.identity.Forfeit() == nil
 }
 
 // begin applies rule 1 after a load has failed. cfg is the configuration from before the load, which may have changed
@@ -144,7 +157,7 @@ func (r *repair) report(cs *protocol.Conditions) {
 	found := r.damagedFiles()
 	for _, file := range slices.Sorted(maps.Keys(found)) {
 		if time.Since(found[file]) < damageShownFor {
-			cs.Noticef(protocol.KindDamagedFile, "%s was damaged when the node started, and is no longer needed. Check the disk", file)
+			cs.Noticef(protocol.KindDamagedFile, "%s was damaged when the node started, which has continued without the damaged content. Check the disk", file)
 		}
 	}
 }

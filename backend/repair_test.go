@@ -158,3 +158,60 @@ func TestLostFileCostsTheIncarnation(t *testing.T) {
 		})
 	}
 }
+
+// A node keeps its incarnation only if a crash explains the torn end of its file.
+func TestTornEndOrDamage(t *testing.T) {
+	t.Parallel()
+	zero := func(from, to int) func([]byte) []byte {
+		return func(b []byte) []byte { clear(b[len(b)-from : len(b)-to]); return b }
+	}
+	cut := func(rest int) func([]byte) []byte {
+		return func(b []byte) []byte { return b[:(len(b)-1000)/4096*4096+rest] }
+	}
+	for name, c := range map[string]struct {
+		alone   bool // its record shows that the power has not failed
+		change  func([]byte) []byte
+		verdict string
+	}{
+		"zeros end the last batch":        {false, zero(5000, 0), "complete"},
+		"a hole in the last batch":        {false, zero(5000, 1000), "complete"},
+		"zeros end several batches":       {false, zero(15000, 0), "incomplete"},
+		"alone, an interrupted write":     {true, cut(0), "complete"},
+		"alone, cut within a sector":      {true, cut(7), "incomplete"},
+		"alone, zeros end the last batch": {true, zero(5000, 0), "incomplete"},
+		"alone, a hole in the last batch": {true, zero(5000, 1000), "damaged"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var m *process
+			if c.alone {
+				m = life(t, t.TempDir(), durableMember...).serveAlone()
+				testkit.Eventually(t, "the record is stored", func() bool { return m.files(datadir.AloneFile) != nil })
+			} else {
+				m = found(t, 2, 1, durableMember...)[0]
+			}
+			for range 3 {
+				m.must("SET k " + strings.Repeat("v", 10000))
+			}
+			next := &process{t: t, dir: crashed(t, m.dir)}
+			file := next.files("appendonlydir/*.incr.aof")[0]
+			b, err := os.ReadFile(file)
+			if last := bytes.LastIndex(b, []byte("vvvvvvvv")); err == nil {
+				batch, _, _ := bytes.Cut(b[last:], []byte("#[")) // heartbeats may follow
+				err = os.WriteFile(file, c.change(b[:last+len(batch)]), 0o600)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, verdict := life(t, next.dir, durableMember...).sealAgain(), "complete"
+			if s.Damaged {
+				verdict = "damaged"
+			} else if s.Incarnation != m.incarnation() && s.Alone.Epoch == 0 {
+				verdict = "incomplete"
+			}
+			if verdict != c.verdict {
+				t.Errorf("the file counts as %s, want %s", verdict, c.verdict)
+			}
+		})
+	}
+}

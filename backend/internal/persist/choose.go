@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/format/damage"
 )
 
 // Files decides which of its files a node loads if it has both a snapshot and append-only files.
@@ -48,11 +49,8 @@ func (f Files) Choose(logger *slog.Logger) (useSnapshot bool, err error) {
 	dir, logDir := filepath.Dir(f.Snapshot), filepath.Dir(f.Log.ManifestName())
 	switch newer := snapshot.supersedes(log, f.Promised); {
 	case newer && f.snapshotDamaged():
-		f.Damaged(f.Snapshot)
-		kept := unusedDir(dir, "rdb", snapshot.modified)
-		logger.Warn(fmt.Sprintf("Loading the append-only file: %s seems newer, but is damaged. Keeping it in %s. "+
-			"If the node last ran without appendonly, the writes of that time are missing: restore them from a backup", f.Snapshot, kept))
-		return false, preserve(kept, f.Snapshot)
+		return false, &damage.Error{File: f.Snapshot, Err: fmt.Errorf("cannot load %s, which seems newer than the append-only file. "+
+			"Restore it from a copy, or move the file away to continue with the append-only file", f.Snapshot)}
 	case newer:
 		kept := unusedDir(dir, "aof", log.modified)
 		logger.Warn(fmt.Sprintf("Loading %s, which is newer than the append-only file. Keeping the stale files of %s in %s: "+

@@ -45,6 +45,7 @@ type Fault struct {
 	Err  error
 
 	from int64 // for cutFrom
+	tear Tear  // with ErrTruncated
 }
 
 func (f *Fault) Error() string {

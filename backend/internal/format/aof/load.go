@@ -136,7 +136,7 @@ func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 		last := i == len(parts)-1
 		size, err := d.loadPart(&files, Input{Part: p, Last: last}, sink, wrap)
 		if err != nil {
-			size, err = d.mend(p, err, mend, last && p.Size == 0)
+			size, err = d.mend(p, sink, err, mend, last && p.Size == 0)
 		}
 		if isDamage(err) {
 			return &damage.Error{File: d.file(p.Name), Err: err}
@@ -160,10 +160,13 @@ func (d *Dir) Load(sink Sink, mend bool, wrap func(io.Reader) io.Reader) error {
 // mend handles err, the error from loading file p. If p is the last file, ends in an incomplete
 // command or transaction, and truncation is allowed, mend truncates it and returns the new size.
 // Otherwise it returns an error that explains how to repair the file.
-func (d *Dir) mend(p Part, err error, may, last bool) (size int64, _ error) {
+func (d *Dir) mend(p Part, sink Sink, err error, may, last bool) (size int64, _ error) {
 	var f *Fault
 	if !errors.As(err, &f) {
 		return 0, err
+	}
+	if s, ok := sink.(TearSink); ok && may && last && f.Err == ErrTruncated && !s.OnTear(d.file(p.Name), f.tear) {
+		f.Err = ErrFormat
 	}
 	switch accept := AcceptAdvice(err, d.ManifestName()); {
 	case errors.Is(err, ErrEdited), accept != "" && p.Kind == Base:

@@ -43,6 +43,7 @@ func (r *unitReader) diagnose(f *Fault, start int64) *Fault {
 			if short.from = start; r.batch.open() {
 				short.from = r.batch.start
 			}
+			short.tear = r.tearOf(t, start)
 			return short
 		}
 	}
@@ -50,6 +51,31 @@ func (r *unitReader) diagnose(f *Fault, start int64) *Fault {
 		f.Err = ErrFormat
 	}
 	return f
+}
+
+// Tear describes a torn end. Damage can look the same, so a node compares it with what it knows about its last run.
+type Tear struct {
+	Odd     bool // the end of a process does not explain it: it has zeros, or a batch ends within a sector
+	Long    bool // it spans several batches, which appendfsync always rules out
+	Remains bool // data follows the zeros
+}
+
+// TearSink is a Sink that is asked before a torn end is cut off.
+type TearSink interface {
+	Sink
+	// OnTear reports whether the file may be cut. If not, it counts as damaged.
+	OnTear(file string, t Tear) bool
+}
+
+func (r *unitReader) tearOf(t tail, start int64) Tear {
+	const usualBatch = 4096 // stands in for the length in a header that is partly lost
+	size, b := r.file.Size(), r.batch
+	own := b.open() && b.start == start
+	return Tear{
+		Odd:     t.zeros < size || own && size%sector != 0,
+		Long:    own && size > b.end+trailerSize && t.zeros < b.end+trailerSize || !b.open() && start == r.afterBatch && t.zeros > start && size-t.zeros > usualBatch,
+		Remains: t.zeros < t.end,
+	}
 }
 
 // tail describes a file from some offset on.

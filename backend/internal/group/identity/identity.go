@@ -171,7 +171,7 @@ func (i *Identity) Verify() error {
 	return i.certify()
 }
 
-// Forfeit takes the place of Verify if the files are damaged.
+// Forfeit withdraws the claim of Claim, because the files are damaged.
 func (i *Identity) Forfeit() error {
 	i.Mu.Lock()
 	defer i.Mu.Unlock()

@@ -67,8 +67,13 @@ func (k *Keeper) Inherit() {
 		k.withdraw()
 		return
 	}
-	complete := r.Cache != "" && r.Cache == cacheOf(k.Home)
-	k.inherited.Store(&protocol.Alone{Epoch: r.Epoch, HoldersVersion: r.HoldersVersion, Complete: complete})
+	k.inherited.Store(&protocol.Alone{Epoch: r.Epoch, HoldersVersion: r.HoldersVersion, Complete: r.cached(k.Home)})
+}
+
+// KeptPower reports whether an earlier process has left a record, and nothing that it wrote can have been lost since.
+func (k *Keeper) KeptPower() bool {
+	r, err := readRecord(k.Home)
+	return err == nil && r.cached(k.Home)
 }
 
 // Inherited returns what Inherit has found, for the reply to SEAL.

@@ -49,6 +49,8 @@ func removeRecord(dir string) error {
 	return errors.Join(err, conf.SyncDir(dir))
 }
 
+func (r record) cached(dir string) bool { return r.Cache != "" && r.Cache == cacheOf(dir) }
+
 // cacheOf names the page cache that holds the unsynced writes in dir: this boot of the machine, and this mount
 // of the file system. While the name is the same, they are not lost. It returns "" if it cannot tell.
 func cacheOf(dir string) string {
