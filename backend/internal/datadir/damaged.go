@@ -13,13 +13,13 @@ import (
 const (
 	AloneFile  = "alone"
 	CutoffFile = "cutoff"
-	SiteFile   = "site"
+	siteFile   = "site"
 )
 
 // DamagedFiles returns the paths of the damaged state files in dir. The reader of each does without it, except that
 // ReadPromise needs ReplaceLostPromise first.
 func DamagedFiles(dir string) (paths []string) {
-	for _, name := range []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, SiteFile, savesFile} {
+	for _, name := range []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, siteFile, savesFile} {
 		if path := filepath.Join(dir, name); errors.Is(conf.ReadCheckedJSON(path, new(struct{})), conf.ErrDamaged) {
 			paths = append(paths, path)
 		}

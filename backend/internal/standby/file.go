@@ -5,10 +5,11 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"holdfast/backend/internal/datadir"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
+
+const siteFile = "site"
 
 // storedRecord is a node's copy of what its sentinels have committed about the group's role in a pair of sites, stored in
 // dir/site. Without it, a standby that keeps no data files would take writes once its sentinels have lost their log.
@@ -23,7 +24,7 @@ func (s storedRecord) replaces(old storedRecord) bool {
 
 // readRecord loads the record in dir. It is zero if there is none.
 func readRecord(dir string) (s storedRecord, _ error) {
-	err := conf.ReadCheckedJSON(filepath.Join(dir, datadir.SiteFile), &s)
+	err := conf.ReadCheckedJSON(filepath.Join(dir, siteFile), &s)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return storedRecord{}, err
 	}
@@ -32,5 +33,5 @@ func readRecord(dir string) (s storedRecord, _ error) {
 
 // write stores s in dir.
 func (s storedRecord) write(dir string) error {
-	return conf.WriteAtomic(filepath.Join(dir, datadir.SiteFile), conf.CheckedJSON(s), 0o600)
+	return conf.WriteAtomic(filepath.Join(dir, siteFile), conf.CheckedJSON(s), 0o600)
 }
