@@ -80,13 +80,15 @@ func TestDiscoveryNeedsThePasswordOfTheMaster(t *testing.T) {
 		testkit.AwaitReply(t, f.addrs[3], "the same auth-pass", "INFO")
 		testkit.AwaitReply(t, f.addrs[0], "the same auth-pass", "SENTINEL RAFT ADD "+f.addrs[3]+" "+hostIP(3)+":27003")
 
-		emptied := f.sentinels[0]
-		emptied.Kill()
-		if err := os.Remove(filepath.Join(emptied.Dir(), "raft.db")); err != nil {
-			t.Fatal(err)
+		for i, lose := range []func(string) error{os.Remove, func(file string) error { return os.Truncate(file, 200) }} {
+			s := f.sentinels[i]
+			s.Kill()
+			if err := lose(filepath.Join(s.Dir(), "raft.db")); err != nil {
+				t.Fatal(err)
+			}
+			s.Start(t)
+			f.awaitCluster(t, 3)
 		}
-		emptied.Start(t)
-		f.awaitCluster(t, 3)
 	})
 }
 
