@@ -9,7 +9,6 @@ import (
 	"io"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"holdfast/backend/internal/commands"
@@ -215,8 +214,8 @@ func (s *logSink) Unit(u *aof.Unit) error {
 		if err := n.checkDB(c.DB); err != nil {
 			return err
 		}
-		switch strings.ToLower(string(c.Args[0])) {
-		case "ping":
+		switch name := c.Args[0]; {
+		case bytes.EqualFold(name, []byte("ping")):
 			payload := c.Args[len(c.Args)-1]
 			if records = append(records, payload); repl.IsMark(payload) {
 				mark = payload
@@ -231,7 +230,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 			if stamps, ok := bytes.CutPrefix(payload, []byte(repl.StampsPrefix)); ok {
 				s.stamps = string(stamps)
 			}
-		case "replconf":
+		case bytes.EqualFold(name, []byte("replconf")):
 		default:
 			if err := s.replay(c.DB, c.Args); err != nil {
 				return err

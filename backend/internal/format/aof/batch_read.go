@@ -70,9 +70,11 @@ func (r *unitReader) endBatch(line []byte, start int64) error {
 	case !r.edited(start):
 		return r.fault(ErrEdited, start)
 	}
-	r.batch, r.good, r.afterBatch = batch{}, r.at, r.at
+	r.leaveBatch()
 	return nil
 }
+
+func (r *unitReader) leaveBatch() { r.batch, r.good, r.afterBatch = batch{}, r.at, r.at }
 
 // verify checks the batch that has just begun, before any of its units is read. If the batch is torn, it arranges
 // that reading stops after the last unit that can be trusted.

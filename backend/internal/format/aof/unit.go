@@ -111,6 +111,11 @@ func (r *unitReader) next() (*Unit, Annotation, error) {
 	if r.torn != nil && r.at >= r.torn.Good {
 		return nil, nil, r.torn
 	}
+	if r.batch.verified && r.at == r.batch.end && r.in.Buffered() >= trailerSize { // saves parsing the trailer again
+		_, _ = r.in.Discard(trailerSize)
+		r.at += trailerSize
+		r.leaveBatch()
+	}
 	u, note, err := r.parse()
 	if err == nil && r.at > r.batch.end {
 		r.batch = batch{} // if it had no trailer, another writer has cut it and continued
