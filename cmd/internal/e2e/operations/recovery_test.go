@@ -125,10 +125,10 @@ func (s *site) damageTheOnlyData(machine int) {
 	}
 	s.shell(machine, "systemctl stop holdfast-node")
 	s.shell(machine, "echo nonsense >>$(ls "+s.root(machine)+"/var/lib/holdfast/node/appendonlydir/*.incr.aof | tail -1)")
-	s.try(machine, "systemctl start holdfast-node") // which may return before the node has read the file
-	harness.Await(s.t, 20*time.Second, "the node ends, because it cannot read its file", func() error {
-		if s.service(strconv.Itoa(machine), "holdfast-node").Running() {
-			return errors.New("it runs")
+	s.shell(machine, "systemctl start holdfast-node")
+	harness.Await(s.t, 30*time.Second, "the status names the remedy", func() error {
+		if out, _ := s.try(machine, "holdfast status"); !strings.Contains(out, "may have the only copy") || !strings.Contains(out, "check-aof --fix") {
+			return errors.New(out)
 		}
 		return nil
 	})
