@@ -52,12 +52,19 @@ func (n *Node) loadData(load func() error) error {
 	if err := load(); err != nil {
 		return n.repair.begin(cfg, err)
 	}
+	if n.alone.LostSyncedWrites() {
+		n.Log.Warn("The data files lack writes that this node had synced as a master without replicas; starting as a new incarnation")
+		if err := n.identity.Forfeit(); err != nil {
+			return err
+		}
+	}
 	if err := n.identity.Verify(); err != nil {
 		return err
 	}
 	if damaged := n.setup.Recover(); damaged != "" {
 		n.repair.note(damaged)
 	}
+	n.setup.IgnoreDeletedUsers()
 	n.alone.Inherit()
 	n.keeper.Look()
 	n.Mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -47,6 +48,9 @@ func (r *repair) checkStateFiles(cfg *conf.NodeConfig) error {
 	}
 	for _, file := range damaged {
 		r.note(file)
+		if filepath.Base(file) == datadir.CutoffFile {
+			_ = os.Remove(file) // nothing may ever replace it; if it stays, it is only reported again
+		}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package groupsetup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,5 +91,27 @@ func (g *Setup) closeDeleted(changes []Change) {
 				g.UserDeleted(user)
 			}
 		}
+	}
+}
+
+// IgnoreDeletedUsers keeps an old copy of a generated file from bringing deleted users back. Their tombstones ended when
+// no file had them any longer, so their lines would count as new. But only CONFIG REWRITE writes such lines, unless the
+// operator has set the directive. IgnoreDeletedUsers follows the load of the data, and acquires the engine lock.
+func (g *Setup) IgnoreDeletedUsers() {
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	listed := g.files.stored[g.NodeID()].Users
+	if _, generated, set := g.Settings.FileOf("user"); !generated || set || g.Config().ACLFile != "" || listed == nil {
+		return
+	}
+	users := maps.Clone(g.files.own.Users)
+	for _, d := range g.deletions.kept {
+		if users[d.user] != "" && listed[d.user] == "" && g.userValue(d.user) == nil {
+			g.Log.Warn("Ignoring a saved user that the group has deleted: the file is outdated, so run CONFIG REWRITE", "user", d.user, "file", g.Settings.File())
+			delete(users, d.user)
+		}
+	}
+	if len(users) < len(g.files.own.Users) {
+		g.setOwnUsers(users, true)
 	}
 }

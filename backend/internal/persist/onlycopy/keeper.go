@@ -147,3 +147,12 @@ func (k *Keeper) withdraw() {
 		k.Log.Warn("Cannot remove the file that marks the append-only file as complete: delete it before this node starts again", "err", err)
 	}
 }
+
+// LostSyncedWrites reports whether the loaded data ends before the position that the record calls synced. The file has
+// then lost more than a crash explains, whatever the proof of the incarnation says. It acquires the engine lock.
+func (k *Keeper) LostSyncedWrites() bool {
+	r, err := readRecord(k.Home)
+	k.Mu.Lock()
+	defer k.Mu.Unlock()
+	return err == nil && k.Stream.Position().Before(protocol.Position{Epoch: r.Epoch, Offset: r.Offset})
+}
