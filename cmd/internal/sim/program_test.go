@@ -38,7 +38,7 @@ func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 		t.Fatalf("the overlay does not fit %s; adapt overlay/std.go, or set GOTOOLCHAIN to a release of %s: %v", runtime.Version(), overlay.GoVersion, err)
 	}
 	p := program{path: filepath.Join(dir, "program")}
-	if *keep != "" && len(edits) == 0 {
+	if *keep != "" && (len(edits) == 0 || pkg == "table") {
 		p.path = *keep
 	}
 	err = o.MakeReplayable(goroot)

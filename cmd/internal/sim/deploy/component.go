@@ -11,6 +11,8 @@ import (
 
 	"holdfast/cmd/internal/serve"
 	"holdfast/cmd/internal/sim/kernel"
+	"holdfast/cmd/internal/supervise"
+	"holdfast/conf"
 	"holdfast/election"
 )
 
@@ -112,6 +114,9 @@ func (c *Component) run(ctx context.Context) int {
 	}
 	if ctx.Err() == nil && !c.mayFailWith(err) {
 		c.machine.group.report(fmt.Errorf("start: the %s of %s has exited: %w", c.Name, c.machine.Name, err))
+	}
+	if errors.Is(err, conf.ErrDamaged) && c != c.machine.Node {
+		return supervise.ExitDamaged
 	}
 	return 1
 }

@@ -40,7 +40,7 @@ func (m *Machine) startUnit() {
 		case m.leaving && (err == nil || errors.Is(err, serve.ErrRemoved)):
 			m.departed = true
 		default:
-			m.group.report(fmt.Errorf("start: the supervisor of %s has exited: %v", m.Name, err))
+			m.group.report(fmt.Errorf("start: the supervisor of %s has exited: %w", m.Name, err))
 		}
 	})
 }
