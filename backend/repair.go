@@ -73,11 +73,15 @@ func (r *repair) note(file string) {
 // writes elsewhere, or announce their loss. What is left of them stays for the operator.
 func (r *repair) mayCut(file string, t aof.Tear) bool {
 	n, claim := r.n, r.n.identity.Claimed()
-	if unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && n.alone.KeptPower(); !unexplained {
-		return true
+	switch unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && n.alone.KeptPower(); {
+	case !n.SharedRole.Load().Managed:
+	case t.Remains:
+		return claim != nil && !unexplained // a damaged node has no claim at its next start, so the verdict lasts
+	case unexplained:
+		r.note(file)
+		return n.identity.Forfeit() == nil
 	}
-	r.note(file)
-	return !t.Remains && n.identity.Forfeit() == nil
+	return true
 }
 
 // begin applies rule 1 after a load has failed. cfg is the configuration from before the load, which may have changed

@@ -203,6 +203,7 @@ func TestTornEndOrDamage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			life(t, next.dir, durableMember...).stop() // the verdict must outlast a restart
 			s, verdict := life(t, next.dir, durableMember...).sealAgain(), "complete"
 			if s.Damaged {
 				verdict = "damaged"

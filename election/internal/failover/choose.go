@@ -72,11 +72,14 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	sealed := withoutWitnessesAhead(g, answered)
 	counted := vouching(sealed)
 	loss, reason := mayChoose(g, a, counted, waited)
+	if reason != "" && len(damaged) > 0 { // the usual advice, to start the missing nodes, would mislead
+		reason = "waiting, because a damaged file may have the only copy of acknowledged writes" + missing(g, a, sealed)
+	}
 	if loss == "" && reason == "" {
 		loss, reason = doubtLog(g, a, counted, waited)
 	}
 	if reason != "" {
-		return nil, waitText(g, a, answered, damaged, reason)
+		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
 	}
 	best, forced, reason := pick(g, sealed)
 	loss = cmp.Or(loss, forced)
@@ -92,7 +95,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss = cmp.Or(loss, lacks)
 	}
 	if reason != "" {
-		return nil, waitText(g, a, answered, damaged, reason)
+		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
 	}
 	n, members, reason := firstHolders(g, a, best, slices.Concat(sealed, damaged), waited)
 	if reason != "" {

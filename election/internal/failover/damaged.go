@@ -47,13 +47,11 @@ func (n sealedNode) dispensable(g *group.Group, answered []sealedNode) bool {
 // sealedDamaged reports whether the node has answered this epoch's SEAL as damaged, so that waiting for it is useless.
 func (n *node) sealedDamaged(epoch uint64) bool { return n.sealedEpoch == epoch && n.sealed.Damaged }
 
-// waitText completes the reason why the choice waits. With damaged nodes, the usual advice to start the missing nodes
-// would mislead, so it is replaced.
-func waitText(g *group.Group, a *Answers, present, damaged []sealedNode, reason string) string {
+// damageAdvice tells the operator how to end a wait for the damaged nodes. It is "" if there are none.
+func damageAdvice(g *group.Group, present, damaged []sealedNode) (text string) {
 	if len(damaged) == 0 {
-		return reason + witnessesText(present)
+		return ""
 	}
-	text := "waiting, because a damaged file may have the only copy of acknowledged writes" + missing(g, a, present) + witnessesText(present)
 	if len(present)+len(damaged) < len(g.Nodes) {
 		text += ". First start the nodes that are down, which may be enough"
 	}

@@ -68,12 +68,14 @@ type TearSink interface {
 }
 
 func (r *unitReader) tearOf(t tail, start int64) Tear {
-	const usualBatch = 4096 // stands in for the length in a header that is partly lost
+	const usualBatch = 4096 // stands in for the length in a header that is lost
 	size, b := r.file.Size(), r.batch
 	own := b.open() && b.start == start
+	// Damage zeroes whole sectors, whereas a lost write begins wherever the batch before it ends.
+	headless := !b.open() && start == r.afterBatch && (t.zeros > start || start%sector == 0)
 	return Tear{
 		Odd:     t.zeros < size || own && size%sector != 0,
-		Long:    own && size > b.end+trailerSize && t.zeros < b.end+trailerSize || !b.open() && start == r.afterBatch && t.zeros > start && size-t.zeros > usualBatch,
+		Long:    own && t.zeros < b.end+trailerSize && b.end+trailerSize < size || headless && size-t.zeros > usualBatch,
 		Remains: t.zeros < t.end,
 	}
 }
