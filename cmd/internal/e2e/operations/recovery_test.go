@@ -127,7 +127,7 @@ func (s *site) damageTheOnlyData(machine int) {
 	s.shell(machine, "echo nonsense >>$(ls "+s.root(machine)+"/var/lib/holdfast/node/appendonlydir/*.incr.aof | tail -1)")
 	s.shell(machine, "systemctl start holdfast-node")
 	harness.Await(s.t, 30*time.Second, "the status names the remedy", func() error {
-		if out, _ := s.try(machine, "holdfast status"); !strings.Contains(out, "may have the only copy") || !strings.Contains(out, "check-aof --fix") {
+		if out, _ := s.try(machine, s.here(machine, "holdfast status")); !strings.Contains(out, "may have the only copy") || !strings.Contains(out, "check-aof --fix") {
 			return errors.New(out)
 		}
 		return nil
