@@ -30,12 +30,21 @@ func withChecksum(fields string) string {
 
 // ReadCheckedJSON decodes a file with the content of CheckedJSON into v. It accepts JSON without a checksum.
 func ReadCheckedJSON(file string, v any) error {
-	text, err := ReadText(file)
+	text, err := readRestored(file)
 	if err != nil {
 		return err
 	}
+	return decodeCheckedJSON(file, text, v)
+}
+
+func jsonChecksum(text string) (present, valid bool) {
 	text = strings.TrimSpace(text)
-	if end := strings.LastIndex(text, checksumField); end >= 0 && text != withChecksum(text[:end]) {
+	end := strings.LastIndex(text, checksumField)
+	return end >= 0, end >= 0 && text == withChecksum(text[:end])
+}
+
+func decodeCheckedJSON(file, text string, v any) error {
+	if present, valid := jsonChecksum(text); present && !valid && !wasEdited(file, text) {
 		return fmt.Errorf("%s: %w: wrong checksum", file, ErrDamaged)
 	}
 	if err := json.Unmarshal([]byte(text), v); err != nil {

@@ -15,7 +15,7 @@ type Entry struct {
 
 // ReadEntries returns the keys of a TOML file in the order of their lines.
 func ReadEntries(file string) (entries []Entry, _ error) {
-	text, err := ReadText(file)
+	text, err := readRestored(file)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the configuration: %w", err)
 	}

@@ -1,10 +1,8 @@
 package conf
 
 import (
-	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -35,33 +33,14 @@ func withHeaderChecksum(file, text string) string {
 }
 
 // withoutHeaderChecksum verifies and removes what withHeaderChecksum has added.
-func withoutHeaderChecksum(file, text string) (_ string, verified bool, _ error) {
-	m := generatedChecksum.FindStringSubmatch(text)
+func withoutHeaderChecksum(file, content string) (string, error) {
+	m := generatedChecksum.FindStringSubmatch(content)
 	if m == nil {
-		return text, false, nil
+		return content, nil
 	}
-	if text = m[1] + text[len(m[0]):]; m[4] != fileIdentity(file) {
-		return text, false, nil
+	text := m[1] + content[len(m[0]):]
+	if size, _ := strconv.Atoi(m[3]); m[4] == fileIdentity(file) && (size > len(text) || checksumOf(text[:size]) != m[2]) && !wasEdited(file, content) {
+		return "", fmt.Errorf("%s: %w: wrong checksum (if you have edited it, delete the checksum from its first line)", file, ErrDamaged)
 	}
-	if size, _ := strconv.Atoi(m[3]); size > len(text) || checksumOf(text[:size]) != m[2] {
-		return "", false, fmt.Errorf("%s: %w: wrong checksum (if you have edited it, delete the checksum from its first line)", file, ErrDamaged)
-	}
-	return text, true, nil
-}
-
-// AddChecksum gives a checksum to a generated file or MachineFile that has none, as after an upgrade or a copy. No other
-// process may be writing the file.
-func AddChecksum(file string) error {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	text, verified, err := withoutHeaderChecksum(file, string(data))
-	switch {
-	case json.Valid(data) && strings.Contains(text, ":") && !strings.Contains(text, checksumField):
-		return WriteText(file, string(CheckedJSON(json.RawMessage(data))))
-	case strings.HasPrefix(text, generatedHeader) && !verified && fileIdentity(file) != "":
-		return WriteText(file, text)
-	}
-	return err
+	return text, nil
 }

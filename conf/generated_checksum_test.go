@@ -25,12 +25,12 @@ func TestOnlyDamageFailsTheChecksumOfAGeneratedFile(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), "node.toml")
 		write(t, file, generatedHeader+"\nport = 2\n")
-		added := AddChecksum(file)
+		added := ProtectGenerated(file)
 		text, err := os.ReadFile(file)
 		if err := errors.Join(added, err, c.edit(file, string(text))); err != nil {
 			t.Fatal(err)
 		}
-		for _, err := range []error{AddChecksum(file), Rewrite(file, Node, Change{Key: "hz", Text: "7"})} {
+		for _, err := range []error{ProtectGenerated(file), Rewrite(file, Node, Change{Key: "hz", Text: "7"})} {
 			if !errors.Is(err, c.want) {
 				t.Errorf("%s: %v", name, err)
 			}

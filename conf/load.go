@@ -29,7 +29,7 @@ func Preview[C Config](file string, changes ...Change) (*C, error) {
 
 // PreviewWithWarnings is like Preview, and also returns what Settings.Warnings would.
 func PreviewWithWarnings[C Config](file string, changes ...Change) (*C, []Warning, error) {
-	text, err := ReadText(file)
+	text, err := readRestored(file)
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		text, err = edit(file, text, partOf[C](), changes)
 	}

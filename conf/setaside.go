@@ -35,9 +35,8 @@ func DamagedFiles(dir string) (all []DamagedFile) {
 	return all
 }
 
-// SetAside creates a folder in dir for the damaged file of that name, and has move fill it. It refuses if dir has too
-// many such folders.
-func SetAside(dir, name string, move func(folder string) error) (folder string, _ error) {
+// CheckRepairs returns an error if dir has too many folders for the damaged file of that name.
+func CheckRepairs(dir, name string) error {
 	repairs := 0
 	for _, f := range DamagedFiles(dir) {
 		if f.Name == name {
@@ -45,7 +44,15 @@ func SetAside(dir, name string, move func(folder string) error) (folder string, 
 		}
 	}
 	if repairs >= maxRepairs {
-		return "", fmt.Errorf("it was repaired %d times already: replace the disk, or delete %s*", repairs, filepath.Join(dir, damagedPrefix))
+		return fmt.Errorf("it was repaired %d times already: replace the disk, or delete %s*", repairs, filepath.Join(dir, damagedPrefix))
+	}
+	return nil
+}
+
+// SetAside creates a folder in dir for the damaged file of that name, and has move fill it, unless CheckRepairs objects.
+func SetAside(dir, name string, move func(folder string) error) (folder string, _ error) {
+	if err := CheckRepairs(dir, name); err != nil {
+		return "", err
 	}
 	folder = filepath.Join(dir, damagedPrefix+time.Now().UTC().Format(damagedTime)+"-"+name)
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Mkdir(folder, 0o700)); err != nil {

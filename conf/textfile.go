@@ -18,8 +18,7 @@ func ReadText(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, _, err := withoutHeaderChecksum(file, DecodeText(data))
-	return text, err
+	return withoutHeaderChecksum(file, DecodeText(data))
 }
 
 // DecodeText returns the content of a text file without byte-order marks, converted to UTF-8 if it is UTF-16. Lines of the

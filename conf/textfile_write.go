@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 )
 
@@ -37,16 +38,22 @@ func WriteText(file, text string) error {
 	_, format := decodeText(old)
 	data := format.encode(text)
 	mode := modeFor(text, info.Mode().Perm())
-	err = ReplaceFile(target, mode, func(temp *os.File) error {
-		copyOwner(temp, info)
-		_, err := temp.WriteString(withHeaderChecksum(temp.Name(), string(data)))
-		return err
-	})
+	if err = replaceText(target, info, mode, string(data)); err == nil && strings.HasPrefix(text, generatedHeader) {
+		saveCopy(file)
+	}
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
 		_ = os.Chmod(target, mode) // fails unless we own the file; the next start then warns that a password is readable
 		return overwrite(target, len(old), data)
 	}
 	return err
+}
+
+func replaceText(file string, owner fs.FileInfo, mode os.FileMode, text string) error {
+	return ReplaceFile(file, mode, func(temp *os.File) error {
+		copyOwner(temp, owner)
+		_, err := temp.WriteString(withHeaderChecksum(temp.Name(), text))
+		return err
+	})
 }
 
 // copyOwner gives a file the owning group and user of another file, ignoring errors. It sets the two

@@ -6,13 +6,14 @@ import (
 	"os"
 	"slices"
 
+	"holdfast/backend/netio/admin"
 	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
+	"holdfast/election/internal/metrics"
 )
 
-// startOrRepair is like start, but waits until the other sentinels can replace a damaged raft log. The client port is
-// closed meanwhile, so that clients turn to them.
+// startOrRepair is like start, but waits until the other sentinels can replace a damaged raft log.
 func (s *Sentinel) startOrRepair(ctx context.Context) error {
 	configured := s.cfg
 	err := s.start()
@@ -21,14 +22,31 @@ func (s *Sentinel) startOrRepair(ctx context.Context) error {
 		return err
 	}
 	s.closeAll()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() { <-s.stopped; cancel() }()
-	if err := consensus.Repair(ctx, s.raftConfig(), damage); err != nil {
+	if err := s.awaitRepair(ctx, damage); err != nil {
 		return err
 	}
 	s.cfg, s.repaired = configured, true // discovery begins again too
 	return s.start()
+}
+
+// awaitRepair reports the damage on the client and admin ports until the log is set aside. The sentinel is not ready
+// meanwhile, but it is live, because a restart would not help.
+func (s *Sentinel) awaitRepair(ctx context.Context, damage *consensus.DamageError) error {
+	server, err := s.listen()
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	server.ServeDamaged(damage.File())
+	probes, err := admin.Start(admin.Options{Addr: s.cfg.Admin, Part: "sentinel", Metrics: metrics.OfDamage(damage.File(), s.started), Health: func() error { return damage }, Log: s.log})
+	if err != nil {
+		return err
+	}
+	defer probes.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { <-s.stopped; cancel() }()
+	return consensus.Repair(ctx, s.raftConfig(), damage)
 }
 
 // damagedFiles returns the files that were set aside, and that the operator has not deleted yet.

@@ -1,15 +1,41 @@
 package election
 
 import (
+	"context"
 	"encoding/hex"
+	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
+
+func TestStopDuringTheWaitForARepairIsNoError(t *testing.T) {
+	cfg := conf.SentinelConfig{
+		Common: conf.Common{Bind: []string{"127.0.0.1"}, Dir: t.TempDir(), MaxClients: 100},
+		Raft:   conf.Raft{ID: "a", Listen: "127.0.0.1:0", Timeout: time.Second, Members: []conf.Member{{ID: "a", Addr: "127.0.0.1:1"}, {ID: "b", Addr: "127.0.0.1:2"}}},
+	}
+	log := new(logBuffer)
+	s, err := New(conf.Of(cfg), slog.New(slog.NewTextHandler(log, nil)))
+	if err := errors.Join(err, os.WriteFile(filepath.Join(cfg.Dir, "raft.db"), []byte(strings.Repeat("word ", 90000)), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(ctx) }()
+	testkit.Eventually(t, "it waits", func() bool { return strings.Contains(log.String(), "repair waits") })
+	stop()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
 
 func TestDamagedRunIDIsReplaced(t *testing.T) {
 	dir := t.TempDir()

@@ -201,7 +201,9 @@ func (s *Sentinel) OnReady(f func()) { s.ready = f }
 // Run starts the sentinel and serves until ctx is canceled, Close is called, or a client sends
 // SHUTDOWN. If the sentinel is the raft leader, it transfers leadership before it stops.
 func (s *Sentinel) Run(ctx context.Context) error {
-	if err := s.finishStart(s.startOrRepair(ctx)); err != nil {
+	if err := s.finishStart(s.startOrRepair(ctx)); errors.Is(err, context.Canceled) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if err := s.join(ctx); err != nil {

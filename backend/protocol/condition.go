@@ -128,3 +128,12 @@ func ParseConditions(info map[string]string) (cs Conditions) {
 // KindDamagedFile is the kind of the condition, and of the Event, that names a damaged file of a node or sentinel. The
 // condition is a problem until the component has repaired itself.
 const KindDamagedFile = "damaged-file"
+
+// DamagedLogReply, followed by a file's name, is the error reply of a sentinel that waits for the repair of its raft log.
+// With another code, some client libraries would fail instead of asking the next sentinel.
+const DamagedLogReply = "LOADING " + KindDamagedFile + " "
+
+// DamagedLogRemedy tells the operator of such a sentinel what to do.
+const DamagedLogRemedy = "start the other sentinels, which repair it if they are a majority. Otherwise stop this one, move raft.db and snapshots out of its dir, and start it. " +
+	"That loses each failover or setting that no running sentinel has recorded, and with a failover possibly acknowledged writes. " +
+	"If no sentinel has intact files, see docs/recovery.md#most-sentinels-are-lost"

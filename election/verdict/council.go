@@ -87,6 +87,11 @@ func readCouncil(f Facts) (c council) {
 		return council{leaderless: "no sentinel answers"}
 	}
 	c.leaderless, c.voters = s.trouble(), readVoters(s, f)
+	for _, other := range f.Sentinels {
+		if file := other.damagedFile(); file != "" && c.leaderless != "" { // the others take it for stopped
+			c.leaderless = fmt.Sprintf("no sentinel leads, and sentinel %s cannot vote, because its %s is damaged", other.Addr, file)
+		}
+	}
 	c.deaf, c.unserved = s.condition(protocol.KindLeaderDeaf, f.Group), s.condition(protocol.KindAddressUnserved, f.Group)
 	var usable int
 	if _, err := fmt.Sscanf(s.reply(ckquorumReply).Text, "%s %d usable", new(string), &usable); err == nil {

@@ -39,6 +39,13 @@ type Sentinel struct {
 	Replies []resp.Value // in the order of SentinelQueries; an ACL or an earlier release may cause errors
 }
 
+// damagedFile returns the file for whose repair the sentinel waits, or "".
+func (s Sentinel) damagedFile() string {
+	reply, _ := errors.AsType[resp.Error](s.Err)
+	_, file, _ := strings.Cut(string(reply), protocol.DamagedLogReply)
+	return file
+}
+
 // IsRejection reports whether err shows that a component runs: it sent an error reply, or TLS failed for a reason
 // other than the network. Such reasons have no common type.
 func IsRejection(err error) bool {

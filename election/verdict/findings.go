@@ -25,7 +25,11 @@ func (g *group) findings() (all []Finding) {
 		}
 	}
 	for _, s := range g.Sentinels {
-		add("sentinel "+s.Addr, protocol.ParseConditions(s.Info))
+		cs := protocol.ParseConditions(s.Info)
+		if file := s.damagedFile(); file != "" {
+			cs.Problemf(protocol.KindDamagedFile, "%s is damaged, and the sentinel waits for its repair (its log says why): %s", file, protocol.DamagedLogRemedy)
+		}
+		add("sentinel "+s.Addr, cs)
 	}
 	add("the sentinels", g.inferFromTopology())
 	add("the sentinels", g.zoneConditions())

@@ -78,6 +78,19 @@ func TestOutage(t *testing.T) {
 	}
 }
 
+func TestDamagedSentinelIsNeitherDownNorAVoter(t *testing.T) {
+	for leader, quorum := range map[string]string{"s0": "2 of 3", "": "raft.db is damaged"} {
+		w := machines(3)
+		w.deadSentinels = []int{1}
+		w.sentinelInfo[0], w.sentinelInfo[2] = resp.Info{"holdfast_raft_leader": leader}, resp.Info{"holdfast_raft_leader": leader}
+		f := w.missedFor(0)
+		f.Sentinels[1].Err = resp.Error(protocol.DamagedLogReply + "raft.db")
+		if v := Judge(f); v.Outage.Advice != "" || v.Whole.Holds() || !strings.Contains(v.Quorum.Reason, quorum) || !strings.Contains(problemText(v.Findings), protocol.DamagedLogRemedy) {
+			t.Errorf("%+v", v)
+		}
+	}
+}
+
 func TestOutageReplacesOnlyItsNotices(t *testing.T) {
 	const gone = " (gone since 2030-05-06 01:00:00 UTC)"
 	for line, want := range map[string]bool{

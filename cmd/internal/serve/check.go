@@ -24,12 +24,18 @@ import (
 // that the start follows at once.
 func Check(ctx context.Context, args []string, starting bool) (warnings []string, err error) {
 	defer func() { err = advised(err) }()
-	if _, damage := findDamage(Dir(args)); damage != nil { // the start repairs the file, or exits with ExitForGood
-		return []string{damage.Error() + ". Nothing else was checked"}, nil
+	damaged, err := findDamage(Dir(args))
+	if err != nil && starting { // as for a removed machine
+		return []string{err.Error()}, nil
+	} else if err != nil {
+		return nil, err
 	}
 	p, err := readPlan(ctx, args)
 	if err != nil {
 		return nil, err
+	}
+	for _, file := range damaged {
+		p.warnings = append(p.warnings, file+" is damaged: the start restores it from its copy")
 	}
 	members := storedMembers(p.dir)
 	membership := p.membership(p.presumed())

@@ -1,12 +1,12 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"holdfast/cmd/internal/supervise"
 	"holdfast/conf"
@@ -17,24 +17,23 @@ func generatedFiles(dir string) []string {
 	return []string{filepath.Join(dir, recordFile), File(dir, conf.Node), File(dir, conf.Sentinel), File(dir, conf.Proxy)}
 }
 
-// findDamage returns the first of the generated files that is damaged, and an error with the remedy.
-func findDamage(dir string) (file string, _ error) {
+// findDamage returns the generated files that are damaged. If one cannot be restored, it returns an error with the remedy.
+func findDamage(dir string) (files []string, _ error) {
 	for _, file := range generatedFiles(dir) {
-		if err := verify(file); dir != "" && errors.Is(err, conf.ErrDamaged) {
-			return file, fmt.Errorf("%w. Move it aside and start again, which generates it; then set the users and settings again that commands had saved in it", err)
+		restorable, damage := conf.VerifyGenerated(file)
+		if dir == "" || !errors.Is(damage, conf.ErrDamaged) {
+			continue
 		}
+		if !restorable {
+			return nil, fmt.Errorf("%w, and it has no intact copy. Move it aside, make sure that peers lists the current machines, and start again, which generates it. "+
+				"The users and settings that commands had saved in it are then lost: set them again", damage)
+		}
+		if err := conf.CheckRepairs(componentDir(dir, conf.Sentinel), filepath.Base(file)); err != nil {
+			return nil, fmt.Errorf("%w, and %w", damage, err)
+		}
+		files = append(files, file)
 	}
-	return "", nil
-}
-
-func verify(file string) error {
-	if filepath.Base(file) == recordFile {
-		return conf.ReadCheckedJSON(file, new(record))
-	}
-	if text, err := conf.ReadText(file); err != nil || text == header || hasSettings(file) { // a crash after createMissing leaves only the header
-		return err
-	}
-	return fmt.Errorf("%s: %w: it is empty, or invalid TOML", file, conf.ErrDamaged)
+	return files, nil
 }
 
 func hasSettings(file string) bool {
@@ -42,38 +41,31 @@ func hasSettings(file string) bool {
 	return len(entries) > 0
 }
 
-// savedLogins matches the lines without which a sentinel may admit more clients. A node gets its users from the group.
-var savedLogins = regexp.MustCompile(`(?m)^(user|requirepass) = `)
-
-// setDamagedAside removes the damaged generated files, because after a power failure the other machines may wait for this
-// one's node. It keeps copies where the sentinel reports them. It refuses if the machine has no others, or if the file
-// shows users that only this machine has.
-func (m *machine) setDamagedAside(ctx context.Context, dir string) error {
-	file, damage := findDamage(dir)
-	if damage == nil || len(recall(dir).machines) < 2 {
-		return damage
+// restoreDamaged restores the damaged generated files from their copies, because after a power failure the other machines
+// may wait for this one's node. It keeps the damaged content where the sentinel reports it.
+func (m *machine) restoreDamaged(ctx context.Context, dir string) error {
+	files, err := findDamage(dir)
+	if len(files) == 0 {
+		return err
 	}
 	lock, err := supervise.LockDir(ctx, dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	for ; damage != nil; file, damage = findDamage(dir) {
-		content, err := os.ReadFile(file)
-		if err != nil || file == File(dir, conf.Sentinel) && savedLogins.Match(content) {
-			return damage
-		}
+	for _, file := range files {
 		name := filepath.Base(file)
 		folder, err := conf.SetAside(componentDir(dir, conf.Sentinel), name, func(folder string) error {
-			if err := conf.WriteAtomic(filepath.Join(folder, name), content, 0o600); err != nil { // the folder may be on another disk
+			content, err := os.ReadFile(file)
+			if err := cmp.Or(err, conf.WriteAtomic(filepath.Join(folder, name), content, 0o600)); err != nil { // the folder may be on another disk
 				return err
 			}
-			return os.Remove(file)
+			return conf.RestoreGenerated(file)
 		})
 		if err != nil {
-			return fmt.Errorf("%w. The automatic repair has failed: %w", damage, err)
+			return fmt.Errorf("%s: %w, and cannot be restored from its copy: %w. Make the disk writable, and start again", file, conf.ErrDamaged, err)
 		}
-		m.log.Warn("A damaged file is generated again, without the settings that commands had saved in it", "file", file, "folder", folder)
+		m.log.Warn("A damaged file was restored from its copy. If you had edited it, repeat the edit and delete the file's checksum", "file", file, "folder", folder)
 	}
 	return nil
 }

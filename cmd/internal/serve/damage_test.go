@@ -15,7 +15,7 @@ import (
 	"holdfast/conf"
 )
 
-func TestDamageOfAGeneratedFileIsFoundOrHarmless(t *testing.T) {
+func TestDamageOfAGeneratedFileIsRestorableOrHarmless(t *testing.T) {
 	p := member(t, "--peers ::1,b --availability-zone a", "::1", "b")
 	for _, file := range generatedFiles(p.dir) {
 		read := func() (content []any) {
@@ -31,46 +31,82 @@ func TestDamageOfAGeneratedFileIsFoundOrHarmless(t *testing.T) {
 		}
 		want := read()
 		testkit.EachDamage(t, file, func(damage string) {
-			if !errors.Is(verify(file), conf.ErrDamaged) && !reflect.DeepEqual(read(), want) {
+			if restorable, err := conf.VerifyGenerated(file); err != nil && !restorable || !reflect.DeepEqual(read(), want) {
 				t.Errorf("%s: it would use %v", damage, read())
 			}
 		})
 	}
 }
 
-func TestDamagedGeneratedFileIsSetAsideOrRefused(t *testing.T) {
+func TestGeneratedFileIsRestoredOnlyFromItsOwnCopy(t *testing.T) {
 	m := &machine{log: slog.New(slog.DiscardHandler)}
+	read := func(file string) string { text, _ := conf.ReadText(file); return text }
+	cut := func(file string) { must(t, os.Truncate(file, 200)) }
+	edit := func(file string, write func(string, []byte, os.FileMode) error) {
+		content, err := os.ReadFile(file)
+		must(t, errors.Join(err, write(file, []byte(strings.ReplaceAll(string(content), "::1", "::2")), 0o600)))
+		if _, err := conf.VerifyGenerated(file); err != nil || !strings.Contains(read(file), "::2") {
+			t.Fatalf("the edit of %s counts as damage: %v", file, err)
+		}
+	}
 	for name, c := range map[string]struct {
-		machines []string
-		content  string
-		repairs  [4]int // of each generated file
+		before  func(file string)
+		repairs int
 	}{
-		"a group":     {[]string{"::1", "b"}, "a = '", [4]int{3, 3, 3, 3}},
-		"saved users": {[]string{"::1", "b"}, "user = ['", [4]int{3, 3, 0, 3}},
-		"one machine": {[]string{"::1"}, "", [4]int{}},
+		"as written":          {func(string) {}, 3},
+		"an edit and a start": {func(f string) { edit(f, os.WriteFile); must(t, conf.ProtectGenerated(f)) }, 3},
+		"0.4.0 and a start":   {func(f string) { edit(f, conf.WriteAtomic); must(t, conf.ProtectGenerated(f)) }, 3},
+		"0.4.0":               {func(f string) { must(t, conf.WriteAtomic(f, []byte(read(f)), 0o600)) }, 0},
+		"a damaged copy":      {func(f string) { cut(f + ".copy") }, 0},
 	} {
-		p := member(t, "--peers "+list(c.machines), c.machines...)
-		for i, file := range generatedFiles(p.dir) {
-			for round := range c.repairs[i] + 1 {
-				must(t, os.WriteFile(file, []byte(c.content), 0))
-				if warnings, err := Check(t.Context(), []string{"--dir", p.dir, "--peers", "::1"}, true); err != nil || !strings.Contains(list(warnings), file) {
-					t.Errorf("%s: systemd would repeat a check that fails: %v, %v", name, warnings, err)
+		p := member(t, "--peers ::1", "::1", "b")
+		must(t, conf.Rewrite(File(p.dir, conf.Sentinel), conf.Sentinel, conf.Change{Key: "user", Text: "ops on nopass +ping"}))
+		for _, file := range generatedFiles(p.dir) {
+			if name == "0.4.0 and a start" && filepath.Base(file) == recordFile { // it drops the field
+				machineDir{t, p.dir}.edit(recordFile, "checksum", "dropped")
+			}
+			c.before(file)
+			want := read(file)
+			for range c.repairs {
+				cut(file)
+				must(t, m.restoreDamaged(t.Context(), p.dir))
+				all := conf.DamagedFiles(componentDir(p.dir, conf.Sentinel))
+				if kept, _ := os.ReadFile(filepath.Join(all[len(all)-1].Folder, filepath.Base(file))); len(kept) != 200 || read(file) != want {
+					t.Fatalf("%s: %s has %q, and %q was kept", name, file, read(file), kept)
 				}
-				kept := file
-				if err := m.setDamagedAside(t.Context(), p.dir); round < c.repairs[i] {
-					must(t, err)
-					all := conf.DamagedFiles(componentDir(p.dir, conf.Sentinel))
-					kept = filepath.Join(all[len(all)-1].Folder, filepath.Base(file))
-				} else if !errors.Is(err, conf.ErrDamaged) || !strings.Contains(err.Error(), file) {
-					t.Fatalf("%s, %s: %v", name, file, err)
-				}
-				if got, err := os.ReadFile(kept); err != nil || string(got) != c.content {
-					t.Fatalf("%s: %s has %q, %v", name, kept, got, err)
-				}
-				os.Remove(file)
-				must(t, p.write(p.lostMembership(c.machines)))
+			}
+			must(t, os.Truncate(file, 0))
+			if err := m.restoreDamaged(t.Context(), p.dir); !errors.Is(err, conf.ErrDamaged) || !strings.Contains(err.Error(), file) {
+				t.Fatalf("%s, %s: %v", name, file, err)
+			}
+			must(t, errors.Join(os.Remove(file), m.restoreDamaged(t.Context(), p.dir)))
+			if exists(file) || hasSettings(file) {
+				t.Errorf("%s: the missing %s is back", name, file)
 			}
 		}
+	}
+}
+
+func TestCheckForeseesTheRestore(t *testing.T) {
+	p := member(t, "--peers ::1", "::1")
+	check := func(starting bool, flags ...string) ([]string, error) {
+		return Check(t.Context(), append([]string{"--dir", p.dir, "--address", "::1", "--peers", "::1"}, flags...), starting)
+	}
+	for _, file := range generatedFiles(p.dir) {
+		must(t, os.Truncate(file, 0))
+		if warnings, err := check(false); err != nil || !strings.Contains(list(warnings), file) {
+			t.Errorf("%s: %v, %v", file, warnings, err)
+		}
+	}
+	if _, err := check(false, "--group", "other"); err == nil {
+		t.Error("the damage hides a wrong setting")
+	}
+	must(t, os.Remove(File(p.dir, conf.Node)+".copy"))
+	if _, err := check(false); !errors.Is(err, conf.ErrDamaged) {
+		t.Errorf("without a copy: %v", err)
+	}
+	if warnings, err := check(true); err != nil || len(warnings) == 0 {
+		t.Errorf("systemd would repeat a check that fails: %v, %v", warnings, err)
 	}
 }
 

@@ -130,7 +130,8 @@ func (p plan) write(membership supervise.Settings) error {
 	if reflect.DeepEqual(p.record(), before) {
 		return nil
 	}
-	return conf.WriteAtomic(filepath.Join(p.dir, recordFile), conf.CheckedJSON(p.record()), 0o600)
+	file := filepath.Join(p.dir, recordFile)
+	return cmp.Or(conf.WriteAtomic(file, conf.CheckedJSON(p.record()), 0o600), conf.ProtectGenerated(file))
 }
 
 // check returns the configuration that write would produce, or the reason why it is invalid. It changes none

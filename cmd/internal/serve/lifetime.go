@@ -76,7 +76,7 @@ func (m *machine) keepRunning(ctx context.Context, kind conf.Part, end func(erro
 		}
 	}
 	start := func() error {
-		if !exists(File(dir, kind)) || errors.Is(verify(File(dir, kind)), conf.ErrDamaged) || !m.held.Load() && isHeld(dir) {
+		if _, err := conf.VerifyGenerated(File(dir, kind)); !exists(File(dir, kind)) || errors.Is(err, conf.ErrDamaged) || !m.held.Load() && isHeld(dir) {
 			end(errStartAgain)
 			return errStartAgain
 		}

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"holdfast/backend"
@@ -101,10 +102,10 @@ func predatesCreation(file string) bool {
 	return err == nil && info.ModTime().UnixNano() < idOf(file).Born
 }
 
-// lastWrite returns when a file below dir was last modified, apart from except.
+// lastWrite returns when a file below dir was last modified, apart from except and its copy.
 func lastWrite(dir, except string) (last time.Time) {
 	filepath.WalkDir(dir+"/", func(file string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || file == except {
+		if err != nil || e.IsDir() || strings.HasPrefix(file, except) {
 			return nil
 		}
 		if info, err := e.Info(); err == nil && info.ModTime().After(last) {

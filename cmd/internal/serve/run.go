@@ -86,7 +86,7 @@ func runOnce(ctx context.Context, args []string, program string, sink *os.File, 
 }
 
 func (m *machine) run(ctx context.Context) (err error) {
-	if err := m.setDamagedAside(ctx, Dir(m.args)); err != nil {
+	if err := m.restoreDamaged(ctx, Dir(m.args)); err != nil {
 		return err
 	}
 	if m.plan, err = readPlan(ctx, m.args); err != nil {
@@ -115,7 +115,7 @@ func (m *machine) run(ctx context.Context) (err error) {
 		return err
 	}
 	for _, file := range generatedFiles(m.plan.dir) {
-		_ = conf.AddChecksum(file) // a full disk must not keep the machine down
+		_ = conf.ProtectGenerated(file) // a full disk must not keep the machine down
 	}
 	if addr := cfg.proxy.FloatingAddress; addr != "" {
 		if m.agent, err = startAgent(func() *exec.Cmd { return m.command(addressagent.Command, addr, m.plan.hook()) }, m.out); err != nil {

@@ -2,12 +2,14 @@ package api
 
 import (
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/groupca"
 	"holdfast/backend/netio/admission"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -58,7 +60,7 @@ type conn struct {
 
 func (c *conn) serve() {
 	defer c.end()
-	if !c.identify() {
+	if c.server.damaged == "" && !c.identify() {
 		return
 	}
 	chunk := make([]byte, 4096)
@@ -69,6 +71,11 @@ func (c *conn) serve() {
 		case err != nil:
 			c.out = resp.AppendError(c.out, "ERR "+err.Error())
 			c.flush()
+			return
+		case n > 0 && len(args) > 0 && c.server.damaged != "":
+			if !strings.EqualFold(string(args[0]), "PING") { // for the other sentinels, LOADING is as good as PONG
+				c.send(resp.AppendError(nil, protocol.DamagedLogReply+c.server.damaged))
+			}
 			return
 		case n > 0:
 			if len(args) > 0 {

@@ -30,7 +30,8 @@ type Server struct {
 
 	cfg      *conf.SentinelConfig // the configuration at startup
 	lns      []listener
-	plain    int // the number of the directive port; 0 if only tls-port is open
+	plain    int    // the number of the directive port; 0 if only tls-port is open
+	damaged  string // see ServeDamaged
 	nextID   atomic.Int64
 	counters counters
 	denials  denials
@@ -160,6 +161,12 @@ func (s *Server) Serve(sentinel Sentinel) {
 		s.wg.Add(1)
 		go func() { defer s.wg.Done(); s.accept(ln) }()
 	}
+}
+
+// ServeDamaged is like Serve for a sentinel that waits for the repair of a file. Each client gets one error that names it.
+func (s *Server) ServeDamaged(file string) {
+	s.damaged = file
+	s.Serve(Sentinel{})
 }
 
 func (s *Server) accept(ln listener) {

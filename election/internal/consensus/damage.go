@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -23,9 +25,11 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("raft: %s is damaged (%v): start the other sentinels, which repair it. If there are none, or no majority has intact files, "+
-		"stop all sentinels, move raft.db and snapshots out of the dir of each, and start them: see docs/recovery.md#most-sentinels-are-lost", e.path, e.cause)
+	return fmt.Sprintf("raft: %s is damaged (%v): %s", e.path, e.cause, protocol.DamagedLogRemedy)
 }
+
+// File returns the name of the damaged file in the member's directory.
+func (e *DamageError) File() string { return filepath.Base(e.path) }
 
 // Unwrap returns conf.ErrDamaged.
 func (e *DamageError) Unwrap() error { return conf.ErrDamaged }

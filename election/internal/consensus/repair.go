@@ -19,7 +19,7 @@ import (
 const remindEvery = time.Minute
 
 // Repair sets a damaged store aside, after which the member starts like one that has lost its directory. It waits until
-// these rules allow that, and returns the damage if ctx ends first or there is no other member:
+// ctx ends or these rules allow that, and returns the damage if there is no other member:
 //
 //  1. Nothing in the store is trusted. The list of members comes from a member that calls this one, as every leader and
 //     candidate does. The configuration may have no list, or an outdated one.
@@ -50,7 +50,7 @@ func Repair(ctx context.Context, cfg Config, damage *DamageError) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return damage
+			return ctx.Err()
 		case <-remind.C:
 			n.log.Warn(fmt.Sprintf("%v. The automatic repair waits, because %v", damage, obstacle))
 			remind.Reset(remindEvery)
@@ -58,7 +58,7 @@ func Repair(ctx context.Context, cfg Config, damage *DamageError) error {
 			if !caller.canRepair(own.Self, n.askOthers(ctx, caller.Members, own)) {
 				continue
 			}
-			folder, err := conf.SetAside(cfg.Dir, filepath.Base(damage.path), cfg.moveStore)
+			folder, err := conf.SetAside(cfg.Dir, damage.File(), cfg.moveStore)
 			if err == nil {
 				n.log.Warn("This sentinel has set its damaged raft log aside, and copies the log of the others", "file", damage.path, "cause", damage.cause.Error(), "folder", folder)
 				return nil

@@ -26,7 +26,7 @@ var (
 	leaderlessDesc = desc("leaderless_seconds", "Seconds since this sentinel last knew a leader; 0 while there is one.")
 	membersDesc    = desc("members", "Number of voting raft members.")
 	answeringDesc  = desc("members_answering", "Voting members with recent raft contact, including this sentinel.")
-	setAsideDesc   = desc("damaged_file_timestamp_seconds", "Unix time at which a damaged file of this sentinel or of holdfast serve was set aside; 0 or absent once its copy is deleted.", "file")
+	setAsideDesc   = desc("damaged_file_timestamp_seconds", "Unix time at which a damaged file of this sentinel or of holdfast serve was found; 0 or absent once its copy is deleted.", "file")
 	tiltDesc       = desc("tilt", "1 while failure detection is suspended after a clock jump or a long pause (TILT mode).")
 
 	phaseDesc       = desc("group_phase", "1 for the phase that the group is in.", "group", "phase")
@@ -48,6 +48,11 @@ var (
 	lossesDesc       = desc("possible_losses_total", "Failovers that may have lost acknowledged writes.", "group")
 	lastLossDesc     = desc("last_possible_loss_timestamp_seconds", "Unix time of the last failover that may have lost acknowledged writes, or 0.", "group")
 )
+
+// OfDamage returns the metrics of a sentinel that waits for the repair of a file.
+func OfDamage(file string, found time.Time) prometheus.Collector {
+	return admin.Collect(func(m admin.Metrics) { m.Gauge(setAsideDesc, float64(found.Unix()), file) })
+}
 
 // Source provides the content of /metrics and /healthz.
 type Source struct {

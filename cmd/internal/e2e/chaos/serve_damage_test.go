@@ -35,8 +35,15 @@ func TestServeRepairsDamagedFiles(t *testing.T) {
 		all.each((*server).stop)
 		older, err := os.ReadFile(s.dataFile("sentinel/raft.db"))
 		s.must(errors.Join(err, os.Truncate(s.dataFile("sentinel/raft.db"), 200)))
+		s.write("holdfast.toml", `sentinel.admin = "`+s.ip+`:9121"`)
 		s.start()
 		s.awaitOutput("The automatic repair waits")
+		s.awaitStatus("raft.db is damaged")
+		for page, want := range map[string]string{"livez": " 200 ", "readyz": " 503 ", "metrics": `file="raft.db"`} {
+			if got := harness.MustRun(t, testkit.RequireProgram(t, "curl"), "-si", "--noproxy", "*", "http://"+s.ip+":9121/"+page); !strings.Contains(got, want) {
+				t.Errorf("%s: %s", page, got)
+			}
+		}
 		others.each((*server).start)
 		all.awaitWhole()
 
@@ -79,7 +86,7 @@ func TestOnlyMachineExitsWithTheRemedy(t *testing.T) {
 		s.await(":6380", "SET", "abc", "kept")
 		for _, name := range repairedFiles {
 			s.stop()
-			s.must(os.Truncate(s.dataFile(name), 200))
+			s.must(errors.Join(os.Truncate(s.dataFile(name), 200), os.RemoveAll(s.dataFile(name+".copy"))))
 			start()
 			testkit.Eventually(t, "it exits", func() bool { return !s.process.Running() })
 			if e, ok := errors.AsType[*exec.ExitError](s.process.Err()); !ok || e.ExitCode() != serve.ExitForGood || !strings.Contains(s.out.String(), name) {

@@ -84,6 +84,7 @@ var rows = []row{
 	{"sentinel/unused-machine-1/raft.db", leftover, []state{whole}, nil},
 	{"proxy/proxy.toml", 0, usual, (*trial).reconfigure},
 	{"serve.json", 0, usual, (*trial).reconfigure},
+	{"sentinel/sentinel.toml.copy", 0, []state{whole}, (*trial).reconfigure},
 	{"up.lock", blank, []state{whole}, nil},
 	{"components.lock", blank, []state{whole}, nil},
 }
