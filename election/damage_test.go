@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,9 +19,10 @@ import (
 	"holdfast/election/internal/group"
 )
 
-func TestStopDuringTheWaitForARepairIsNoError(t *testing.T) {
+func TestSentinelThatWaitsForItsRepair(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
 	cfg := conf.SentinelConfig{
-		Common: conf.Common{Bind: []string{"127.0.0.1"}, Dir: t.TempDir(), MaxClients: 100},
+		Common: conf.Common{Bind: []string{"127.0.0.1"}, Dir: t.TempDir(), MaxClients: 100, UnixSocket: socket},
 		Raft:   conf.Raft{ID: "a", Listen: "127.0.0.1:0", Timeout: time.Second, Members: []conf.Member{{ID: "a", Addr: "127.0.0.1:1"}, {ID: "b", Addr: "127.0.0.1:2"}}},
 	}
 	log := new(logBuffer)
@@ -28,9 +31,22 @@ func TestStopDuringTheWaitForARepairIsNoError(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	testkit.Eventually(t, "it waits", func() bool { return strings.Contains(log.String(), "repair waits") })
+	const reply = "-LOADING damaged-file raft.db\r\n"
+	for request, want := range map[string]string{"info": reply, "AUTH x": reply, "PING": "", "HOLDFAST INTRODUCE": "", "SENTINEL RAFT ADD": ""} {
+		conn, err := net.Dial("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		io.WriteString(conn, request+"\r\n")
+		if got, _ := io.ReadAll(conn); string(got) != want {
+			t.Errorf("%s: %q", request, got)
+		}
+	}
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)

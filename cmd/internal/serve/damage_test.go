@@ -31,7 +31,7 @@ func TestDamageOfAGeneratedFileIsRestorableOrHarmless(t *testing.T) {
 		}
 		want := read()
 		testkit.EachDamage(t, file, func(damage string) {
-			if restorable, err := conf.VerifyGenerated(file); err != nil && !restorable || !reflect.DeepEqual(read(), want) {
+			if restorable, err := conf.VerifyGenerated(file); !restorable && (err != nil || !reflect.DeepEqual(read(), want)) {
 				t.Errorf("%s: it would use %v", damage, read())
 			}
 		})

@@ -73,7 +73,7 @@ func (c *conn) serve() {
 			c.flush()
 			return
 		case n > 0 && len(args) > 0 && c.server.damaged != "":
-			if !strings.EqualFold(string(args[0]), "PING") { // for the other sentinels, LOADING is as good as PONG
+			if name := strings.ToUpper(string(args[0])); name == "AUTH" || name == "INFO" {
 				c.send(resp.AppendError(nil, protocol.DamagedLogReply+c.server.damaged))
 			}
 			return

@@ -163,7 +163,9 @@ func (s *Server) Serve(sentinel Sentinel) {
 	}
 }
 
-// ServeDamaged is like Serve for a sentinel that waits for the repair of a file. Each client gets one error that names it.
+// ServeDamaged is like Serve for a sentinel that waits for the repair of a file. AUTH and INFO get an error that
+// names it. Other requests only close the connection: a sentinel would take the error for a sign of health, and a node for
+// the answer of all sentinels.
 func (s *Server) ServeDamaged(file string) {
 	s.damaged = file
 	s.Serve(Sentinel{})
