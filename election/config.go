@@ -34,6 +34,9 @@ func (s *Sentinel) Reread() { _ = s.Reload() }
 // Reload reloads the configuration file and the ACL file. Unlike Reread, it returns any error in
 // addition to logging it. It first waits for Start, because SIGHUP may arrive earlier.
 func (s *Sentinel) Reload() error {
+	if damage := s.damage.Load(); damage != nil {
+		return damage
+	}
 	select {
 	case <-s.running:
 	case <-s.stopped:

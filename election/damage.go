@@ -32,6 +32,8 @@ func (s *Sentinel) startOrRepair(ctx context.Context) error {
 // awaitRepair reports the damage on the client and admin ports until the log is set aside. The sentinel is not ready
 // meanwhile, but it is live, because a restart would not help.
 func (s *Sentinel) awaitRepair(ctx context.Context, damage *consensus.DamageError) error {
+	s.damage.Store(damage)
+	defer s.damage.Store(nil)
 	server, err := s.listen()
 	if err != nil {
 		return err

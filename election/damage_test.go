@@ -35,6 +35,9 @@ func TestSentinelThatWaitsForItsRepair(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx) }()
 	testkit.Eventually(t, "it waits", func() bool { return strings.Contains(log.String(), "repair waits") })
+	if err := s.Reload(); !errors.Is(err, conf.ErrDamaged) {
+		t.Errorf("a reload: %v", err)
+	}
 	const reply = "-LOADING damaged-file raft.db\r\n"
 	for request, want := range map[string]string{"info": reply, "AUTH x": reply, "PING": "", "HOLDFAST INTRODUCE": "", "SENTINEL RAFT ADD": ""} {
 		conn, err := net.Dial("unix", socket)

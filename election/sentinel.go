@@ -58,8 +58,9 @@ type Sentinel struct {
 	runID   string // the reply to SENTINEL MYID; saved in the data directory
 	started time.Time
 
-	repaired bool               // this process has set its raft log aside, and the others list it as a member
-	setAside []conf.DamagedFile // as of the start
+	damage   atomic.Pointer[consensus.DamageError] // set while the sentinel waits for its repair
+	repaired bool                                  // this process has set its raft log aside, and the others list it as a member
+	setAside []conf.DamagedFile                    // as of the start
 
 	failure    atomic.Uint32          // bits of SENTINEL SIMULATE-FAILURE
 	leaderless atomic.Pointer[string] // explains why there is no leader; empty if there is one
