@@ -3,13 +3,15 @@ package main
 const (
 	switchover = "switchover"
 	leave      = "leave"
+	rewrite    = "rewrite"
+	fullResync = "full resync"
 )
 
 var actions = []*kind{
 	{switchover, 5, action, delays, perform(func(s *strike) error { return s.group.Switchover() })},
 	{"client pause", 2, action, delays, perform(func(s *strike) error { return s.group.Pause(s.r) })},
-	{"rewrite", 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
-	{"full resync", 3, action, delays, perform(resync)},
+	{rewrite, 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
+	{fullResync, 3, action, delays, perform(resync)},
 	{"restart", 2, action, stops, perform(func(s *strike) error { return s.group.Restart(s.machine) })},
 	{"join", 1, action, delays, perform(func(s *strike) error { return s.group.Join() })},
 	{leave, 1, action, stops, remove},

@@ -19,6 +19,7 @@ type chronicle struct {
 	members   []*member // the same
 	holder    *deploy.Machine
 	masters   []workload.Reign // all but the first
+	forced    []time.Time      // when the operator did without damaged nodes
 
 	failovers workload.Spans // there was no master
 	leased    workload.Spans // write-acks was 0, so the master needed the sentinels

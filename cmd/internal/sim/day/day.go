@@ -46,12 +46,16 @@ func (d *day) run() {
 	d.report(d.sites.start(d))
 	d.wholeAt = time.Now()
 	d.startChronicles()
+	for _, c := range d.chronicles {
+		go d.attend(c)
+	}
 	d.workload = workload.Start(d.clients, d.target())
 	if d.hasVisitors {
 		d.admitVisitors()
 	}
 	stateful := d.startStateful()
 	for _, r := range d.rounds {
+		d.rememberFiles(r)
 		d.awaitRound(r)
 		d.play(r)
 	}

@@ -10,6 +10,7 @@ import (
 // The kinds that other code refers to.
 const (
 	machineCrash     = "machine crash"
+	machinesCrash    = "crash of several machines"
 	allMachinesCrash = "crash of all machines"
 	processCrash     = "crash"
 	processFreeze    = "freeze"
@@ -24,6 +25,9 @@ const (
 	machineFreeze    = "machine freeze"
 	isolation        = "isolation"
 	lostDirectory    = "lost directory"
+	damagedFile      = "damaged file"
+	failingSyncs     = "failing syncs"
+	failingReads     = "failing reads"
 )
 
 var faults = []*kind{
@@ -38,7 +42,11 @@ var faults = []*kind{
 	{fullDisk, 2, oneMachine, fills, fillDisk},
 	{"slow disk", 1, oneMachine, stalls, slowDisk},
 	{lostDirectory, 2, oneMachine, powerLoss | wipes, loseDirectory},
+	{damagedFile, 4, oneMachine, powerLoss | wipes, damageFile},
+	{failingSyncs, 2, oneMachine, fills, failSyncs},
+	{failingReads, 1, oneMachine, kills, failReads},
 	{severalCrash, 3, manyMachines, kills, crashSeveral},
+	{machinesCrash, 1, manyMachines, powerLoss, crashSeveralMachines},
 	{allMachinesCrash, 1, manyMachines, powerLoss, crashAllMachines},
 
 	{isolation, 2, oneMachine, silences, isolate},
@@ -135,7 +143,7 @@ func loseDirectory(s *strike) (end func()) {
 // sentinels' majority or all copies of a write, and the group does not promise to recover from that by itself.
 func (s *strike) spareIsUsed() bool {
 	return slices.ContainsFunc(s.day.strikes, func(past *strike) bool {
-		return past.group == s.group && !past.from.Before(s.day.wholeAt) && (past.kind.name == lostDirectory || past.kind.name == leave)
+		return past.group == s.group && !past.from.Before(s.day.wholeAt) && (past.does(wipes) || past.kind.name == leave)
 	})
 }
 
@@ -158,9 +166,25 @@ func crashSeveral(s *strike) (end func()) {
 	return s.oneByOne(starts)
 }
 
-func crashAllMachines(s *strike) (end func()) {
+// crashSeveralMachines cuts the power of the victim and some others, but not of all.
+func crashSeveralMachines(s *strike) (end func()) {
+	others := except(s.group.Machines(), s.machine)
+	if len(others) < 2 {
+		return nil
+	}
+	victims := []*deploy.Machine{s.machine}
+	for _, i := range s.r.Perm(len(others))[:1+s.r.IntN(len(others)-1)] {
+		victims = append(victims, others[i])
+		s.describe("and %s", others[i].Name)
+	}
+	return s.cutPower(victims)
+}
+
+func crashAllMachines(s *strike) (end func()) { return s.cutPower(s.group.Machines()) }
+
+func (s *strike) cutPower(machines []*deploy.Machine) (end func()) {
 	var boots []func()
-	for _, m := range s.group.Machines() {
+	for _, m := range machines {
 		m.PowerOff()
 		boots = append(boots, m.Boot)
 	}

@@ -45,6 +45,8 @@ func (d *day) checkDiscarded() {
 	}
 }
 
+func (f features) isDurable() bool { return f.tuning["write-acks-durable"] == "yes" }
+
 func (f features) acceptsLoss() bool { return f.writeAcks == 0 || f.promotion == "available" }
 
 // allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas writes its
@@ -62,10 +64,14 @@ func (a announcement) allCopiesFailed() bool {
 
 // oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
 func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
-	if a.day.acceptsLoss() || a.first(wipes) != nil { // the survivors may have lagged since the first fault
+	if a.day.acceptsLoss() || a.first(wipes) != nil || a.wasForced() { // the survivors may have lagged since the first fault
 		return a.span.From.Add(-unsyncedTail), true
 	}
-	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), a.day.tuning["write-acks-durable"] != "yes"
+	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), !a.day.isDurable()
+}
+
+func (a announcement) wasForced() bool {
+	return slices.ContainsFunc(a.forced, func(at time.Time) bool { return !at.Before(a.span.From) && !at.After(a.span.To) })
 }
 
 // first returns the first event that did one of the harms to a node, or nil.

@@ -23,6 +23,7 @@ type plan struct {
 type round struct {
 	style     style
 	siege     bool          // see drawSiege
+	blackout  bool          // see addBlackout
 	absence   bool          // see addAbsences
 	downAfter time.Duration // during an absence
 	pause     time.Duration // before it
@@ -78,6 +79,7 @@ func drawPlan(seed uint64) plan {
 	p.load = drawLoad(fork(r), p.features)
 	p.addBundleStorm(fork(r))
 	p.addAbsences(fork(r))
+	p.addBlackout(fork(r))
 	return p
 }
 
@@ -170,7 +172,7 @@ func (p *plan) keepOnly(numbers []string) {
 	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
 }
 
-// String describes the features, the faults that last, resets, and the faults of absences, sieges, coups and bundles.
+// String describes the features, the faults that last, resets, and the faults of disks, absences, sieges, coups and bundles.
 func (p plan) String() string {
 	w := new(strings.Builder)
 	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t calm=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
@@ -178,7 +180,7 @@ func (p plan) String() string {
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
 	fmt.Fprintf(w, "plan: weeks=%t aged=%t neighbor=%t bundles=%t restless=%t %v\n", p.ages, p.aged, p.neighbor, p.bundles, p.restless, p.values)
-	fmt.Fprintf(w, "plan: balanced=%t %s\n", p.isBalanced(), p.balancer)
+	fmt.Fprintf(w, "plan: durable=%t balanced=%t %s\n", p.isDurable(), p.isBalanced(), p.balancer)
 	for _, r := range p.rounds {
 		if r.absence {
 			fmt.Fprintln(w, "plan:", r.describeAbsence())
@@ -186,7 +188,9 @@ func (p plan) String() string {
 		for _, e := range r.events {
 			if r.siege {
 				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
-			} else if r.style != storm || e.kind == coup || e.kind.harm == resets || slices.Contains(bundleFaults, e.kind) {
+			} else if r.blackout {
+				fmt.Fprintf(w, "plan: blackout with %s\n", e.kind.name)
+			} else if r.style != storm || e.kind.harm&(cutsPower|fills) != 0 || e.kind.name == failingReads || e.kind == coup || e.kind.harm == resets || slices.Contains(bundleFaults, e.kind) {
 				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
 			}
 		}

@@ -48,11 +48,11 @@ func (d *day) awaitFailover() {
 	}
 }
 
-// awaitTrustedDisks waits before a round with a full disk. For a minute after an earlier one, the sentinels count that
+// awaitTrustedDisks waits before a round with a full or failing disk. For a minute after an earlier one, the sentinels count that
 // machine as ailing too.
 func (d *day) awaitTrustedDisks(r round) {
 	for _, s := range d.strikes {
-		if s.kind.name == fullDisk && slices.ContainsFunc(r.events, func(e event) bool { return e.kind == s.kind }) {
+		if s.does(fills) && slices.ContainsFunc(r.events, func(e event) bool { return e.kind.harm == fills }) {
 			time.Sleep(time.Until(s.to.Add(time.Minute + progressLimit)))
 		}
 	}

@@ -54,6 +54,7 @@ type strike struct {
 	farEnd    *deploy.Machine   // set if the fault shows on only one link
 	erratic   bool              // its effect depends on chance or on the traffic, so what works now may fail in a moment
 	alone     bool              // the group had no other machine
+	rollsBack bool              // it leaves a node a valid file of an earlier time
 	detail    string
 	from, to  time.Time // to is zero while it lasts
 	end       func()

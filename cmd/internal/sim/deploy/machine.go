@@ -42,6 +42,7 @@ type Machine struct {
 	promised   uint64   // the highest epoch that its node has promised with this disk
 	repair     process  // see Repair
 	damaged    []string // the files that Damage has changed
+	torn       []string // the files that had a gap when the node started
 
 	// The latest instances, which may have ended.
 	node        *backend.Node

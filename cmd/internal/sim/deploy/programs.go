@@ -19,6 +19,7 @@ func (m *Machine) runNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.torn = m.Torn(m.Node.Dir())
 	n, err := backend.New(settings, m.Node.log())
 	for ; err == nil && ctx.Err() == nil; n, err = n.Anew() {
 		if err := m.serveData(ctx, n); !errors.Is(err, backend.ErrStartAnew) {

@@ -35,8 +35,8 @@ func DrawSettings(r *rand.Rand) map[string]string {
 			settings[t.key] = pick(r, t.values...)
 		}
 	}
-	if settings["appendfsync"] == "always" { // otherwise each write would wait for a second
-		settings["write-acks-durable"] = pick(r, "yes", "no")
+	if r.IntN(3) == 0 {
+		settings["appendfsync"], settings["write-acks-durable"] = "always", "yes"
 	}
 	if settings["repl-ping-replica-period"] == "1" { // otherwise an idle link would time out
 		settings["repl-timeout"] = pick(r, "4", "60")

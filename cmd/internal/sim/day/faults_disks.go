@@ -1,0 +1,101 @@
+package main
+
+import (
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
+	"holdfast/cmd/internal/sim/kernel"
+)
+
+// addBlackout adds a storm on a third of the days, in which the power fails soon after an event that changes files.
+// Most of them stay unsynced for only milliseconds, so independent events would rarely meet this way.
+func (p *plan) addBlackout(r *rand.Rand) {
+	if !oneIn(r, 3) {
+		return
+	}
+	blackout := round{style: storm, blackout: true, pause: between(r, time.Second, 4*time.Second), r: fork(r)}
+	for i, name := range []string{
+		oneOf(r, rewrite, fullResync, switchover, processCrash, groupCut, failingSyncs, damagedFile, damagedFile),
+		oneOf(r, machineCrash, machinesCrash, allMachinesCrash, allMachinesCrash),
+	} {
+		blackout.events = append(blackout.events, event{
+			number: p.countEvents() + 1 + i, kind: kindNamed(name), role: oneOf(r, master, replica, previous), r: fork(r),
+			gap: between(r, time.Millisecond, 3*time.Second), length: drawLength(r),
+		})
+	}
+	p.rounds = append(p.rounds, blackout)
+}
+
+func failSyncs(s *strike) (end func()) {
+	s.erratic = true // only a sync shows the fault
+	return s.machine.FailSyncs()
+}
+
+// failReads restarts a component, which then cannot read one of its files.
+func failReads(s *strike) (end func()) {
+	c, file := s.chooseFile()
+	if file == "" {
+		return nil
+	}
+	end = s.machine.FailReads(file)
+	c.Process().Kill()
+	c.Start()
+	s.erratic = true // it runs for a moment after each restart
+	return end
+}
+
+// damageFile damages a file while its component or its machine is down.
+func damageFile(s *strike) (end func()) {
+	if len(s.group.Machines()) < 3 || s.spareIsUsed() {
+		return nil
+	}
+	c, file := s.chooseFile()
+	if file == "" {
+		return nil
+	}
+	c.Process().Kill()
+	if end = c.Start; oneIn(s.r, 2) {
+		s.describe("in a power cut")
+		s.component, end = nil, crashMachine(s)
+	}
+	if how := oneOf(s.r, kernel.Damages...); s.machine.Damage(file, how, s.r) {
+		s.describe("%s", how)
+		s.rollsBack = c == s.machine.Node && how == kernel.Older || deploy.IsIncremental(file) && (how == kernel.Cut || how == kernel.Empty)
+	}
+	return end
+}
+
+// chooseFile narrows the fault to a file of a node or a sentinel, in half of the cases one with the data or the raft log.
+// It leaves out the generated settings, without which serve exits.
+func (s *strike) chooseFile() (c *deploy.Component, file string) {
+	if c = s.machine.Node; c == nil || s.role == leader || oneIn(s.r, 6) {
+		c = s.machine.Sentinel
+	}
+	onlyLogs := oneIn(s.r, 2)
+	files := slices.DeleteFunc(s.machine.Files(c.Dir()), func(file string) bool {
+		isLog := filepath.Base(file) == "raft.db" || filepath.Base(filepath.Dir(file)) == "appendonlydir"
+		return filepath.Ext(file) == ".toml" || strings.Contains(file, "/unused-") || onlyLogs && !isLog
+	})
+	if len(files) == 0 {
+		return nil, ""
+	}
+	s.component, file = c, oneOf(s.r, files...)
+	s.describe("%s", strings.TrimPrefix(file, deploy.Dir+"/"))
+	return c, file
+}
+
+// rememberFiles notes the state to which the damage of a round may roll a file back.
+func (d *day) rememberFiles(r round) {
+	if !slices.ContainsFunc(r.events, func(e event) bool { return e.kind.name == damagedFile }) {
+		return
+	}
+	for _, g := range d.sites.groups {
+		for _, m := range g.Machines() {
+			m.Remember(deploy.Dir)
+		}
+	}
+}
