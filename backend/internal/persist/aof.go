@@ -134,6 +134,9 @@ func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte
 		After: a.ended, Log: a.Log,
 	})
 	a.ended = a.log.Done()
+	if a.failed != nil { // the error of the previous writer, which the new one would never clear
+		a.Tasks.Go(a.writerChanged)
+	}
 }
 
 // messages returns what a writer needs to omit messages. continues is true if it appends to the loaded files.
