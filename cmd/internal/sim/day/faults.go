@@ -26,6 +26,7 @@ const (
 	isolation        = "isolation"
 	lostDirectory    = "lost directory"
 	damagedFile      = "damaged file"
+	flippedBit       = "flipped bit in a write"
 	failingSyncs     = "failing syncs"
 	failingReads     = "failing reads"
 )
@@ -43,6 +44,7 @@ var faults = []*kind{
 	{"slow disk", 1, oneMachine, stalls, slowDisk},
 	{lostDirectory, 2, oneMachine, powerLoss | wipes, loseDirectory},
 	{damagedFile, 4, oneMachine, powerLoss | wipes, damageFile},
+	{flippedBit, 1, oneMachine, powerLoss | wipes, flipBit},
 	{failingSyncs, 2, oneMachine, fills, failSyncs},
 	{failingReads, 1, oneMachine, kills, failReads},
 	{severalCrash, 3, manyMachines, kills, crashSeveral},

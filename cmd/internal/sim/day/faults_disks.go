@@ -19,7 +19,7 @@ func (p *plan) addBlackout(r *rand.Rand) {
 	}
 	blackout := round{style: storm, blackout: true, pause: between(r, time.Second, 4*time.Second), r: fork(r)}
 	for i, name := range []string{
-		oneOf(r, rewrite, fullResync, switchover, processCrash, groupCut, failingSyncs, damagedFile, damagedFile),
+		oneOf(r, rewrite, fullResync, switchover, processCrash, groupCut, failingSyncs, damagedFile, flippedBit),
 		oneOf(r, machineCrash, machinesCrash, allMachinesCrash, allMachinesCrash),
 	} {
 		blackout.events = append(blackout.events, event{
@@ -37,7 +37,7 @@ func failSyncs(s *strike) (end func()) {
 
 // failReads restarts a component, which then cannot read one of its files.
 func failReads(s *strike) (end func()) {
-	c, file := s.chooseFile()
+	c, file := s.chooseFile(drawFilter(s.r))
 	if file == "" {
 		return nil
 	}
@@ -48,12 +48,19 @@ func failReads(s *strike) (end func()) {
 	return end
 }
 
-// damageFile damages a file while its component or its machine is down.
 func damageFile(s *strike) (end func()) {
+	return s.damage(drawFilter(s.r), oneOf(s.r, kernel.Damages...))
+}
+
+// flipBit is the damage that only a checksum shows.
+func flipBit(s *strike) (end func()) { return s.damage(deploy.IsIncremental, kernel.FlippedBit) }
+
+// damage damages a file while its component or its machine is down.
+func (s *strike) damage(eligible func(file string) bool, how kernel.Damage) (end func()) {
 	if len(s.group.Machines()) < 3 || s.spareIsUsed() {
 		return nil
 	}
-	c, file := s.chooseFile()
+	c, file := s.chooseFile(eligible)
 	if file == "" {
 		return nil
 	}
@@ -62,23 +69,30 @@ func damageFile(s *strike) (end func()) {
 		s.describe("in a power cut")
 		s.component, end = nil, crashMachine(s)
 	}
-	if how := oneOf(s.r, kernel.Damages...); s.machine.Damage(file, how, s.r) {
+	if s.machine.Damage(file, how, s.r) {
 		s.describe("%s", how)
 		s.rollsBack = c == s.machine.Node && how == kernel.Older || deploy.IsIncremental(file) && (how == kernel.Cut || how == kernel.Empty)
 	}
 	return end
 }
 
-// chooseFile narrows the fault to a file of a node or a sentinel, in half of the cases one with the data or the raft log.
-// It leaves out the generated settings, without which serve exits.
-func (s *strike) chooseFile() (c *deploy.Component, file string) {
+// drawFilter returns which files a fault may strike: in half of the cases only the data and the raft log.
+func drawFilter(r *rand.Rand) func(file string) bool {
+	if oneIn(r, 2) {
+		return func(file string) bool { return filepath.Ext(file) != ".toml" }
+	}
+	return func(file string) bool {
+		return filepath.Base(file) == "raft.db" || filepath.Base(filepath.Dir(file)) == "appendonlydir"
+	}
+}
+
+// chooseFile narrows the fault to a file that a node or a sentinel uses. It returns "" if none is eligible.
+func (s *strike) chooseFile(eligible func(file string) bool) (c *deploy.Component, file string) {
 	if c = s.machine.Node; c == nil || s.role == leader || oneIn(s.r, 6) {
 		c = s.machine.Sentinel
 	}
-	onlyLogs := oneIn(s.r, 2)
 	files := slices.DeleteFunc(s.machine.Files(c.Dir()), func(file string) bool {
-		isLog := filepath.Base(file) == "raft.db" || filepath.Base(filepath.Dir(file)) == "appendonlydir"
-		return filepath.Ext(file) == ".toml" || strings.Contains(file, "/unused-") || onlyLogs && !isLog
+		return !eligible(file) || strings.Contains(file, "/unused-")
 	})
 	if len(files) == 0 {
 		return nil, ""
