@@ -76,10 +76,11 @@ func (s *strike) damage(eligible func(file string) bool, how kernel.Damage) (end
 	return end
 }
 
-// drawFilter returns which files a fault may strike: in half of the cases only the data and the raft log.
+// drawFilter returns which files a fault may strike: in half of the cases only the data and the raft log. The generated
+// settings are left to package table, because serve may rightly exit for them.
 func drawFilter(r *rand.Rand) func(file string) bool {
 	if oneIn(r, 2) {
-		return func(file string) bool { return filepath.Ext(file) != ".toml" }
+		return func(file string) bool { return !strings.Contains(file, ".toml") }
 	}
 	return func(file string) bool {
 		return filepath.Base(file) == "raft.db" || filepath.Base(filepath.Dir(file)) == "appendonlydir"

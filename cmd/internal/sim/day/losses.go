@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/workload"
 )
 
@@ -32,14 +33,30 @@ func (d *day) losses(c *chronicle, delays workload.Spans) (losses []workload.Los
 			losses = append(losses, workload.Loss{Span: workload.Span{From: at, To: c.nextMaster(at)}, Since: since})
 		}
 	}
+	return append(losses, d.rollbackLosses(c)...)
+}
+
+// rollbackLosses returns what a failover may have lost because it trusted a file that was rolled back. Either another
+// node has revealed that later, or the master had the only copy.
+func (d *day) rollbackLosses(c *chronicle) (losses []workload.Loss) {
+	for _, s := range d.rollbacks(c.group) {
+		before := workload.Span{From: s.from.Add(-aftermath), To: s.from}
+		if m := c.member(s.machine); c.group.Discarded() != "" || c.leased.Overlap(before) && m != nil && m.reigning.Overlap(before) {
+			losses = append(losses, workload.Loss{Span: workload.Span{From: s.from, To: c.nextMaster(s.to)}, Since: d.began})
+		}
+	}
 	return losses
 }
 
-// checkDiscarded fails if only a node has noticed a loss. No event damages a file, so either the failover or the
-// node was wrong. Such an announcement excuses no lost write.
+func (d *day) rollbacks(g *deploy.Group) []*strike {
+	return slices.DeleteFunc(slices.Clone(d.strikes), func(s *strike) bool { return s.group != g || !s.rollsBack })
+}
+
+// checkDiscarded fails if only a node has noticed a loss. Unless a file was rolled back, either the failover or the
+// node was wrong.
 func (d *day) checkDiscarded() {
 	for _, g := range d.sites.groups {
-		if text := g.Discarded(); text != "" && !d.acceptsLoss() {
+		if text := g.Discarded(); text != "" && !d.acceptsLoss() && len(d.rollbacks(g)) == 0 {
 			d.report(fmt.Errorf("losses: +possible-loss after a failover that announced none: %s", text))
 		}
 	}

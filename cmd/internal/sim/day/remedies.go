@@ -30,7 +30,7 @@ func (d *day) attend(c *chronicle) {
 func (d *day) remedy(c *chronicle) bool {
 	g := c.group
 	v, err := g.Status()
-	if err != nil || !g.MayWaitForRepair() || !strings.Contains(v.Text, "may have the only copy") {
+	if err != nil || !g.MayWaitForRepair() || !strings.Contains(v.Text, "repair its file") {
 		return false
 	}
 	// With the durable settings the operator accepts no loss, which keeps the checks strict.
