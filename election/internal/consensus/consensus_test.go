@@ -267,7 +267,7 @@ func TestAnotherListOfMembers(t *testing.T) {
 		}
 	}
 	const refused = "bootstrapped with the members s1=s1:1 s2=s2:1 s3=s3:1, "
-	if _, err := open("s2", c.members[1], Member{"s4", "s4:1"}, Member{"s5", "s5:1"}); err == nil || errors.Is(err, conf.ErrDamaged) || !strings.Contains(err.Error(), refused) {
+	if _, err := open("s2", c.members[1], Member{"s4", "s4:1"}, Member{"s5", "s5:1"}); !errors.Is(err, conf.ErrDamaged) || !strings.Contains(err.Error(), refused) {
 		t.Errorf("a list that makes two groups: %v", err)
 	}
 	if _, err := open("x2", Member{"x2", "s2:1"}, c.members[0], c.members[2]); err == nil || !strings.Contains(err.Error(), refused) {

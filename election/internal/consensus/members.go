@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/conf"
 )
 
 // loadMembers makes sure that the store has a list of members, unless this member waits to be
@@ -128,8 +130,8 @@ func (n *Node) compare(inForce []Member, changed bool) error {
 	case !changed && len(inForce) > 0 && (!named || unknown > len(n.cfg.Members)/2):
 		return fmt.Errorf("raft: the group in %s was bootstrapped with the members %s, and raft.members names others: "+
 			"restore that list, and start each new sentinel with --join; or bootstrap the group again: stop all its sentinels and move raft.db and snapshots out of the dir of each. "+
-			"If the members did change, raft.db is an old copy: move the two out of this dir only",
-			n.cfg.Dir, formatMembers(inForce))
+			"If the members did change, raft.db is an old copy, or %w: move the two out of this dir only",
+			n.cfg.Dir, formatMembers(inForce), conf.ErrDamaged)
 	case named && len(n.cfg.Members) > 0 && !sameMembers(n.cfg.Members, inForce):
 		n.log.Warn(fmt.Sprintf("raft.members says %s, but the members are %s. The directive is ignored: use SENTINEL RAFT ADD and REMOVE to change the members",
 			formatMembers(n.cfg.Members), formatMembers(inForce)))
