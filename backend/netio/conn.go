@@ -174,7 +174,7 @@ func (c *Conn) end(err error) {
 	defer unix.Close(c.fd) // last, so that a peer that sees the end finds its session gone
 	c.loop.enter()
 	defer c.loop.leave()
-	if s, ok := c.session.(Resetting); ok && err != nil && len(c.in) > 0 {
+	if s, ok := c.session.(Resetting); ok && err != nil {
 		s.Reset(c)
 	}
 	c.closed = true

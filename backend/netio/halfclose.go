@@ -17,7 +17,7 @@ type Ending interface {
 	Ended(c *Conn) (stay bool)
 }
 
-// Resetting is a Session that may still want its unconsumed input when the connection fails.
+// Resetting is a Session that may still want to act on its input when the connection fails.
 type Resetting interface {
 	// Reset is called before Closed, while Redeliver and Resume still work.
 	Reset(c *Conn)

@@ -43,9 +43,10 @@ func liftShare(c *client, size int) bool {
 	return waits
 }
 
-// Reset implements netio.Resetting, for rule 3. The requests must be sent before Closed drops the unsent ones.
+// Reset implements netio.Resetting, for rule 3. The requests must be sent before Closed drops the unsent ones. That
+// includes those which the last replies have just admitted: writing these replies may be what has failed.
 func (c *client) Reset(*netio.Conn) {
-	if c.awaitsMoreThanReplies() || !liftShare(c, readSize) {
+	if c.awaitsMoreThanReplies() || !liftShare(c, readSize) && c.pending == 0 {
 		return
 	}
 	if c.router.isBusy() {

@@ -31,16 +31,7 @@ func TestPipelineBeyondItsShare(t *testing.T) {
 				job.Do("GET", "n")
 				direct.want("OK", "CLIENT", "PAUSE", "100000", "WRITE")
 				job.Send(strings.Repeat(request+"\r\n", 300))
-				testkit.Eventually(t, "all is read, and one share is pending", func() bool {
-					return share == p.sumLoops(func(l *loop) (pending int) {
-						for _, c := range l.clients {
-							if c.input.received > uint64(300*(len(request)+2)) {
-								pending += c.pending
-							}
-						}
-						return pending
-					})
-				})
+				awaitShare(t, p, share, 300*(len(request)+2))
 				end(p, job.Conn.(*net.TCPConn))
 				direct.want("OK", "CLIENT", "UNPAUSE")
 				want := 300
@@ -54,4 +45,40 @@ func TestPipelineBeyondItsShare(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The replies that let the rest of a pipeline run may also be the write that finds the connection reset.
+func TestPipelineOfAClientThatIsResetWithItsReplies(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+	direct, job := connect(t, r.Addr), testkit.DialRaw(t, addr)
+	connect(t, addr).want("OK", "SET", "n", "0")
+	job.Do("GET", "n")
+	direct.want("OK", "CLIENT", "PAUSE", "100000", "WRITE")
+	job.Send(strings.Repeat("INCR n\r\n", 300))
+	awaitShare(t, p, 256, 300*len("INCR n\r\n"))
+	runOnLoops(p, func(*loop) { // the loop learns of both together
+		direct.want("OK", "CLIENT", "UNPAUSE")
+		direct.do("PING")
+		direct.do("PING")
+		_ = job.Conn.(*net.TCPConn).SetLinger(0)
+		job.Conn.Close()
+	})
+	testkit.Eventually(t, "the requests have run", func() bool { return direct.do("GET", "n") == "300" })
+}
+
+// awaitShare waits until the proxy has read a pipeline of the given size, and one share of it is pending.
+func awaitShare(t *testing.T, p *Proxy, share, size int) {
+	t.Helper()
+	testkit.Eventually(t, "all is read, and one share is pending", func() bool {
+		return share == p.sumLoops(func(l *loop) (pending int) {
+			for _, c := range l.clients {
+				if c.input.received > uint64(size) {
+					pending += c.pending
+				}
+			}
+			return pending
+		})
+	})
 }
