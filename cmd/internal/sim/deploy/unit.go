@@ -39,8 +39,22 @@ func (m *Machine) startUnit() {
 		case ctx.Err() != nil:
 		case m.leaving && (err == nil || errors.Is(err, serve.ErrRemoved)):
 			m.departed = true
+		case errors.Is(err, syscall.EIO):
+			m.restartUnit()
 		default:
 			m.group.report(fmt.Errorf("start: the supervisor of %s has exited: %w", m.Name, err))
+		}
+	})
+}
+
+// restartUnit does what systemd does when the supervisor has failed.
+func (m *Machine) restartUnit() {
+	for _, c := range m.components {
+		c.process.Kill()
+	}
+	m.Start("systemd", func() {
+		if time.Sleep(restartAfter); !m.unit.running() {
+			m.startUnit()
 		}
 	})
 }
