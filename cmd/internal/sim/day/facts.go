@@ -165,6 +165,11 @@ func (c *chronicle) spanOf(s *strike) workload.Span {
 	}
 	if s.does(silences|stalls) && s.kind != weeks { // TCP doubles its pauses, so it may be silent for as long again
 		to = to.Add(to.Sub(s.backoffBegan()))
+		for _, skipped := range kernel.Skipped { // its timers keep the time that they had left
+			if skipped.From.After(s.from) && skipped.From.Before(to) {
+				to = to.Add(skipped.To.Sub(skipped.From))
+			}
+		}
 	}
 	return workload.Span{From: s.from, To: to}
 }

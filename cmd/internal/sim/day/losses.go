@@ -67,12 +67,13 @@ func (f features) isDurable() bool { return f.tuning["write-acks-durable"] == "y
 func (f features) acceptsLoss() bool { return f.writeAcks == 0 || f.promotion == "available" }
 
 // allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas writes its
-// file before it replies, so the crash of its process is not enough.
+// file before it replies, so the crash of its process is not enough, unless the next cannot read the record of that.
 func (a announcement) allCopiesFailed() bool {
 	master, acks := a.group.BeforeLoss(a.span.To)
 	if acks == 0 {
 		return slices.ContainsFunc(a.strikes, func(s *strike) bool {
-			return s.hitsNode(cutsPower|wipes|fills) && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
+			unproven := s.hitsNode(cutsPower|wipes|fills) || s.kind.name == failingReads && s.hitsNode(kills)
+			return unproven && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
 		})
 	}
 	failed := slices.DeleteFunc(slices.Clone(a.members), func(m *member) bool { return !m.node.Overlap(a.span) })

@@ -15,6 +15,15 @@ func (m *Machine) Promised() (epoch uint64) {
 	return epoch
 }
 
+// Leads reports whether the machine's node takes itself for a master, which it no longer does after a restart.
+func (m *Machine) Leads() bool {
+	var led uint64
+	if n := m.Backend(); n != nil {
+		_, led = any(n).(promisingNode).Epochs()
+	}
+	return led != 0
+}
+
 // CheckEpochs checks invariant 1 of docs/internals/safety.md against what earlier calls have seen.
 func (g *Group) CheckEpochs() error {
 	for _, m := range g.machines {
