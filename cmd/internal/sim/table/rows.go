@@ -69,6 +69,7 @@ var rows = []row{
 	{"node/site", 0, []state{standby}, nil},
 	{"node/saves", 0, usual, nil},
 	{"node/node.toml", 0, usual, nil},
+	{"node/node.toml.copy", 0, []state{whole}, (*trial).reconfigure},
 	{"node/node-lock", leftover, []state{whole}, nil}, // only a network file system needs it
 	{"node/lost-1.aof", leftover, []state{whole}, nil},
 	{"node/temp-1.rdb", leftover, []state{whole}, nil},
@@ -83,7 +84,9 @@ var rows = []row{
 	{"sentinel/sentinel.toml", 0, usual, (*trial).reconfigure},
 	{"sentinel/unused-machine-1/raft.db", leftover, []state{whole}, nil},
 	{"proxy/proxy.toml", 0, usual, (*trial).reconfigure},
+	{"proxy/proxy.toml.copy", 0, []state{whole}, (*trial).reconfigure},
 	{"serve.json", 0, usual, (*trial).reconfigure},
+	{"serve.json.copy", 0, []state{whole}, (*trial).reconfigure},
 	{"sentinel/sentinel.toml.copy", 0, []state{whole}, (*trial).reconfigure},
 	{"up.lock", blank, []state{whole}, nil},
 	{"components.lock", blank, []state{whole}, nil},
