@@ -46,3 +46,24 @@ func TestReplicaWithAFullDiskKeepsAcknowledging(t *testing.T) {
 		t.Error("the files lack writes")
 	}
 }
+
+// A rewind replaces the writer of the append-only file. The error of the old one must not outlive it.
+func TestFailedSyncEndsWithARewind(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	old := managedOn(t, disk, t.TempDir(), "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+	m := managedOn(t, disktest.New(), t.TempDir())
+	old.leadAlone(1)
+	m.followIn(1, old)
+	m.awaitCopyOf(old)
+	old.must("SET key 1")
+	settle(t, old, m)
+	m.leadAlone(2)
+	disk.FailSyncs(true)
+	old.wrote("PUBLISH channel message")
+	testkit.Eventually(t, "the rewrites pause", func() bool { return old.persistence("aof_rewrites_consecutive_failures") == "3" })
+	disk.FailSyncs(false)
+	old.followIn(2, m)
+	old.awaitCopyOf(m)
+	testkit.Eventually(t, "the file is written again", func() bool { return old.persistence("aof_last_write_status") == "ok" })
+}
