@@ -82,10 +82,21 @@ func (a announcement) allCopiesFailed() bool {
 
 // oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
 func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
+	if a.day.acceptsLoss() && a.choseDamaged() { // its file was cut at the damage, and the choice waits for no better copy
+		return a.day.began, true
+	}
 	if a.day.acceptsLoss() || a.first(wipes) != nil || a.wasForced() { // the survivors may have lagged since the first fault
 		return a.span.From.Add(-unsyncedTail), true
 	}
 	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), !a.day.isDurable()
+}
+
+// choseDamaged reports whether the next master is a node whose files an event has just damaged.
+func (a announcement) choseDamaged() bool {
+	next := slices.IndexFunc(a.masters, func(m workload.Reign) bool { return !m.From.Before(a.span.To) })
+	return next >= 0 && slices.ContainsFunc(a.strikes, func(s *strike) bool {
+		return s.hitsNode(wipes) && s.kind.name != lostDirectory && s.machine == a.group.MasterAfter(next)
+	})
 }
 
 func (a announcement) wasForced() bool {
