@@ -115,7 +115,9 @@ func TestModelDamageAfterCutoff(t *testing.T) {
 		w.cutoffs = true
 		master, first, gone := w.cast()
 		killAll(gone)
-		w.until(9000, "the cutoff is stored", func() bool { return w.heldOnlyBy(first)() && master.store.cutoff.HoldersVersion == w.group().LastVersion })
+		w.until(9000, "the cutoff is stored", func() bool {
+			return w.heldOnlyBy(first)() && master.store.cutoff.HoldersVersion == w.group().LastVersion
+		})
 		w.run(20)
 		w.crashAll()
 		serves := w.servesAfter(w.group().Epoch)
