@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/netio/testkit"
 )
@@ -19,6 +20,9 @@ func TestOnlyDamageFailsTheChecksumOfAGeneratedFile(t *testing.T) {
 		"a bit flips":        {func(file, text string) error { return os.WriteFile(file, changed(text), 0) }, ErrDamaged},
 		"0.4.0 rewrites it":  {func(file, text string) error { return WriteAtomic(file, changed(text), 0o600) }, nil},
 		"a line is appended": {func(file, text string) error { return os.WriteFile(file, []byte(text+"hz = 5\n"), 0) }, nil},
+		"a disk garbles a byte": {func(file, text string) error {
+			return errors.Join(os.WriteFile(file, []byte(strings.Replace(text, "port = 2", "port = 5", 1)), 0), os.Chtimes(file, time.Time{}, time.Unix(1, 0)))
+		}, ErrDamaged},
 		"an edit deletes the checksum": {func(file, text string) error {
 			return os.WriteFile(file, changed(generatedChecksum.ReplaceAllString(text, "$1")), 0)
 		}, nil},

@@ -25,7 +25,8 @@ func copyHeader(identity, content string) string {
 func readCopy(file string) (content string, intact bool) {
 	data, _ := os.ReadFile(file + copySuffix)
 	first, content, _ := strings.Cut(string(data), "\n")
-	return content, first == copyHeader(fileIdentity(file), content)
+	identity := fileIdentity(file)
+	return content, identity != "" && first == copyHeader(identity, content)
 }
 
 // saveCopy updates the copy of a file. If it cannot, it leaves none: a full disk must not keep the machine down.
@@ -45,8 +46,14 @@ func saveCopy(file string) {
 	}
 }
 
-// wasEdited reports whether the content of a file differs from its copy by something other than one bit, zeros or a cut.
+// wasEdited reports whether a file was modified after its copy, which a disk does not do, and differs from it by
+// something other than one bit, zeros or a cut.
 func wasEdited(file, content string) bool {
+	info, err := os.Stat(file)
+	copied, errCopy := os.Stat(file + copySuffix)
+	if err != nil || errCopy != nil || info.ModTime().Before(copied.ModTime()) {
+		return false
+	}
 	saved, intact := readCopy(file)
 	flipped := 0
 	for i := range min(len(saved), len(content)) {

@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"encoding/binary"
+	"hash/crc64"
 	"log/slog"
 	"net"
 	"os"
@@ -160,9 +161,11 @@ func wantText(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// handmade returns a snapshot without a checksum.
+// handmade returns a snapshot with these records.
 func handmade(records string) []byte {
-	return []byte("REDIS0009" + records + "\xff" + strings.Repeat("\x00", 8))
+	const jones = 0x95ac9329ac4bc9b5
+	b := []byte("REDIS0009" + records + "\xff")
+	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), crc64.MakeTable(jones), b))
 }
 
 // setupField returns the AUX field of a group's setup. Each change is "kind|name|text".

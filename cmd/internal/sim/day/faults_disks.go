@@ -71,7 +71,7 @@ func (s *strike) damage(eligible func(file string) bool, how kernel.Damage) (end
 	}
 	if s.machine.Damage(file, how, s.r) {
 		s.describe("%s", how)
-		s.rollsBack = c == s.machine.Node && how == kernel.Older || deploy.IsIncremental(file) && (how == kernel.Cut || how == kernel.Empty)
+		s.rollsBack = deploy.IsIncremental(file) && (how == kernel.Older || how == kernel.Cut || how == kernel.Empty)
 	}
 	return end
 }
