@@ -149,7 +149,7 @@ func (s *scene) killLeader() {
 // crash kills a component, and spoils its file so that it cannot start again.
 func (s *scene) crash(component string, on ...*servedMachine) {
 	for _, m := range on {
-		s.must(os.WriteFile(filepath.Join(m.dir, "data", component, component+".toml"), []byte("spoiled"), 0o600))
+		s.must(os.WriteFile(filepath.Join(m.dir, "data", component, component+".toml"), []byte("port = -1\n"), 0o600))
 		m.signal(component, syscall.SIGKILL)
 	}
 }
