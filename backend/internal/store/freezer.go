@@ -29,7 +29,8 @@ type FrozenKey struct {
 	DB     int
 	Key    []byte
 	Value  types.Frozen
-	Expire int64 // Unix ms, or NoExpire
+	Expire int64      // Unix ms, or NoExpire
+	Pace   types.Pace // lets an encoder without output pause within a string or a long element
 }
 
 // FrozenReader is the snapshot encoder that consumes the large keys queued in a Freezer.
@@ -81,11 +82,11 @@ func (f *Freezer) ReleaseFirst(n int) (done bool) {
 
 // add queues a copy-on-write view of v, the large value of entry e.
 func (f *Freezer) add(ks *keyspace, e types.Ref, v *Value) {
-	k := FrozenKey{DB: ks.walkDB, Key: bytes.Clone(ks.dict.Key(e)), Expire: ks.expireOf(e)}
+	k := FrozenKey{DB: ks.walkDB, Key: bytes.Clone(ks.dict.Key(e)), Expire: ks.expireOf(e), Pace: f.reader.Pace}
 	if v.Type == String {
 		k.Value = ks.dict.FreezeString(e, len(v.Bytes))
 	} else {
-		k.Value = v.freeze(f.reader.Pace)
+		k.Value = v.freeze(k.Pace)
 	}
 	f.keys = append(f.keys, k)
 	ks.h.arena.BeforeCopy(f.s.assist)

@@ -1,5 +1,7 @@
 package types
 
+import "encoding/binary"
+
 // A dense HLL packs its 6-bit registers consecutively, least significant bit first.
 
 // register returns register i of a dense HLL.
@@ -61,4 +63,31 @@ func (h HLL) Merge(into *[HLLRegisters]byte) error {
 		r[0], r[1], r[2], r[3] = max(r[0], a), max(r[1], b), max(r[2], c), max(r[3], d)
 	})
 	return nil
+}
+
+// EachWord visits the registers eight at a time, packed into 48 bits, in the same way for both encodings.
+// It skips the words that are 0.
+func (h HLL) EachWord(visit func(index int, word uint64)) error {
+	if !h.Sparse() {
+		for i := range HLLRegisters / 8 {
+			if word := binary.LittleEndian.Uint64(h[hllHeader-2+i*hllRegisterBits:]) >> 16; word != 0 {
+				visit(i, word)
+			}
+		}
+		return nil
+	}
+	index, word := 0, uint64(0)
+	err := h.eachRun(func(first, n int, value byte) {
+		for i := first; i < first+n && value > 0; i++ {
+			if i/8 != index && word != 0 {
+				visit(index, word)
+				word = 0
+			}
+			index, word = i/8, word|uint64(value)<<(i%8*hllRegisterBits)
+		}
+	})
+	if word != 0 {
+		visit(index, word)
+	}
+	return err
 }

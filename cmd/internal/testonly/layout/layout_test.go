@@ -83,6 +83,7 @@ var directions = []struct {
 	{"backend/internal/clients/tracking", nil},
 	{"backend/internal/clients/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/format/snapshot", []string{"backend/resp", "backend/internal/format/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/store/types"}},
+	{"backend/internal/format/keyhash", []string{"backend/resp", "backend/internal/rdb", "backend/internal/store", "backend/internal/store/types"}},
 	{"backend/internal/archive", []string{"backend/resp", "backend/command", "backend/internal/format/aof", "backend/internal/encryption", "backend/internal/datadir", "backend/internal/backup/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
 	{"backend/internal/encryption", []string{"conf"}},
 	{"backend/internal/backup/objectstore", []string{"conf"}},
