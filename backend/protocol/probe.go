@@ -35,6 +35,10 @@ type SealReply struct {
 	Damaged       bool
 	VerifiedEpoch uint64
 
+	// Differs means that the node has changed its data itself, or was outvoted in a comparison. That may be a false
+	// alarm, so the node remains fit, and the sentinels only prefer another master. Sentinels up to 0.4.0 ignore it.
+	Differs bool
+
 	// Stopping and Restarted are also sent only to sentinels with the capability CapProgress.
 	Stopping  bool // the node is shutting down, so it cannot become the master; a master asks to be replaced
 	Restarted bool // the process has not replicated from a master yet, so it has only the data from its files; sent only in the reply to SEAL
@@ -171,6 +175,9 @@ func (w *fieldWriter) fitness(s SealReply) {
 	if s.Unfit != "" {
 		w.text("unfit", s.Unfit)
 	}
+	if s.Differs {
+		w.flag("differs", true)
+	}
 	if s.Stopping {
 		w.flag("stopping", true)
 	}
@@ -196,6 +203,7 @@ func (r *fieldReader) sealReply() SealReply {
 		Offset:      r.number("offset"),
 		Recovering:  r.optional("recovering") == "1",
 		Unfit:       r.optional("unfit"),
+		Differs:     r.optional("differs") == "1",
 		Stopping:    r.optional("stopping") == "1",
 		Restarted:   r.optional("restarted") == "1",
 
