@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"bytes"
 	"math"
 
 	"holdfast/backend/internal/store"
@@ -163,6 +164,9 @@ func (c *Ctx) changeFields(ops []bitOp, size int64) {
 		return
 	}
 	grown := int64(len(old)) < size
+	if isHLL(old) {
+		defer c.propagateHLLEdit(bytes.Clone(old))
+	}
 	var few [8]store.Span
 	value, err := c.DB.Grow(key, int(size), spansWritten(few[:0], ops)...)
 	if c.failed(err) {

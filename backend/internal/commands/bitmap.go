@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"bytes"
+
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/store/types"
 )
@@ -73,6 +75,9 @@ func setbit(c *Ctx) {
 	old := bitAt(value, bit)
 	if !c.affordsString(len(value), size) {
 		return
+	}
+	if isHLL(value) {
+		defer c.propagateHLLEdit(bytes.Clone(value))
 	}
 	if len(value) < size || int64(old) != on {
 		if value, err = c.DB.Grow(key, size, store.Span{From: size - 1, To: size}); c.failed(err) {

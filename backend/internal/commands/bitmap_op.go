@@ -39,7 +39,7 @@ func bitop(c *Ctx) {
 
 func (c *Ctx) bitopFold(combine func(a, b byte) byte) {
 	if result, ok := c.foldBits(c.Args[3:], combine); ok {
-		c.storeBits(result)
+		c.storeFolded(result)
 	}
 }
 
@@ -49,7 +49,16 @@ func (c *Ctx) bitopNot() {
 		return
 	}
 	if value, ok := c.bitOperand(c.Args[3], 0, foldCopies); ok {
-		c.storeBits(combined(nil, value, func(_, b byte) byte { return ^b }))
+		c.storeFolded(combined(nil, value, func(_, b byte) byte { return ^b }))
+	}
+}
+
+// storeFolded stores the result of an operator that every replica knows.
+func (c *Ctx) storeFolded(result []byte) {
+	if c.anyHLL(c.Args[3:]) {
+		c.storeAndPropagateBits(result)
+	} else {
+		c.storeBits(result)
 	}
 }
 
@@ -87,7 +96,7 @@ func (c *Ctx) bitopWithUnion(steps ...bitStep) {
 	for _, step := range steps {
 		result = combined(result, value, step.combine)
 	}
-	if bytes.Equal(dest, first) {
+	if bytes.Equal(dest, first) || c.anyHLL(c.Args[3:]) {
 		c.storeAndPropagateBits(result)
 	} else if c.storeBits(result) {
 		c.Propagate(slices.Concat([][]byte{wordBitop, orStep.name, dest}, others)...)

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"math"
+
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/store/types"
 )
@@ -82,6 +84,9 @@ func pfadd(c *Ctx) {
 	}
 	for _, element := range c.Args[2:] {
 		next, changed, err := h.Add(element, c.Options.HLLSparseMax)
+		if err != nil && c.Replaying { // the master kept the value sparse, and so did not notice that it is corrupt
+			next, changed, err = h.Add(element, math.MaxInt)
+		}
 		if c.failed(err) {
 			h.in.Done(false)
 			return

@@ -245,6 +245,9 @@ func (c *Ctx) storeSorted(q *sorting, items []sortItem) {
 	}
 	var taken growth // check memory while the list grows: GET patterns can yield values of any size, repeatedly
 	c.results(q, items, func(value []byte, _ bool) {
+		if isHLL(value) {
+			copies, asResult = copiesOfEffect, true
+		}
 		if taken.add(c, copies*len(value)) {
 			list.Push(types.Tail, value)
 		}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"math"
 	"slices"
 
 	"holdfast/backend/internal/store/types"
@@ -37,7 +38,7 @@ func (c *Ctx) propagateClaim(key, group []byte, g types.Group, id []byte, p type
 	var last [types.MaxStreamIDLen]byte
 	c.Propagate(wordXClaim, key, group, p.Consumer.Name(), wordZero, id,
 		wordTime, types.AppendInt(time[:0], p.Delivered),
-		wordRetryCount, types.AppendInt(count[:0], int64(p.Count)),
+		wordRetryCount, types.AppendInt(count[:0], int64(min(p.Count, math.MaxInt64))),
 		wordForce, wordJustID, wordLastID, g.LastID().Append(last[:0]))
 }
 

@@ -1,5 +1,7 @@
 package commands
 
+import "bytes"
+
 // fits reports whether a string of n bytes is allowed, and replies with an error if not. Commands from
 // the master are not checked.
 func (c *Ctx) fits(n int64) bool {
@@ -15,6 +17,9 @@ func appendTo(c *Ctx) {
 	old, _, err := c.DB.Old(key)
 	if c.failed(err) || !c.fits(int64(len(old)+len(c.Args[2]))) || !c.affordsString(len(old), len(old)+len(c.Args[2])) {
 		return
+	}
+	if isHLL(old) {
+		defer c.propagateHLLEdit(bytes.Clone(old))
 	}
 	n, err := c.DB.Append(key, c.Args[2])
 	if c.failed(err) {
@@ -52,6 +57,9 @@ func setrange(c *Ctx) {
 	}
 	if !c.fits(offset+int64(len(value))) || !c.affordsString(len(old), int(offset)+len(value)) {
 		return
+	}
+	if isHLL(old) {
+		defer c.propagateHLLEdit(bytes.Clone(old))
 	}
 	n, err := c.DB.SetRange(key, int(offset), value)
 	if c.failed(err) {

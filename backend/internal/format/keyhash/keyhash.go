@@ -7,7 +7,7 @@
 //     node's settings, and change when data is loaded.
 //   - A key's idle time and access frequency: reads are not replicated.
 //   - A HyperLogLog's bytes other than its registers: the encoding depends on hll-sparse-max-bytes, and
-//     replicas of 0.4.0 do not cache the count. A corrupt HyperLogLog is hashed as an ordinary string.
+//     the cached count follows from the registers. A corrupt HyperLogLog is hashed as an ordinary string.
 //   - The sign of a score of 0: a listpack stores -0 as 0.
 //   - A consumer's idle and inactive times: each node takes them from its own clock.
 //   - A stream's recorded-first-entry-id, which repeats the ID of its first entry, and the part of a

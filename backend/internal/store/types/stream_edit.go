@@ -1,6 +1,9 @@
 package types
 
-import "errors"
+import (
+	"errors"
+	"math"
+)
 
 // Errors from adding an entry. The texts match Redis.
 var (
@@ -29,7 +32,7 @@ func (s *Stream) Append(id StreamID, pairs [][]byte) error {
 		s.begin(id, pairs)
 	}
 	h.Length++
-	h.Added++
+	h.Added = min(h.Added+1, math.MaxInt64) // XSETID could not restore more
 	h.Last = id
 	if h.Length == 1 {
 		h.First = id

@@ -1,5 +1,7 @@
 package types
 
+import "math"
+
 // A group's lag can be computed from counters as long as nothing was deleted from the middle of the
 // stream. The rules follow Redis's streamEstimateDistanceFromFirstEverEntry and its callers.
 
@@ -47,7 +49,7 @@ func (s *Stream) Lag(g Group) (n int64, ok bool) {
 func (s *Stream) Advance(g Group, id StreamID) {
 	h := g.head()
 	if info := &s.head().StreamInfo; h.read != EntriesUnknown && !info.gapFrom(id) {
-		h.read++
+		h.read = min(h.read, math.MaxInt64-1) + 1 // replicas would refuse a negative count
 	} else if info.Added > 0 {
 		h.read = info.Number(id)
 	}
