@@ -259,14 +259,14 @@ func allowedWhileSubscribed(c *command.Command) bool {
 const unfitText = "MASTERDOWN This replica could not keep a copy of its master's data, see INFO replication."
 
 // refusesReads reports whether the session's reads must fail because this replica's data is inconsistent
-// (see fitness.State). A proxy's reads also fail while replication is stalled.
+// (see fitness.State). A proxy's reads also fail while replication is stalled, or the data may differ from the master's.
 func (s *session) refusesReads() bool {
 	n := s.node
 	if fault := n.Fitness.Fault(); fault != nil {
 		return s.native || n.Role.Managed || fault.Dropped || fault.Torn
 	}
 	link := n.upstream.Link()
-	return s.native && link != nil && link.Stalled()
+	return s.native && (link != nil && link.Stalled() || n.copy.Withheld())
 }
 
 // changesSetup reports whether a command may change the scripts, users or settings that a group replicates.

@@ -16,7 +16,7 @@ var (
 	errReplayMemory   = errors.New("there is no memory for it on this node")
 )
 
-// applyUnits applies a batch from the master in stream order: its commands, and its changes to
+// applyUnits applies a batch from the master in stream order: its commands, its orders, and its changes to
 // scripts, users and settings (b.Setups). The first command that fails stops the batch and marks this
 // replica as needing a full resync.
 func (f *follower) applyUnits(b *repl.Batch) error {
@@ -24,9 +24,18 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 	n.hub.cursors.beginLog()
 	defer func() { n.hub.cursors.applying = protocol.Position{} }()
 	n.Scheduler.Count(len(b.Commands))
-	from := 0
+	from, orders := 0, b.Orders
+	applyUpTo := func(to int) error {
+		for ; len(orders) > 0 && orders[0].Before <= to; from, orders = orders[0].Before, orders[1:] {
+			if err := f.applyCommands(b, from, orders[0].Before); err != nil {
+				return err
+			}
+			n.copy.Obey(orders[0].Content)
+		}
+		return f.applyCommands(b, from, to)
+	}
 	for _, r := range b.Setups {
-		if err := f.applyCommands(b, from, r.Before); err != nil {
+		if err := applyUpTo(r.Before); err != nil {
 			return err
 		}
 		n.setup.ApplyRecord(r.Content, r.End)
@@ -35,7 +44,7 @@ func (f *follower) applyUnits(b *repl.Batch) error {
 		}
 		from = r.Before
 	}
-	return f.applyCommands(b, from, len(b.Commands))
+	return applyUpTo(len(b.Commands))
 }
 
 // applyCommands executes b.Commands[from:to].
@@ -49,6 +58,7 @@ func (f *follower) applyCommands(b *repl.Batch, from, to int) error {
 		n.hub.cursors.applying = protocol.Position{Epoch: n.Stream.EpochAt(b, c.End), Offset: c.End - 1}
 		if err := n.replay(c.DB, c.Args); err != nil {
 			n.Log.Error("== CRITICAL == This replica cannot apply a command of its master", "command", clip(c.Args[0]), "err", err)
+			n.copy.Doubt()
 			if !ignoresReplayErrors(n.Config()) {
 				err = fmt.Errorf("it could not apply the master's %q (%w). If this recurs, avoid the command or upgrade the node; "+
 					"propagation-error-behavior ignore skips such writes", clip(c.Args[0]), err)

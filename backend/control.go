@@ -382,6 +382,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 	}
 	n.readLease.awaitRecall()
 	reply := n.roles.SealReply()
+	reply.Differs = n.copy.Status().Differs
 	if err := sealForReleased(reply); err != nil && (!r.KnowsProgress || reply.Damaged && !s.knowsDamage) {
 		return err
 	}

@@ -140,6 +140,8 @@ func (n *Node) everySecond() {
 	}
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
+	n.copy.Tick()
+	n.comparisons.Tick()
 	n.recentReads.Sample(n.commands.reads(), time.Now())
 	n.rates.take(n.generalStats())
 	n.refusals.sample(n)

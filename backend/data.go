@@ -132,6 +132,7 @@ func (n *Node) keyChanged(db int, key []byte) {
 		n.Unit.EndWithout()
 	default: // a replica's own client has written, or it has evicted the key
 		n.watchProof.NoteUnrecorded()
+		n.copy.NoteChange()
 	}
 	if n.Role.Kind == role.Replica {
 		n.rememberOwn(db, key)

@@ -199,6 +199,7 @@ func (n *Node) propagate(x *commands.Ctx) {
 	if !n.Unit.Leads && !n.applying && x.Dirty() > 0 { // a client has written to a replica
 		n.backup.NoteUnrecorded()
 		n.watchProof.NoteUnrecorded()
+		n.copy.NoteChange()
 	}
 	n.accesses.own.EndCommand(x.Dirty(), n.Unit.Leads && !n.muted && !e.IsResult())
 	borrow := x == &n.ctx.client && !n.InExec // the arguments need no copy if no other command runs before they are replicated

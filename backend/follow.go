@@ -30,15 +30,16 @@ type upstream struct {
 func (n *Node) linkConfig() repl.LinkConfig {
 	st := n.SharedRole.Load()
 	var files repl.Files
+	var told *repl.Report
 	if st.Managed {
-		files = n.setup
+		files, told = n.setup, &n.copy.Told
 	}
 	return repl.LinkConfig{
 		Group: st.GroupID(), Epoch: st.ActedEpoch, Follower: (*follower)(n), Clock: &n.clock.Clock,
 		Login:    func() (string, string) { cfg := n.Config(); return cfg.ComponentLogin(cfg.MasterUser, cfg.MasterAuth) },
 		Announce: func() (string, int) { return n.Config().ReplicaAnnounceIP, n.joiner.AnnouncedPort() },
 		RunID:    n.RunID, Names: n.identity.Names, Renew: n.identity.Renew, Setup: n.setup.ReplicaState, Dial: n.dialMaster,
-		Accesses: n.accesses.own.Log, Files: files,
+		Accesses: n.accesses.own.Log, Files: files, Copy: told,
 		// In a failover, the replicas are redirected at the same moment as the new master is promoted,
 		// so they may connect before it is ready. They must retry soon, because writes wait for their
 		// acknowledgements.
@@ -71,7 +72,7 @@ func (f *follower) ResumePoint() repl.ResumePoint {
 	f.lockEngine()
 	defer f.Mu.Unlock()
 	from := f.Stream.ResumePoint()
-	from.Unfit = !f.Fitness.Fit()
+	from.Unfit = !f.Fitness.Fit() || f.copy.WantsResync()
 	return from
 }
 

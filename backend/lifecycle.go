@@ -64,6 +64,9 @@ func (n *Node) Start() error {
 			return err
 		}
 		n.alone.Inherit()
+		n.Mu.Lock()
+		n.copy.Loaded()
+		n.Mu.Unlock()
 	}
 	if err := n.listen(cfg); err != nil {
 		return err

@@ -72,6 +72,7 @@ func (n *Node) loadData(load func() error) error {
 	n.Fitness.Restore()
 	n.refreshFlags()
 	n.expireLoaded()
+	n.copy.Loaded()
 	n.Mu.Unlock()
 	return nil
 }

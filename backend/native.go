@@ -37,6 +37,7 @@ var nativeRows = []row{
 	{"holdfast|resume", nativeResume},
 	{"holdfast|replay", nativeReplay},
 	{"holdfast|dropdata", notForTokens(nativeDropData)},
+	{"holdfast|compare", notForTokens(nativeCompare)},
 	{"holdfast|site", notForTokens(nativeSite)},
 	{"holdfast|watch", nativeWatch},
 }

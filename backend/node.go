@@ -15,6 +15,7 @@ import (
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/snapshot"
+	"holdfast/backend/internal/group/copies"
 	"holdfast/backend/internal/group/failovercmd"
 	"holdfast/backend/internal/group/features"
 	"holdfast/backend/internal/group/groupsetup"
@@ -123,6 +124,8 @@ type Node struct {
 	aof            persist.AOF
 	setup          *groupsetup.Setup
 	journal        journal.Journal
+	copy           copies.Copy
+	comparisons    copies.Coordinator
 	refusals       refusalWatch
 	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
@@ -225,6 +228,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	if err := n.roles.Init(cfg); err != nil {
 		return nil, err
 	}
+	n.copy.Init()
 	n.memory.Watch()
 	n.collectStats()
 	settings.OnChange(n.configChanged)

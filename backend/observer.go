@@ -26,6 +26,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	o.reportRejoin(&cs)
 	n.repair.report(&cs)
 	n.keeper.Report(&cs)
+	cs = append(cs, n.copy.Status().Conditions...)
 	n.clock.report(&cs)
 	cs = append(cs, n.setup.Notices()...)
 	cs.NotInForce("", n.Settings.NotInForce())

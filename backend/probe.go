@@ -47,6 +47,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		Nonce: ackgate.NewNonce(n.RunID), Addr: n.joiner.AnnouncedAddr(), NodeID: n.identity.NodeID(), Founding: n.roles.Founding.ID(),
 		Grant: n.links.address.current().Latest(), Site: site,
 	}
+	p.Differs = n.copy.Status().Differs
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	p.HoldersReady = p.HoldersReady && n.alone.Ready(p.HoldersPending)
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes

@@ -63,7 +63,7 @@ func (r *repair) note(file string) {
 	defer r.mu.Unlock()
 	if _, known := r.found[file]; !known {
 		r.found[file] = time.Now()
-		r.n.journal.Damaged(file)
+		r.n.journal.Note(protocol.KindDamagedFile, file)
 		r.n.Log.Warn("A file is damaged or missing: check the disk", "file", file)
 	}
 }

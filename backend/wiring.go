@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/format/snapshot"
+	"holdfast/backend/internal/group/copies"
 	"holdfast/backend/internal/group/failovercmd"
 	"holdfast/backend/internal/group/features"
 	"holdfast/backend/internal/group/groupsetup"
@@ -140,6 +141,11 @@ func (n *Node) wireGroup(state *engine.State) {
 	n.standby.Recorder = standby.Recorder{
 		State: state, Setup: n.setup, Confirmed: n.gate.confirmed,
 		Level: func() protocol.FeatureLevel { return n.features.Report().Group.Level },
+	}
+	n.comparisons.Own, n.copy.Deps = &n.copy, copies.Deps{
+		State: state, Snapshots: n.snapshots, Keeper: &n.keeper, Journal: &n.journal, Home: n.dirs.Home(),
+		Functions: n.scripts.Codes, NodeID: n.identity.NodeID, Members: n.joiner.Nodes, IsPeer: n.isPeer,
+		Addr: func() string { own, _ := n.joiner.NodeAddrs(); return own }, Link: n.upstream.Status, Reconnect: n.roles.Reconnect,
 	}
 	n.scripts.Learned = n.setup.ShareScript
 	n.pause.setup, n.pause.changed = n.setup, func() { reportSettings(n) }

@@ -54,6 +54,7 @@ type NodeConfig struct {
 	ReplBacklogTTL         time.Duration `conf:"repl-backlog-ttl"`
 	MinReplicasToWrite     int           `conf:"min-replicas-to-write"`
 	MinReplicasMaxLag      time.Duration `conf:"min-replicas-max-lag"`
+	CompareInterval        time.Duration `conf:"compare-interval"` // 0: never
 
 	// Keyspace and memory.
 	Databases             int    `conf:"databases"`

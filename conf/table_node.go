@@ -44,6 +44,7 @@ var nodeTable = []Directive{
 	{Name: "repl-backlog-max-size", Type: Size, Default: "1gb", In: Node, Flags: Mutable, Doc: "in a group, how far the backlog may grow for a member that lags or restarts. It takes only free memory, at most a quarter of the process's limit, and does not count toward maxmemory; 0: it does not grow"},
 	{Name: "repl-backlog-ttl", Type: Seconds, Default: "3600", In: Node, Flags: Mutable, Doc: "seconds for which a master keeps the backlog while it has no replicas, no append-only file and no write-acks; 0: forever"},
 	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Type: Int, Default: "0", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "a master refuses writes while fewer replicas than this are connected; 0: disabled"},
+	{Name: "compare-interval", Type: Duration, Default: "24h", In: Node, Flags: Mutable, OfGroup: true, long: true, Doc: "time between two comparisons of the data of a group's nodes. 0: none, not even after a restart, and no automatic repair"},
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Type: Seconds, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "maximum lag, in seconds, of a replica that counts toward min-replicas-to-write; 0: min-replicas-to-write is off"},
 
 	// Keyspace and memory.

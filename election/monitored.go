@@ -311,7 +311,7 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 func (l *loop) readJournal(g *group.Group, w *node) {
 	j := protocol.ParseJournal(w.info["holdfast_journal"])
 	for i, e := range j.Events {
-		if e.Kind == protocol.KindDamagedFile {
+		if e.Kind == protocol.KindDamagedFile || e.Kind == protocol.KindOwnChanges {
 			j.Events[i].Subject = w.addr
 		}
 	}

@@ -44,6 +44,7 @@ var nativeCommands = []*Command{
 		native("tokens", -4, 0),
 		native("config", -2, 0),
 		native("site", 3, 0),
+		native("compare", 3, 0),
 	}},
 }
 

@@ -24,7 +24,7 @@ func (p pruning) due() bool { return p.retention > 0 }
 // next returns the pruning that is due: after a snapshot, and while uploads or deletions fail, as in a full store.
 func (r *pruner) next(t *term) pruning {
 	wanted := t.snapshots.offset != r.snapshot || t.err() != nil || r.err != nil
-	if !wanted || t.isLeaving() || !t.branch.mayPrune(t) {
+	if !wanted || t.Disputed || t.isLeaving() || !t.branch.mayPrune(t) {
 		return pruning{}
 	}
 	return pruning{t.snapshots.offset, t.Config().BackupRetention}

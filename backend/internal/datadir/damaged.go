@@ -11,15 +11,16 @@ import (
 
 // The names of the state files whose content other packages define.
 const (
-	AloneFile  = "alone"
-	CutoffFile = "cutoff"
-	siteFile   = "site"
+	AloneFile      = "alone"
+	ComparisonFile = "comparison"
+	CutoffFile     = "cutoff"
+	siteFile       = "site"
 )
 
 // DamagedFiles returns the paths of the damaged state files in dir. The reader of each does without it, except that
 // ReadPromise needs ReplaceLostPromise first.
 func DamagedFiles(dir string) (paths []string) {
-	for _, name := range []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, siteFile, savesFile} {
+	for _, name := range []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, siteFile, savesFile, ComparisonFile} {
 		if path := filepath.Join(dir, name); errors.Is(conf.ReadCheckedJSON(path, new(struct{})), conf.ErrDamaged) {
 			paths = append(paths, path)
 		}

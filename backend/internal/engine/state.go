@@ -59,6 +59,10 @@ type State struct {
 	ServerDialect types.Dialect // of a server that is the source or the way back
 	ServerFields  bool          // that server loads hash fields that expire
 
+	// Package copies sets these fields.
+	Hashing  bool // a comparison needs the store's only walk, so automatic snapshots wait
+	Disputed bool // the master's data may be wrong, so the backup keeps all older data
+
 	Began   time.Time // when the node began to execute the current batch of requests
 	Now     int64     // Began in Unix milliseconds
 	DataNow int64     // Unix milliseconds by which the current commands judge expiries; on a replica, the master's time

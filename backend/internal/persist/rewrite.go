@@ -85,7 +85,7 @@ func (a *AOF) RewriteIfDue() {
 		return
 	}
 	growth, due := a.growth()
-	if !due && !a.log.Fresh() || a.rewritesPaused() {
+	if (!due || a.Hashing) && !a.log.Fresh() || a.rewritesPaused() {
 		return
 	}
 	if due {

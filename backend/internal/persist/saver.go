@@ -91,7 +91,7 @@ func (s *Saver) SaveIfDue() {
 		s.SaveInBackground()
 		return
 	}
-	if s.failed && now.Sub(s.began) < saveRetry {
+	if s.Hashing || s.failed && now.Sub(s.began) < saveRetry {
 		return
 	}
 	if s.noRoom && now.Sub(s.began) >= 10*s.took {

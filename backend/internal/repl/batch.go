@@ -28,6 +28,7 @@ type Batch struct {
 	Epochs        []EpochMark       // the epochs that begin in the batch
 	CommitRecords []CommitRecord    // metadata that says which replicas must acknowledge writes, or up to which offset they have done so
 	Setups        []SetupRecord     // changes to the group's scripts, users or settings
+	Orders        []Order           // steps of a comparison
 	GetAck        bool              // the master asks for an acknowledgement
 	Filler        bool              // the batch may have a filler, which replaces messages that the master no longer has
 	LacksMessages bool              // the batch may have a filler, or the record hf:skipped
@@ -47,6 +48,12 @@ type SetupRecord struct {
 	End     uint64 // stream offset just after the record
 	Content []byte // the group's ID, a colon and the encoded changes
 	Mark    []byte // as Command.Mark, for the last record of a unit without commands; only 0.3.0 marks such units
+}
+
+// Order is a record hf:compare.
+type Order struct {
+	Before  int // number of commands in the batch that precede the record
+	Content []byte
 }
 
 // EndsUnit reports whether command i stands alone or is the last command of its transaction.

@@ -26,6 +26,7 @@ const (
 	isClock
 	isBackup
 	isSetup
+	isCompare
 	isGetAck
 	isFiller
 	isSkipped
@@ -98,6 +99,9 @@ func pingKind(args [][]byte) kind {
 		}
 		if _, ok := SetupContent(args[1]); ok {
 			return isSetup
+		}
+		if bytes.HasPrefix(args[1], []byte(comparePrefix)) {
+			return isCompare
 		}
 		switch string(args[1]) {
 		case FillerPayload:

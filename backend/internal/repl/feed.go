@@ -50,6 +50,7 @@ type feed struct {
 	reading     lastReport   // when the replica last said that a slow read delays it
 	allowsLease atomic.Bool  // by its latest REPLCONF LEASE
 	files       atomic.Value // the text of its latest REPLCONF FILES
+	copy        atomic.Value // and of its latest REPLCONF COPY
 
 	accesses *accesslog.Peer // nil if the replica takes no REPLCONF ACCESSES
 
@@ -93,8 +94,9 @@ func (f *feed) info(end uint64) ReplicaInfo {
 		incarnation = ""
 	}
 	files, _ := f.files.Load().(string)
+	copyReport, _ := f.copy.Load().(string)
 	return ReplicaInfo{
-		NodeID: f.hello.NodeID, Files: files, KnowsFiles: f.hello.KnownLevel >= protocol.Release040Level,
+		NodeID: f.hello.NodeID, Files: files, Copy: copyReport, KnowsFiles: f.hello.KnownLevel >= protocol.Release040Level,
 		IP: ip, Port: port, State: *f.state.Load(), Offset: f.holder.Acked(),
 		Lag: time.Since(time.Unix(0, f.heard.Load())), Reading: f.reading.age() < readingFor,
 		Native: f.hello.Native, RunID: f.hello.RunID, Incarnation: incarnation,
@@ -295,6 +297,9 @@ func (f *feed) handle(args [][]byte) error {
 	case len(args) == 3 && is(args[1], "files") && f.member && f.m.cfg.Reported != nil:
 		f.files.Store(string(args[2]))
 		f.m.cfg.Reported()
+		return nil
+	case len(args) == 3 && is(args[1], "copy") && f.member:
+		f.copy.Store(string(args[2]))
 		return nil
 	case len(args) < 3, !is(args[1], "ack"):
 		return nil

@@ -95,6 +95,7 @@ type ReplicaInfo struct {
 	NodeID     string
 	KnowsFiles bool   // its release sends a Report
 	Files      string // its latest Report, if any
+	Copy       string // its latest LinkConfig.Copy, if any
 }
 
 // Addr returns the replica's address as host:port.

@@ -38,14 +38,14 @@ func (r *Report) Set(text string) {
 	r.text, r.changed = text, make(chan struct{})
 }
 
-// send sends REPLCONF FILES until ctx ends. Errors are left to the next read.
-func (r *Report) send(ctx context.Context, u *upstream) {
+// send sends the text as an option of REPLCONF until ctx ends. Errors are left to the next read.
+func (r *Report) send(ctx context.Context, u *upstream, option string) {
 	for ctx.Err() == nil {
 		r.mu.Lock()
 		text, changed := r.text, r.changed
 		r.mu.Unlock()
 		if len(text) <= maxReport {
-			_ = u.write(resp.AppendCommand(nil, "REPLCONF", "FILES", text))
+			_ = u.write(resp.AppendCommand(nil, "REPLCONF", option, text))
 		}
 		select {
 		case <-changed:

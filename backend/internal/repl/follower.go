@@ -129,7 +129,8 @@ type LinkConfig struct {
 	// shares. It is called on each connection attempt. It is nil if the replica does not support their
 	// replication.
 	Setup func() Setup
-	Files Files // nil outside a group
+	Files Files   // nil outside a group
+	Copy  *Report // the replica's part in comparisons; nil outside a group
 
 	// Accesses is shared with a Holdfast master. It may be nil.
 	Accesses *accesslog.Log

@@ -230,7 +230,10 @@ func (l *Link) attempt() error {
 	acks.Go(func() { l.reportReading(ctx, u) })
 	acks.Go(func() { l.consent.report(ctx, u) })
 	if l.cfg.Files != nil && u.master.KnowsFiles() {
-		acks.Go(func() { l.cfg.Files.Report().send(ctx, u) })
+		acks.Go(func() { l.cfg.Files.Report().send(ctx, u, "FILES") })
+	}
+	if l.cfg.Copy != nil && u.master.KnowsFiles() { // a master of 0.4.0 ignores it
+		acks.Go(func() { l.cfg.Copy.send(ctx, u, "COPY") })
 	}
 	if l.cfg.Accesses != nil && u.master.Native {
 		acks.Go(u.joinAccesses(ctx, l.cfg.Accesses))

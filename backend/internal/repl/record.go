@@ -18,6 +18,7 @@ import (
 //	PING hf:backup:<time>:<offset>   the time of the writes that follow, and the offset from which the
 //	                                 backup needs the stream (see Stamps)
 //	PING hf:setup:<group>:<changes>  clients have changed scripts, users or settings (package groupsetup)
+//	PING hf:compare:<order>          a step of a comparison of the nodes' data (package copies)
 //	PING hf:mark:<…>                 ties the enclosing transaction, or else the next command or
 //	                                 transaction, to a proxy's request; opaque to this package
 //	PING hf:gap                      ends a filler, which replaces omitted messages (see filler.go)
@@ -34,6 +35,7 @@ const (
 	ackedPrefix     = "hf:acked:"
 	clockPrefix     = "hf:clock:"
 	setupPrefix     = "hf:setup:"
+	comparePrefix   = "hf:compare:"
 	markPrefix      = "hf:mark:"
 	skippedPayload  = "hf:skipped"
 )

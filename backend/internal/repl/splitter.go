@@ -48,6 +48,7 @@ type splitter struct {
 	epochs  []EpochMark
 	commits []CommitRecord
 	setups  []SetupRecord
+	orders  []Order
 	stamps  []stampEvent
 	getack  bool
 	skipped bool
@@ -240,6 +241,8 @@ func (s *splitter) command(args [][]byte, at int) error {
 		content, _ := SetupContent(args[1])
 		s.unitSetups = append(s.unitSetups, bytes.Clone(content))
 		s.writing = true
+	case isCompare:
+		s.orders = append(s.orders, Order{Before: s.ready, Content: bytes.Clone(args[1][len(comparePrefix):])})
 	case isGetAck:
 		s.getack = true
 	case isCommand:
@@ -304,6 +307,7 @@ func (s *splitter) deliver() *Batch {
 		Epochs: s.epochs, CommitRecords: s.commits, Setups: s.setups, GetAck: s.getack, acked: s.acked, clock: s.clock, db: s.wholeDB,
 		stamps: s.stamps, writeEnd: s.writeEnd, Filler: s.fillerEnd > s.base, messages: max(s.messageEnd, s.fillerEnd) > s.base}
 	b.Receipts, s.receipts = s.receipts, nil
+	b.Orders, s.orders = s.orders, nil
 	b.LacksMessages, s.skipped = b.Filler || s.skipped, false
 	s.args = slices.Grow(s.args[:0], len(s.spans))
 	for _, c := range s.cmds[:s.ready] {

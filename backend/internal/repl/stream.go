@@ -358,6 +358,15 @@ func (s *Stream) AnnounceSetup(content string) (appended bool) {
 	return true
 }
 
+// AnnounceComparison appends a record hf:compare.
+func (s *Stream) AnnounceComparison(order []byte) (appended bool) {
+	if !s.active.Load() {
+		return false
+	}
+	s.appendRecord(append([]byte(comparePrefix), order...))
+	return true
+}
+
 // AddSetup is like AnnounceSetup, but adds the record to the commands collected since Begin.
 func (s *Stream) AddSetup(content string) {
 	s.stamps.NoteTime(time.Now().Unix())

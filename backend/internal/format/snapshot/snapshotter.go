@@ -11,7 +11,6 @@ package snapshot
 import (
 	"context"
 	"io"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +67,8 @@ type Snapshotter struct {
 	replicas atomic.Int32  // number of running or queued snapshots for replicas
 	takers   atomic.Int32  // number of all running or queued snapshots
 	progress progress
+
+	inspection atomic.Pointer[context.CancelCauseFunc] // ends the running inspection; nil if there is none
 }
 
 // New returns the Snapshotter of a node.
@@ -77,7 +78,7 @@ func New(e Engine) *Snapshotter { return &Snapshotter{engine: e, turn: make(chan
 func (s *Snapshotter) With(e Engine) *Snapshotter { return &Snapshotter{engine: e, turn: s.turn} }
 
 // Busy reports whether a snapshot is being taken.
-func (s *Snapshotter) Busy() bool { return len(s.turn) > 0 }
+func (s *Snapshotter) Busy() bool { return len(s.turn) > 0 && s.inspection.Load() == nil }
 
 // Queued reports whether a snapshot waits for another.
 func (s *Snapshotter) Queued() bool { return s.takers.Load() > 1 }
@@ -99,6 +100,9 @@ func (s *Snapshotter) TakeForReplica(ctx context.Context, enc Encoder, cut func(
 func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info, w io.Writer) error {
 	s.takers.Add(1)
 	defer s.takers.Add(-1)
+	if cancel := s.inspection.Load(); cancel != nil {
+		(*cancel)(errDisplaced)
+	}
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
@@ -106,25 +110,9 @@ func (s *Snapshotter) Take(ctx context.Context, enc Encoder, cut func() rdb.Info
 		return ctx.Err()
 	}
 	k := walk{owner: s, engine: s.engine, enc: enc}
-	defer k.out.spill.close()
 	if err := k.begin(ctx, cut); err != nil {
 		return err
 	}
 	defer func() { s.progress.end(k.base) }()
-	for done := false; !done; {
-		var err error
-		done, err = k.step()
-		runtime.Gosched() // lets an event loop that waits for the engine lock run without waking another thread
-		if err == nil {
-			err = k.write(ctx, w, done)
-		}
-		if err == nil && !done {
-			err = k.rest(ctx)
-		}
-		if err != nil {
-			k.abort(err)
-			return err
-		}
-	}
-	return nil
+	return k.run(ctx, w)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"time"
 
 	"holdfast/backend/internal/rdb"
@@ -61,16 +62,17 @@ func (k *walk) begin(ctx context.Context, cut func() rdb.Info) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		k.engine.Lock()
 		err := k.start(cut)
+		k.engine.Unlock()
 		if !errors.Is(err, store.ErrWalking) {
 			return err
 		}
 	}
 }
 
+// start is one attempt of begin. The engine lock is held.
 func (k *walk) start(cut func() rdb.Info) error {
-	k.engine.Lock()
-	defer k.engine.Unlock()
 	data, err := k.engine.Store()
 	if err != nil {
 		return err
@@ -88,6 +90,27 @@ func (k *walk) start(cut func() rdb.Info) error {
 	k.large = slicer{keys: k.walk.FreezeLarge(&k.large, room), out: &k.out, progress: &k.owner.progress}
 	k.enc.Limit(min(room/4, maxWhole), k.large.full)
 	k.owner.progress.begin(data.Len())
+	return nil
+}
+
+// run completes the iteration, or aborts it after an error.
+func (k *walk) run(ctx context.Context, w io.Writer) error {
+	defer k.out.spill.close()
+	for done := false; !done; {
+		var err error
+		done, err = k.step()
+		runtime.Gosched() // lets an event loop that waits for the engine lock run without waking another thread
+		if err == nil {
+			err = k.write(ctx, w, done)
+		}
+		if err == nil && !done {
+			err = k.rest(ctx)
+		}
+		if err != nil {
+			k.abort(err)
+			return err
+		}
+	}
 	return nil
 }
 

@@ -1,6 +1,7 @@
-// Package journal records for the group's history when a master has refused writes, and how its users have changed.
+// Package journal records for the group's history when a master has refused writes or found copies that differ, and
+// how its users have changed.
 // Only the master records, so a replicated change appears once, and a replayed one never. Any node records that it has
-// discarded acknowledged writes, or found a damaged file. The journal is in memory;
+// discarded acknowledged writes, found a damaged file, or changed its own data. The journal is in memory;
 // the sentinels read it from INFO, and store it.
 package journal
 
@@ -66,9 +67,9 @@ func (j *Journal) Refused(cause string, from, until time.Time) {
 	j.add(e)
 }
 
-// Damaged records that a file is damaged. The sentinels add the node's address.
-func (j *Journal) Damaged(file string) {
-	j.add(protocol.Event{At: time.Now(), Kind: protocol.KindDamagedFile, Text: file})
+// Note records an event. If it concerns this node alone, the sentinels add the node's address.
+func (j *Journal) Note(kind, text string) {
+	j.add(protocol.Event{At: time.Now(), Kind: kind, Text: text})
 }
 
 // Lost records a loss once, although a full resync that fails discards the same writes again.
