@@ -39,11 +39,12 @@ type Deps struct {
 
 // stored is the content of datadir.ComparisonFile.
 type stored struct {
+	Node    string  `json:"node"` // a copied directory gets another ID
 	Verdict verdict `json:"verdict,omitzero"`
-	// Witness is the node's ID if its data has a vote: it has not been copied from another node since it was empty, or
+	// Witness says that the data has a vote: it has not been copied from another node since it was empty, or
 	// was proven equal. A copy would only repeat the vote of its original.
-	Witness string `json:"witness,omitempty"`
-	Changed bool   `json:"changed,omitempty"` // the node has changed its data while it was a replica
+	Witness bool `json:"witness,omitempty"`
+	Changed bool `json:"changed,omitempty"` // the node has changed its data while it was a replica
 }
 
 // Copy is what a node knows about its own copy of the data. It obeys the master's orders. The engine lock guards it.
@@ -69,6 +70,7 @@ func (c *Copy) Init() {
 	if err := conf.ReadCheckedJSON(c.path(), &c.stored); err != nil {
 		c.stored, c.unsaved = stored{}, !errors.Is(err, fs.ErrNotExist)
 	}
+	c.Witness = c.Witness && c.Node == c.NodeID()
 	c.Told.Set("")
 	c.updateStatus()
 }
@@ -78,14 +80,14 @@ func (c *Copy) path() string { return filepath.Join(c.Home, datadir.ComparisonFi
 // Loaded is called when the node has loaded its files, or has none.
 func (c *Copy) Loaded() {
 	if c.Store.Len() == 0 && len(c.Functions()) == 0 {
-		c.Witness, c.Changed, c.unsaved = c.NodeID(), false, true
+		c.Witness, c.Changed, c.unsaved = true, false, true
 	}
 	c.Doubt()
 }
 
 // Resynced is called when the master's snapshot has replaced the data.
 func (c *Copy) Resynced() {
-	c.Witness, c.Changed, c.unsaved = "", false, true
+	c.Witness, c.Changed, c.unsaved = false, false, true
 	c.repair.resynced()
 	c.Loaded()
 }
@@ -103,7 +105,7 @@ func (c *Copy) NoteChange() {
 		return
 	}
 	if c.hashed = ""; !c.Changed {
-		c.Witness, c.Changed, c.unsaved = "", true, true
+		c.Witness, c.Changed, c.unsaved = false, true, true
 		c.Log.Warn("This replica has changed its own data, and answers no proxy any more; see holdfast status")
 		c.Journal.Note(protocol.KindOwnChanges, "the replica has changed its own data")
 		c.publish()
@@ -143,10 +145,7 @@ func (c *Copy) accept(v verdict) {
 		return
 	}
 	if c.wants = false; slices.Contains(v.Equal, c.NodeID()) {
-		c.Changed, c.repair = false, repair{}
-		if v.Proven {
-			c.Witness = c.NodeID()
-		}
+		c.Witness, c.Changed, c.repair = c.Witness || v.Proven, false, repair{}
 	}
 }
 
@@ -170,7 +169,7 @@ func (c *Copy) Tick() {
 
 // publish tells the master, the rest of the node, and the file about any change.
 func (c *Copy) publish() {
-	r := report{Version: keyhash.Version, Addr: c.Addr(), Witness: c.Witness == c.NodeID(), Changed: c.Changed, Wants: c.wants,
+	r := report{Version: keyhash.Version, Addr: c.Addr(), Witness: c.Witness, Changed: c.Changed, Wants: c.wants,
 		Verdict: c.Verdict.Round, Repair: c.repair.ended, RepairError: c.repair.failure}
 	if c.round != nil {
 		c.round.describe(&r)
@@ -190,6 +189,7 @@ func (c *Copy) save() {
 	if !c.unsaved || c.saving || !c.Role.Managed || c.Tasks.Canceled() {
 		return
 	}
+	c.Node = c.NodeID()
 	content := conf.CheckedJSON(c.stored)
 	c.unsaved, c.saving = false, true
 	c.Tasks.Go(func() {
