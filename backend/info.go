@@ -221,6 +221,8 @@ func (s infoSource) Replication() info.Replication {
 		Site: s.f.site, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
+	own := n.copy.Status()
+	f.Copies = info.Copies{LastEqual: max(0, own.LastEqual.Unix()), Differ: own.Differ, Overdue: own.Overdue, Withheld: own.Withheld}
 	if stamps := n.Stream.Stamps(); !n.Loading.Load() { // the loader changes them without the lock
 		f.WriteEnd, f.FlushEnd, f.Uploaded = stamps.WriteEnd(), stamps.FlushEnd(), stamps.Uploaded()
 		f.Lineage = n.Store.ScanOrder().Lineage()

@@ -34,6 +34,7 @@ and how to resolve it. It gives four verdicts, each with its reason:
 It exits 0 if no problem is reported, and the group is whole or else serves and could fail
 over. With --wait it waits until the group is whole, and exits 0 only then.
 At a standby and at its source, it shows the state and the lag.
+It says when the nodes' copies of the data were last found equal.
 It also shows the state and the age of the backup, each component's version, and whether an
 upgrade is complete: all nodes, all sentinels and all proxies that are connected to the
 sentinels run the same version, and this program is not newer. None of these changes the

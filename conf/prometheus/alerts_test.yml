@@ -79,6 +79,32 @@ tests:
               summary: Component n1 has found dump.rdb damaged; check its disk.
               manual: docs/recovery.md#damaged-files
 
+  - name: a replica of n1 was repaired at once, and n3 cannot compare
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_node_serving{instance="n1"}', values: "1x20"}
+      - {series: 'holdfast_node_copies_differ{instance="n1"}', values: "0 1 0x18"}
+      - {series: 'holdfast_node_copies_differ{instance="n2"}', values: "1x20"}
+      - {series: 'holdfast_node_comparison_overdue{instance="n2"}', values: "1x20"}
+      - {series: 'holdfast_node_comparison_overdue{instance="n3"}', values: "1x20"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: HoldfastCopiesDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations:
+              summary: The nodes of the group of the master n1 have, or just had, different data.
+              manual: docs/recovery.md#copies-that-differ
+      - eval_time: 15m
+        alertname: HoldfastCopiesDiffer
+      - eval_time: 15m
+        alertname: HoldfastComparisonOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n3}
+            exp_annotations:
+              summary: The master n3 has not found all copies equal for twice compare-interval.
+              manual: docs/operations.md#alerts
+
   - name: writes stay in one zone, briefly in group h, and for a follower that lags in group i
     interval: 5s
     input_series:

@@ -37,6 +37,7 @@ type Verdicts struct {
 	Failover Verdict  `json:"failover"` // the group would serve again if the master's machine were lost now
 	Whole    Verdict  `json:"whole"`    // nothing is missing, so any one machine may be restarted
 	Backup   Backup   `json:"backup"`
+	Copies   Copies   `json:"copies"`
 	Upgrade  Upgrade  `json:"upgrade"`
 	Site     Site     `json:"site,omitzero"`
 	Reads    Reads    `json:"reads"`
@@ -70,7 +71,7 @@ type Finding struct {
 func Judge(f Facts) Verdicts {
 	g := readGroup(f)
 	v := g.judge()
-	v.Upgrade, v.Reads = g.upgrade(), g.reads()
+	v.Upgrade, v.Reads, v.Copies = g.upgrade(), g.reads(), g.copies()
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
 	v.Floating, v.Outage = g.floating(), g.outage(&v)
 	return v

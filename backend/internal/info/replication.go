@@ -39,6 +39,7 @@ type Replication struct {
 	LeaseLeft                      int64 // ms left of the master's lease; -1 if it needs none
 	ReadLease                      ReadLease
 
+	Copies         Copies
 	Site           Site
 	Discarded      Discarded
 	Waits          ackgate.Waits
@@ -54,6 +55,12 @@ type Backlog struct {
 	Active     bool
 	Size       uint64
 	First, End uint64 // replication offsets at which the backlog starts and ends
+}
+
+// Copies is what the node knows from comparisons of the group's data; see copies.Status.
+type Copies struct {
+	LastEqual                 int64 // Unix time; 0: never
+	Differ, Overdue, Withheld bool
 }
 
 // Discarded counts the writes that this node discarded because its new master did not have them.
@@ -117,6 +124,10 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_acks_wait_usec", r.Waits.Usec)
 	b.field("holdfast_acks_wait_percentiles_usec", r.Waits.Percentiles)
 	b.field("holdfast_acks_timeouts", r.Waits.Timeouts)
+	b.field("holdfast_copies_last_equal_time", r.Copies.LastEqual)
+	b.flag("holdfast_copies_differ", r.Copies.Differ)
+	b.flag("holdfast_comparison_overdue", r.Copies.Overdue)
+	b.flag("holdfast_withheld", r.Copies.Withheld)
 	r.Site.print(b)
 	r.printObstacles(b)
 	b.WriteString(r.Conditions)

@@ -165,6 +165,10 @@ func fold(all []Event) []Event {
 
 // Print writes a line for each event.
 func (h History) Print(w io.Writer) {
+	width := 10
+	for _, e := range h.Events {
+		width = max(width, len(e.Kind))
+	}
 	for _, e := range h.Events {
 		if !e.Until.IsZero() {
 			e.Text += fmt.Sprintf(", for %v until %s", max(time.Second, e.Until.Sub(e.At).Round(time.Second)), e.Until.UTC().Format("15:04:05Z"))
@@ -174,7 +178,7 @@ func (h History) Print(w io.Writer) {
 		if (e.Text == "down" || e.Kind == "writes") && len(e.SeenBy) == 1 {
 			e.Text += " (seen only by " + e.SeenBy[0] + ")"
 		}
-		fmt.Fprintf(w, "%s  %-10s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), e.Kind, strings.TrimPrefix(e.Subject+": "+e.Text, ": "))
+		fmt.Fprintf(w, "%s  %-*s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), width, e.Kind, strings.TrimPrefix(e.Subject+": "+e.Text, ": "))
 	}
 	for _, why := range h.Missing {
 		fmt.Fprintln(w, "events may be missing from", why)

@@ -27,6 +27,7 @@ func TestSummaryOfAGroup(t *testing.T) {
 		}},
 	}
 	p.verdicts.Upgrade = verdict.Upgrade{State: "unknown", Reason: "who"}
+	p.verdicts.Copies = verdict.Copies{State: "equal", Reason: "when"}
 	p.verdicts.Reads.Summary = "none"
 	const want = `group g: stable but impaired, epoch 0, master a, write-acks 0
   serving: yes (good)
@@ -34,6 +35,7 @@ func TestSummaryOfAGroup(t *testing.T) {
   failover possible: no (two lines)
   whole: no (two lines)
   backup: ok (age 1s)
+  copies: equal (when)
   upgrade: unknown (who)
   reads: none
   problem (kind) from sentinel s1, sentinel s2: what

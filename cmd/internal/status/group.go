@@ -153,6 +153,7 @@ func printVerdicts(w io.Writer, p *groupStatus, printed *paragraphs, terminal bo
 	printVerdict("failover possible", v.Failover)
 	printVerdict("whole", v.Whole)
 	fmt.Fprintf(w, "  backup: %s (%s)\n", v.Backup.State, v.Backup.Reason)
+	fmt.Fprintf(w, "  copies: %s (%s)\n", v.Copies.State, v.Copies.Reason)
 	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
 	fmt.Fprintf(w, "  reads: %s\n", v.Reads.Summary)
 	return found

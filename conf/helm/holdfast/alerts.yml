@@ -106,6 +106,22 @@ groups:
           summary: Component {{ $labels.instance }} has found {{ $labels.file }} damaged; check its disk.
           manual: docs/recovery.md#damaged-files
 
+      # A repair can end within seconds, but wrong data may have been served before it.
+      - alert: HoldfastCopiesDiffer
+        expr: max_over_time(holdfast_node_copies_differ[10m]) == 1 and on (instance) holdfast_node_serving == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The nodes of the group of the master {{ $labels.instance }} have, or just had, different data.
+          manual: docs/recovery.md#copies-that-differ
+
+      - alert: HoldfastComparisonOverdue
+        expr: holdfast_node_comparison_overdue == 1 unless on (instance) holdfast_node_copies_differ == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The master {{ $labels.instance }} has not found all copies equal for twice compare-interval.
+          manual: docs/operations.md#alerts
+
       - alert: HoldfastMemoryShort
         expr: >-
           holdfast_node_maxmemory_used_bytes > 0.9 * (holdfast_node_maxmemory_bytes > 0) and holdfast_node_maxmemory_evicts == 0

@@ -38,7 +38,7 @@ type node struct {
 	lagsUntil   uint64 // the end of laggingPause, on the proxy's clock in ms
 
 	polled   bool // the poller has asked the node at least once, so hidden is known
-	hidden   bool // the replica has replica-announced no, and gets no reads
+	hidden   bool // the replica gets no reads; see freshness.Replication.Hidden
 	holder   bool // the replica's acknowledgements count toward write-acks
 	reserved bool // writes depend on this holder, so it gets no slow reads (slowreads.go)
 	longRead longRead

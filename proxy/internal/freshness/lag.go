@@ -18,7 +18,7 @@ type Replication struct {
 	At     time.Time
 
 	Zone   string // empty if the node reports none
-	Hidden bool   // the replica has replica-announced no
+	Hidden bool   // the replica has replica-announced no, or its data may differ from the master's
 	Holder bool   // its acknowledgements count toward write-acks; guessed from the priority for earlier releases
 }
 
@@ -97,6 +97,7 @@ func ParseReplication(text string) Replication {
 	info := resp.ParseInfo(text)
 	return Replication{
 		Role: info["role"], LinkUp: info["master_link_status"] == "up", ReplID: info["master_replid"], Offset: info.Int("master_repl_offset"),
-		Hidden: info["replica_announced"] == "0", Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
+		Hidden: info["replica_announced"] == "0" || info["holdfast_withheld"] == "1",
+		Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
 	}
 }

@@ -18,6 +18,7 @@ const backups = {
   ok: ["good", "Current"], starting: ["plain", "Starting"], behind: ["warn", "Behind"], failing: ["bad", "Failing"],
   "at-risk": ["warn", "At risk"], stopped: ["bad", "Stopped"], none: ["plain", "None"], unknown: ["plain", "Unknown"],
 };
+const copies = { equal: ["good", "Equal"], different: ["bad", "Different"], overdue: ["warn", "Overdue"], unknown: ["plain", "Unknown"] };
 const upgrades = { complete: ["good", "Complete"], incomplete: ["warn", "Incomplete"], unknown: ["plain", "Unknown"] };
 
 const sites = {
@@ -56,6 +57,7 @@ function summary(s) {
     tile("Keys", "", u ? (u.keys < 1e8 ? whole : compact)(u.keys) : "–", u ? (s.shards ? "On all masters" : "On the master") : "Not reported"),
     ...s.verdicts ? [tile("Backup", ...backups[s.verdicts.backup.state], sentence(s.verdicts.backup.reason))] : [],
     ...s.verdicts ? [tile("Upgrade", ...upgrades[s.verdicts.upgrade.state], sentence(s.verdicts.upgrade.reason))] : [],
+    ...s.verdicts?.copies ? [tile("Copies", ...copies[s.verdicts.copies.state], sentence(s.verdicts.copies.reason))] : [],
     ...s.verdicts?.site ? [tile("Site", ...shownSite(s.verdicts.site))] : [],
   ];
 }
