@@ -47,6 +47,7 @@ func (f *follower) Load(ctx context.Context, sync repl.Sync, from io.Reader) (re
 	if err := n.lastCopy.protect(ctx, sync); err != nil {
 		return repl.Loaded{}, err
 	}
+	n.copy.BeforeResync(ctx)
 	n.loading.Begin(max(sync.Size, 0))
 	n.upstream.resyncing.Store(true)
 	defer n.upstream.resyncing.Store(false)

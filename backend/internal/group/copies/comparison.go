@@ -16,7 +16,7 @@ import (
 const (
 	maxRounds    = 4
 	pollInterval = 50 * time.Millisecond
-	prepareLimit = 10 * time.Minute // automatic snapshots wait meanwhile
+	prepareLimit = time.Minute      // automatic snapshots wait meanwhile
 	workLimit    = 2 * time.Hour    // for hashing, and for a repair
 	absenceLimit = 15 * time.Second // for a replica under repair, which connects again
 )

@@ -76,7 +76,7 @@ func (m *Coordinator) Tick() {
 	switch v, interval := c.Verdict, c.Config().CompareInterval; {
 	case interval == 0 && v.alarming():
 		m.send(order{Step: stepVerdict, Verdict: verdict{Round: newRound(), LastEqual: v.LastEqual}})
-	case v.Round != "" && slices.ContainsFunc(nodes, func(n node) bool { return n.Verdict != v.Round }):
+	case (v.Round != "" || interval == 0) && slices.ContainsFunc(nodes, func(n node) bool { return n.Verdict != v.Round }):
 		m.send(order{Step: stepVerdict, Verdict: v})
 	case interval > 0 && (len(nodes) > 1 || v.alarming()) && m.isDue(nodes, interval):
 		m.start(&comparison{})

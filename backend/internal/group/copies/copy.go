@@ -141,6 +141,7 @@ func (c *Copy) Obey(content []byte) {
 
 func (c *Copy) accept(v verdict) {
 	c.unsaved = c.unsaved || v.Round != c.Verdict.Round
+	c.wants = c.wants || v.At.Before(c.Verdict.At) // a new master has missed the last one
 	if c.Verdict = v; c.hashed == "" || c.hashed != v.Round {
 		return
 	}
@@ -184,9 +185,9 @@ func (c *Copy) publish() {
 	c.save()
 }
 
-// save writes the file in the background. After an error, Tick tries again.
+// save writes the file in the background, once the node has a role in a group. After an error, Tick tries again.
 func (c *Copy) save() {
-	if !c.unsaved || c.saving || !c.Role.Managed || c.Tasks.Canceled() {
+	if !c.unsaved || c.saving || !c.Role.Managed || c.Role.Kind == role.None || c.Tasks.Canceled() {
 		return
 	}
 	c.Node = c.NodeID()

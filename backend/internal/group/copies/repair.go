@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,21 +32,21 @@ func (r *repair) begin(c *Copy, o order) {
 		return
 	}
 	c.Tasks.Go(func() {
-		if err := keep(c, o); r.afterKeep(c, o, err) {
+		if err := keep(c.Tasks.Context(), c, o); r.afterKeep(c, o, err) {
 			c.Reconnect()
 		}
 	})
 }
 
 // keep saves the replica's data. The caller does not hold the engine lock.
-func keep(c *Copy, o order) error {
+func keep(ctx context.Context, c *Copy, o order) error {
 	root := c.Config().Dir
 	if kept, _ := fs.Glob(os.DirFS(root), keptPrefix+"*"); len(kept) >= maxKept && !o.Forced {
 		return fmt.Errorf("it already has %d directories %s…", len(kept), keptPrefix)
 	}
 	dir := filepath.Join(root, filepath.Base(keptPrefix+o.Round))
-	c.Log.Warn("This replica's data differs from its master's. Keeping it before a full resync", "dir", dir)
-	if err := c.Keeper.KeepData(c.Tasks.Context(), dir); err != nil {
+	c.Log.Warn("This replica's data may differ from its master's. Keeping it before a full resync", "dir", dir)
+	if err := c.Keeper.KeepData(ctx, dir); err != nil {
 		return fmt.Errorf("its data cannot be saved: %w", err)
 	}
 	return nil
@@ -81,6 +82,21 @@ func (r *repair) resynced() {
 	if r.running != "" {
 		r.used = true
 		r.end(nil)
+	}
+}
+
+// BeforeResync saves data that differs or is disputed, if a full resync that is no repair is about to replace it. A failure
+// does not stop that resync, because writes may wait for it. The caller does not hold the engine lock.
+func (c *Copy) BeforeResync(ctx context.Context) {
+	c.Mu.Lock()
+	v := c.Verdict
+	atRisk := (v.disputed() || v.Differing[c.NodeID()] != "") && c.repair.resyncIn == 0 && c.Fitness.Fit() && c.Store.Len() > 0
+	c.Mu.Unlock()
+	if !atRisk {
+		return
+	}
+	if err := keep(ctx, c, order{Round: v.Round}); err != nil && ctx.Err() == nil {
+		c.Log.Error("Replacing data that may differ from the master's without keeping it", "err", err)
 	}
 }
 
