@@ -27,7 +27,7 @@ func comparedGroup(t *testing.T, acks int, flags ...string) (m, a, b *process) {
 }
 
 func (p *process) knowsNodes(m, a, b *process) {
-	p.group("", fmt.Sprintf("NODES g 1 %s %s %s", m.addr(), a.addr(), b.addr()))
+	p.group("", fmt.Sprintf("NODES g %s %s %s", m.addr(), a.addr(), b.addr()))
 }
 
 // compares returns the result of the first comparison in which all nodes take part.
@@ -138,7 +138,6 @@ func TestCopyOfAWrongMasterIsNoWitness(t *testing.T) {
 func TestDisputeStopsPruning(t *testing.T) {
 	v := newBackupDir(t)
 	m, a, _ := comparedGroup(t, 1, v.flags("--backup-snapshot-interval", "2s")...)
-	m.group("", "FEATURES g 1 3")
 	m.awaitBackup()
 	m.plants("SET", "key", "wrong")
 	m.compares("START")

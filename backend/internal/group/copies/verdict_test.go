@@ -28,7 +28,7 @@ func TestJudge(t *testing.T) {
 		{2, "a b!", "b disputed"},
 		{4, "a b c! d!", "c d disputed"},
 		{5, "a b c d! e!", "d e proven"},
-		{5, "a b e!", "e disputed"},
+		{5, "a b c!", "c disputed"},
 		{3, "a b c!*", "equal proven"},
 		{3, "a b* c!", "c disputed"},
 		{5, "a b c!* d!* e!", "e proven"},
