@@ -13,6 +13,10 @@ import (
 // nativeCompare implements HOLDFAST COMPARE START and REPAIR, which return a ticket, and HOLDFAST COMPARE ticket, which
 // returns a protocol.Comparison.
 func nativeCompare(s *session, x *commands.Ctx) {
+	if s.native { // see nativeSite
+		x.Err("NOPERM A proxy cannot run the 'holdfast|compare' command")
+		return
+	}
 	comparisons, word := &s.node.comparisons, string(x.Args[2])
 	if repair := equalFold(word, "repair"); repair || equalFold(word, "start") {
 		if ticket, err := comparisons.Ask(repair); err != nil {

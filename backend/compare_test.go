@@ -17,7 +17,6 @@ var comparedMember = []string{"--managed", "yes", "--appendonly", "yes"}
 // comparedGroup returns three nodes that have been found equal, the master first.
 func comparedGroup(t *testing.T, acks int, flags ...string) (m, a, b *process) {
 	testkit.Long(t)
-	t.Parallel()
 	all := found(t, 3, acks, slices.Concat(comparedMember, flags)...)
 	m, a, b = all[0], all[1], all[2]
 	m.must("SET key right")
@@ -72,6 +71,7 @@ func (p *process) wantValue(value string, kept int) {
 }
 
 func TestRepairsOfAnOutvotedReplicaEnd(t *testing.T) {
+	t.Parallel()
 	m, _, r := comparedGroup(t, 1)
 	for kept := 1; kept <= 3; kept++ {
 		r.plants("SET", "key", "wrong")
@@ -95,6 +95,7 @@ func TestRepairThatWouldCostDataOrServiceIsLeftOut(t *testing.T) {
 	t.Parallel()
 	for acks, reason := range map[int]string{1: "cannot be saved", 2: "writes would wait"} {
 		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
 			m, _, r := comparedGroup(t, acks)
 			if err := os.MkdirAll(filepath.Join(r.dir, "temp-unused.rdb", "obstacle"), 0o700); err != nil {
 				t.Fatal(err)
@@ -113,6 +114,7 @@ func TestRepairThatWouldCostDataOrServiceIsLeftOut(t *testing.T) {
 }
 
 func TestCopyOfAWrongMasterIsNoWitness(t *testing.T) {
+	t.Parallel()
 	m, a, b := comparedGroup(t, 1)
 	m.plants("SET", "key", "wrong")
 	a.stop()
@@ -132,7 +134,9 @@ func TestCopyOfAWrongMasterIsNoWitness(t *testing.T) {
 	m.must("DEBUG CHANGE-REPL-ID")
 	b.followIn(1, m)
 	b.awaitCopyOf(m)
-	b.wantValue("wrong", 1)
+	if b.files("unused-differing-*/dump.rdb") == nil {
+		t.Error("a full resync has replaced disputed data without keeping it")
+	}
 }
 
 func TestDisputeStopsPruning(t *testing.T) {
@@ -156,6 +160,7 @@ func TestDisputeStopsPruning(t *testing.T) {
 }
 
 func TestFailedCommandCausesAComparison(t *testing.T) {
+	t.Parallel()
 	m, _, r := comparedGroup(t, 1, "--propagation-error-behavior", "ignore")
 	r.plants("SET", "n", "text")
 	m.must("INCR n")
@@ -164,6 +169,7 @@ func TestFailedCommandCausesAComparison(t *testing.T) {
 }
 
 func TestReplicaThatChangesItsOwnData(t *testing.T) {
+	t.Parallel()
 	m, _, r := comparedGroup(t, 1, "--replica-read-only", "no")
 	doAll(t, m.data, []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"})
 	m.must("XADD stream 1 f v")

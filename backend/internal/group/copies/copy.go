@@ -182,12 +182,14 @@ func (c *Copy) publish() {
 	}
 	c.Hashing = c.round != nil && r.digest == "" && r.Error == ""
 	c.updateStatus()
-	c.save()
+	if !c.Tasks.Canceled() {
+		c.save()
+	}
 }
 
 // save writes the file in the background, once the node has a role in a group. After an error, Tick tries again.
 func (c *Copy) save() {
-	if !c.unsaved || c.saving || !c.Role.Managed || c.Role.Kind == role.None || c.Tasks.Canceled() {
+	if !c.unsaved || c.saving || !c.Role.Managed || c.Role.Kind == role.None {
 		return
 	}
 	c.Node = c.NodeID()
