@@ -51,6 +51,10 @@ func withThreeFiles(t *testing.T, preamble string) *process {
 			p.must("PUBLISH channel two")
 		}
 		p.must("EVAL redis.call('PUBLISH','c','m')redis.call('INCR','n') 0")
+		if file == "open" {
+			// A slow disk would put all commands into one batch, and a hole in the last batch counts as a torn write.
+			p.must("WAITAOF 1 0 0")
+		}
 		p.must("SET " + file + " original")
 		switch file {
 		case "base":
