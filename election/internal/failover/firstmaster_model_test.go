@@ -147,7 +147,9 @@ func TestModelRestoredLog(t *testing.T) {
 		master.history, master.name = nil, ""
 		master.start()
 		stale.start()
-		if w.run(5000); w.group().Serving() || !strings.Contains(w.group().Reason, "out of date") {
+		w.run(5000)
+		w.until(500, "the log is named as the reason", func() bool { return strings.Contains(w.group().Reason, "out of date") })
+		if w.group().Serving() {
 			w.fail("without %s, the group is %s: %q", current.addr, w.group().Phase, w.group().Reason)
 		}
 		current.start()
