@@ -77,6 +77,15 @@ func TestSealReply(t *testing.T) {
 	same(t, "error", err, nil)
 }
 
+func TestBothRepliesSayThatDataDiffers(t *testing.T) {
+	p := ProbeReply{SealReply: SealReply{Differs: true}}
+	for _, sent := range [][]byte{p.AppendTo(nil), p.SealReply.AppendTo(nil)} {
+		got, err := ParseSealReply(value(t, string(sent)))
+		same(t, "read", got, p.SealReply)
+		same(t, "error", err, nil)
+	}
+}
+
 func TestProbeReply(t *testing.T) {
 	old, err := ParseProbeReply(value(t, releasedProbe))
 	same(t, "error", err, nil)

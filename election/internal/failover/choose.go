@@ -56,7 +56,8 @@ type sealedNode struct {
 // the preferred node of this failover (Attempt.Prefer), the lowest priority, a clock that agrees with the
 // last master's (otherwise keys expire early or late), and the smallest run ID. Under rule 4, if no node
 // is preferred, priority comes before the offset. A node that has never had data comes last. A new group has
-// its own rules (firstmaster.go), and so does a raft log that the nodes contradict (stalelog.go).
+// its own rules (firstmaster.go), and so does a raft log that the nodes contradict (stalelog.go). A node whose
+// data differs from the group's gives way to another where that is safe (differs.go).
 //
 // A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
 // on it. A group that has never had a master accepts that data. Any other group chooses that node only
@@ -85,6 +86,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 	loss = cmp.Or(loss, forced)
 	if reason == "" {
 		best, reason = withoutStalled(g, a, sealed, withStoppedWrites(g, a, sealed, best), waited)
+	}
+	if reason == "" {
+		best, reason = withoutDiffering(g, a, sealed, damaged, best, waited)
 	}
 	if reason == "" {
 		reason = awaitsData(g, a, sealed, best, waited)

@@ -48,6 +48,7 @@ type modelNode struct {
 	modelFeatures
 
 	clockSkewed bool // its wall clock differs from its master's
+	differs     bool // it reports that its data differs from the group's
 
 	stopping bool // it is shutting down
 	joined   bool // this process has replicated, or has been a master
@@ -98,7 +99,7 @@ func (n *modelNode) dataEpoch() uint64 {
 // start begins a new process, which knows what its disk has.
 func (n *modelNode) start() {
 	name, history, runs := n.name, n.history, append(slices.Clone(n.runs), n.runID())
-	*n = modelNode{w: n.w, addr: n.addr, promised: n.promised, disk: n.disk, store: n.store, run: n.run + 1, alive: true, role: protocol.RoleNone, acks: map[string]ack{}}
+	*n = modelNode{w: n.w, addr: n.addr, promised: n.promised, disk: n.disk, store: n.store, differs: n.differs, run: n.run + 1, alive: true, role: protocol.RoleNone, acks: map[string]ack{}}
 	if n.w.durable {
 		n.name, n.history, n.runs = name, history, runs
 	}
@@ -143,7 +144,7 @@ func (n *modelNode) cut() { n.link, n.streaming, n.sending = n.w.number(), false
 func (n *modelNode) position() protocol.SealReply {
 	return protocol.SealReply{RunID: n.runID(), Incarnation: n.incarnation(), Promised: n.promised, DataEpoch: n.dataEpoch(), Offset: int64(len(n.history)),
 		Recovering: n.recovering, Unfit: n.unfit, Stopping: n.stopping, Restarted: !n.joined, Data: n.dataSet(), Zone: n.w.zones[n.addr],
-		Damaged: n.store.damaged && n.w.fault != passesForEmptied, VerifiedEpoch: n.store.verifiedEpoch}
+		Damaged: n.store.damaged && n.w.fault != passesForEmptied, VerifiedEpoch: n.store.verifiedEpoch, Differs: n.differs}
 }
 
 // obey executes a request as package backend documents it.

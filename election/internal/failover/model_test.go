@@ -522,6 +522,7 @@ func (w *world) settle() {
 
 // disturb does one thing that happens in the world.
 func (w *world) disturb() {
+	w.drawDiffers()
 	n := w.nodes[w.addrs[w.r.IntN(len(w.addrs))]]
 	switch w.r.IntN(8) {
 	case 0, 1:

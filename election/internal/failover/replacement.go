@@ -70,7 +70,8 @@ func (s *step) healthier(addr string, f *stall) bool {
 }
 
 // bestHolder returns the address of the replica with the most data, among those that count toward
-// write-acks and satisfy the fit function. One with a wrong clock comes last in its epoch. It returns "" if there is none.
+// write-acks and satisfy the fit function. One whose data differs, or with a wrong clock, comes last in its epoch.
+// It returns "" if there is none.
 func (s *step) bestHolder(fit func(addr string) bool) string {
 	may := slices.DeleteFunc(s.g.Others(), func(addr string) bool {
 		return !fit(addr) || !s.g.Holders.Has(s.incarnation(addr))
@@ -80,7 +81,11 @@ func (s *step) bestHolder(fit func(addr string) bool) string {
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(cmp.Compare(q.DataEpoch, p.DataEpoch), compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
+		differs := compareBool(p.Differs, q.Differs)
+		if p.DataEpoch < s.g.Opened.Epoch && differs != 0 { // the choice would not make up for a lower offset (mayReplace)
+			differs = cmp.Or(cmp.Compare(q.Offset, p.Offset), differs)
+		}
+		return cmp.Or(cmp.Compare(q.DataEpoch, p.DataEpoch), differs, compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.Priority, q.Priority))
 	})
 }
 

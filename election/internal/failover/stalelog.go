@@ -57,15 +57,20 @@ func laterHolders(g *group.Group, a *Answers, sealed []sealedNode) []group.Holde
 		return nil
 	}
 	newest := slices.MaxFunc(own, compareHistory)
-	told := parseHolders(newest.Data.Holders)
 	switch {
 	case newest.DataEpoch > g.Opened.Epoch:
-		return told
+		return parseHolders(newest.Data.Holders)
 	case newest.DataEpoch < g.Opened.Epoch, hasOldMaster(g, a, sealed):
 		return nil
 	case g.Holders.N == 0: // a replica may have missed that change, and the choice announces a loss anyway
 		return nil
 	}
+	return newest.holdersAfter(g)
+}
+
+// holdersAfter returns the holders that the node's stream names after those of the raft log.
+func (n sealedNode) holdersAfter(g *group.Group) []group.Holders {
+	told := parseHolders(n.Data.Holders)
 	return told[1+slices.IndexFunc(told, func(h group.Holders) bool { return g.Holders.Same(h.N, h.Members) }):]
 }
 

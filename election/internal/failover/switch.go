@@ -73,8 +73,8 @@ func (s *step) noGoodReplica() error {
 }
 
 // candidate returns the address of the replica to promote in a planned switchover, or "". Among the
-// replicas that are up and satisfy the fit function, it chooses by priority, then a clock that agrees with
-// the master's, then offset, then run ID.
+// replicas that are up and satisfy the fit function, it chooses by data that does not differ (differs.go), then
+// priority, then a clock that agrees with the master's, then offset, then run ID.
 func (s *step) candidate(fit func(addr string) bool) string {
 	var may []string
 	for _, addr := range s.g.Others() {
@@ -88,7 +88,8 @@ func (s *step) candidate(fit func(addr string) bool) string {
 	}
 	return slices.MinFunc(may, func(x, y string) int {
 		p, q := s.a.node(x).probe, s.a.node(y).probe
-		return cmp.Or(cmp.Compare(p.Priority, q.Priority), compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.RunID, q.RunID))
+		return cmp.Or(compareBool(p.Differs, q.Differs), cmp.Compare(p.Priority, q.Priority),
+			compareBool(p.ClockSkewed, q.ClockSkewed), cmp.Compare(q.Offset, p.Offset), cmp.Compare(p.RunID, q.RunID))
 	})
 }
 
@@ -103,6 +104,9 @@ func (s *step) switching() {
 		return
 	}
 	to, gone := s.switchTarget()
+	if other, found := s.fallback(gone); found && (gone || !s.confirmed(to)) {
+		to, gone = other, false
+	}
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
 	if gone || refused || s.inPhase() > drainLimit(g) {
 		prefer := g.Master.Addr
