@@ -53,7 +53,7 @@ func (t *term) urgency(f *snapshotFile) func() bool {
 				t.isLeaving() || time.Since(f.taken) > min(maxPaced, cfg.BackupSnapshotInterval/2)
 			if s.cancel != nil { // the walk holds up other snapshots, old values, flushed data, and perhaps fsync
 				changed = t.Snapshots.Progress().Early
-				urgent = urgent || t.Snapshots.Queued() || changed-before > maxChanged ||
+				urgent = urgent || t.Snapshots.Queued() || t.Hashing || changed-before > maxChanged ||
 					t.Store.PendingMemory() > maxPending || t.Store.HoldsFlushed() || cfg.NoFsyncOnRewrite
 			}
 		})

@@ -21,6 +21,8 @@ const (
 	absenceLimit = 15 * time.Second // for a replica under repair, which connects again
 )
 
+var errNeeded = errors.New("writes would wait for its full resync. holdfast compare --repair accepts that")
+
 // comparison is one run of the Coordinator, in a goroutine of its own.
 type comparison struct {
 	m      *Coordinator // nil until it starts
@@ -48,7 +50,10 @@ func (k *comparison) run() error {
 		if err := k.repair(n); err != nil {
 			c := k.m.Own
 			c.Log.Warn("A replica whose data differs was not repaired", "replica", n.Addr, "err", err)
-			_ = k.locked(func() { c.unrepaired += fmt.Sprintf(". %s was not repaired, because %v", n.Addr, err) })
+			_ = k.locked(func() {
+				c.unrepaired += fmt.Sprintf(". %s was not repaired, because %v", n.Addr, err)
+				k.m.send(order{Step: stepVerdict, Verdict: c.Verdict})
+			})
 		}
 	}
 	return nil
@@ -172,8 +177,12 @@ func resultOf(nodes []node, members []string, keys []protocol.DifferingKey) prot
 // repair has a replica copy the master's data, and waits until it replicates again.
 func (k *comparison) repair(n node) error {
 	c, seen := k.m.Own, time.Now()
-	if pairs, _ := c.Confirm.Pairs(); !k.forced && isNeeded(n.runID, pairs, c.Feeds.Replicas(), c.Config().MinReplicasToWrite) {
-		return errors.New("writes would wait for its full resync. holdfast compare --repair accepts that")
+	needed := func() bool {
+		pairs, _ := c.Confirm.Pairs()
+		return !k.forced && isNeeded(n.runID, pairs, c.Feeds.Replicas(), c.Config().MinReplicasToWrite)
+	}
+	if needed() {
+		return errNeeded
 	}
 	return k.await(order{Step: stepRepair, Round: n.Round, To: []string{n.runID}, Forced: k.forced}, workLimit, func() (bool, error) {
 		for _, r := range c.Feeds.Replicas() {
@@ -181,10 +190,13 @@ func (k *comparison) repair(n node) error {
 				continue
 			}
 			seen = time.Now()
-			if told := parseReport(r.Copy); told.Repair == n.Round && told.RepairError != "" {
+			switch told := parseReport(r.Copy); {
+			case told.Repair == n.Round && told.RepairError != "":
 				return false, errors.New(told.RepairError)
-			} else if told.Repair == n.Round && isAlive(r) {
-				return true, nil
+			case told.Repair == n.Round:
+				return isAlive(r), nil
+			case r.Copy != "" && needed(): // another replica has failed while this one saves
+				return false, errNeeded
 			}
 		}
 		if time.Since(seen) > absenceLimit {

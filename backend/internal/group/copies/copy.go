@@ -55,6 +55,7 @@ type Copy struct {
 	stored
 	unsaved, saving bool
 	withheld        bool
+	led             bool   // the data in memory was a master's, and has not been found equal since
 	wants           bool   // a comparison soon
 	hashed          string // the last round, unless the data has been replaced or changed locally since
 	round           *round // nil between comparisons
@@ -87,7 +88,7 @@ func (c *Copy) Loaded() {
 
 // Resynced is called when the master's snapshot has replaced the data.
 func (c *Copy) Resynced() {
-	c.Witness, c.Changed, c.unsaved = false, false, true
+	c.Witness, c.Changed, c.led, c.unsaved = false, false, false, true
 	c.repair.resynced()
 	c.Loaded()
 }
@@ -140,13 +141,17 @@ func (c *Copy) Obey(content []byte) {
 }
 
 func (c *Copy) accept(v verdict) {
+	if c.repair.running != "" && c.repair.resyncIn == 0 {
+		c.repair.end(errors.New("the master has withdrawn its order"))
+	}
 	c.unsaved = c.unsaved || v.Round != c.Verdict.Round
 	c.wants = c.wants || v.At.Before(c.Verdict.At) // a new master has missed the last one
 	if c.Verdict = v; c.hashed == "" || c.hashed != v.Round {
 		return
 	}
 	if c.wants = false; slices.Contains(v.Equal, c.NodeID()) {
-		c.Witness, c.Changed, c.repair = c.Witness || v.Proven, false, repair{}
+		c.Witness, c.led, c.repair = c.Witness || v.Proven, c.Unit.Leads, repair{}
+		c.Changed = c.Changed && c.Unit.Leads && v.disputed()
 	}
 }
 
@@ -162,15 +167,16 @@ func (c *Copy) Tick() {
 	if r := c.round; r != nil && (!c.Role.Managed || r.epoch != c.Role.Epoch || !c.Unit.Leads && c.Link().State != repl.LinkConnected) {
 		c.endRound()
 	}
-	if c.Changed && c.Unit.Leads { // its data has become the group's
-		c.Changed, c.unsaved, c.wants = false, true, true
+	if c.Unit.Leads && !c.led {
+		c.led, c.wants = true, c.wants || c.Changed
 	}
 	c.publish()
 }
 
 // publish tells the master, the rest of the node, and the file about any change.
 func (c *Copy) publish() {
-	r := report{Version: keyhash.Version, Addr: c.Addr(), Witness: c.Witness, Changed: c.Changed, Wants: c.wants,
+	r := report{Version: keyhash.Version, Addr: c.Addr(), Witness: c.Witness, Changed: c.Changed, Led: c.led,
+		Wants:   c.wants && (!c.Changed || c.Unit.Leads), // no round would be recent enough for a replica that keeps changing
 		Verdict: c.Verdict.Round, Repair: c.repair.ended, RepairError: c.repair.failure}
 	if c.round != nil {
 		c.round.describe(&r)

@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// step is what an order asks for. Every order ends what an earlier one of another round has begun, except a repair.
+// step is what an order asks for. Every order ends any other round. A verdict also ends a repair that is still saving.
 type step string
 
 const (
@@ -45,6 +45,7 @@ type report struct {
 	Addr    string `json:"addr"`
 	Witness bool   `json:"witness,omitempty"` // see stored
 	Changed bool   `json:"changed,omitempty"`
+	Led     bool   `json:"led,omitempty"`     // see Copy
 	Wants   bool   `json:"wants,omitempty"`   // a comparison soon
 	Verdict string `json:"verdict,omitempty"` // the round of the last one
 

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -14,7 +16,7 @@ const (
 	maxKept    = 3 // ends the repairs of a node that differs again and again
 )
 
-// repair replaces a replica's data by its master's. The replica stays fit, so if the full resync fails, or the master
+// repair replaces a replica's data by its master's. The replica stays fit, so if the transfer fails, or the master
 // changes, it continues the stream with the data that it has. The engine lock guards it.
 type repair struct {
 	running  string // the round of the order
@@ -44,12 +46,24 @@ func keep(ctx context.Context, c *Copy, o order) error {
 	if kept, _ := fs.Glob(os.DirFS(root), keptPrefix+"*"); len(kept) >= maxKept && !o.Forced {
 		return fmt.Errorf("it already has %d directories %s…", len(kept), keptPrefix)
 	}
+	if !o.Forced && !hasRoom(c, root) {
+		return errors.New("saving its data would leave too little room on its disk")
+	}
 	dir := filepath.Join(root, filepath.Base(keptPrefix+o.Round))
 	c.Log.Warn("This replica's data may differ from its master's. Keeping it before a full resync", "dir", dir)
 	if err := c.Keeper.KeepData(ctx, dir); err != nil {
 		return fmt.Errorf("its data cannot be saved: %w", err)
 	}
 	return nil
+}
+
+// hasRoom reports whether the disk takes both the saved data and the files that follow the resync.
+func hasRoom(c *Copy, dir string) bool {
+	c.Mu.Lock()
+	size := uint64(c.Store.UsedMemory())
+	c.Mu.Unlock()
+	var disk unix.Statfs_t
+	return unix.Statfs(dir, &disk) != nil || disk.Bavail*uint64(disk.Bsize) > 2*size
 }
 
 // afterKeep reports whether the full resync may begin. It acquires the engine lock.
@@ -85,17 +99,17 @@ func (r *repair) resynced() {
 	}
 }
 
-// BeforeResync saves data that differs or is disputed, if a full resync that is no repair is about to replace it. A failure
+// BeforeResync saves the data while any copy differs, if a full resync that is no repair is about to replace it. A failure
 // does not stop that resync, because writes may wait for it. The caller does not hold the engine lock.
 func (c *Copy) BeforeResync(ctx context.Context) {
 	c.Mu.Lock()
 	v := c.Verdict
-	atRisk := (v.disputed() || v.Differing[c.NodeID()] != "") && c.repair.resyncIn == 0 && c.Fitness.Fit() && c.Store.Len() > 0
+	atRisk := v.alarming() && c.repair.resyncIn == 0 && c.Fitness.Fit() && c.Store.Len() > 0
 	c.Mu.Unlock()
 	if !atRisk {
 		return
 	}
-	if err := keep(ctx, c, order{Round: v.Round}); err != nil && ctx.Err() == nil {
+	if err := keep(ctx, c, order{Round: v.Round, Forced: v.Disputant == c.NodeID()}); err != nil && ctx.Err() == nil {
 		c.Log.Error("Replacing data that may differ from the master's without keeping it", "err", err)
 	}
 }

@@ -29,9 +29,12 @@ func (c *Copy) updateStatus() {
 		return
 	}
 	s.LastEqual, s.Differ, s.Differs = v.LastEqual, v.alarming(), c.Changed || v.Differing[c.NodeID()] != ""
-	c.withheld = s.Differs || v.disputed()
+	c.Disputed = c.Disputed || v.Differing[c.NodeID()] != "" // a failover may have had no other choice
+	c.withheld = c.Changed || c.Disputed && c.Config().CompareInterval > 0
 	s.Withheld = c.Withheld()
-	if c.Changed {
+	if c.Changed && c.Role.Kind == role.Master {
+		s.Conditions.Noticef(protocol.KindOwnChanges, "the master changed its own data while it was a replica. If the copies differ, those changes are the likely cause")
+	} else if c.Changed {
 		s.Conditions.Noticef(protocol.KindOwnChanges, "this replica has changed its own data (replica-read-only no, or replica-ignore-maxmemory no), "+
 			"so it answers no proxy, and a failover prefers another node. holdfast compare --repair saves its data, and copies the master's")
 	}

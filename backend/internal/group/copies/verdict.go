@@ -18,7 +18,7 @@ type verdict struct {
 	Equal     []string          `json:"equal,omitempty"`     // the IDs of the nodes with the master's data
 	Proven    bool              `json:"proven,omitempty"`    // they count as witnesses from now on
 	Differing map[string]string `json:"differing,omitempty"` // the addresses of the others by ID, unless they have changed their own data
-	Disputant string            `json:"disputant,omitempty"` // while the data is disputed, the ID of the master at which that began
+	Disputant string            `json:"disputant,omitempty"` // while the data is disputed, the ID of the present or former master that lacks a majority
 }
 
 // node is a participant of a comparison.
@@ -31,8 +31,8 @@ type node struct {
 // judge returns the verdict that follows last. The group has that many members, and nodes begins with the master.
 //
 // The master is not the truth, but neither are two replicas: a command that replicates wrongly makes them wrong alike. So
-// only a majority that includes the master decides. A failover does not decide a dispute either, because the former
-// master may have the only right copy.
+// only a majority that includes the master decides. A failover decides nothing either, because the former master
+// may have the only right copy.
 func judge(last verdict, nodes []node, members int, at time.Time) verdict {
 	v := verdict{Round: nodes[0].Round, At: at, LastEqual: last.LastEqual, Differing: map[string]string{}}
 	complete := len(nodes) >= members
@@ -55,14 +55,17 @@ func judge(last verdict, nodes []node, members int, at time.Time) verdict {
 		}
 	}
 	majority := votes > max(voters/2, 1)
+	former := slices.IndexFunc(nodes, func(n node) bool { return n.differs && (n.Led && !n.Changed || n.id == last.Disputant) })
 	switch {
-	case complete && len(v.Differing) == 0:
+	case former >= 0:
+		v.Disputant = nodes[former].id
+	case complete && len(v.Differing) == 0 && len(v.Equal) >= min(members, 2):
 		v.LastEqual, v.Proven = at, true
-	case last.disputed() && !slices.Contains(v.Equal, last.Disputant):
+	case !complete && last.disputed() && !slices.Contains(v.Equal, last.Disputant):
 		v.Disputant = last.Disputant
 	case majority:
 		v.Proven = true
-	case isNew || last.disputed():
+	case isNew || last.disputed() && len(v.Differing) > 0:
 		v.Disputant = cmp.Or(last.Disputant, nodes[0].id)
 	}
 	return v
@@ -81,7 +84,7 @@ func (v verdict) finding() string {
 	if !v.LastEqual.IsZero() {
 		since = v.LastEqual.UTC().Format(time.RFC3339) + ", when the copies were last equal"
 	}
-	who := cmp.Or(strings.Join(slices.Sorted(maps.Values(v.Differing)), ", "), "an absent node")
+	who := cmp.Or(strings.Join(slices.Sorted(maps.Values(v.Differing)), ", "), "a former master")
 	switch {
 	case v.disputed():
 		who += " differs from the master's, and the group cannot tell which is right"
@@ -98,7 +101,7 @@ func (v verdict) advice() string {
 	const see = "docs/recovery.md#copies-that-differ"
 	if v.disputed() {
 		return v.finding() + ". Nothing is replaced, the master answers all reads, and the backup deletes nothing. holdfast compare names keys. " +
-			"To keep the master's data, run holdfast compare --repair; to keep a replica's, first make it the master. See " + see
+			"To keep the master's data, run holdfast compare --repair; to keep a replica's, first make it the master. Start or remove absent nodes. See " + see
 	}
 	return v.finding() + ". Such a replica answers no proxy, saves its data, and copies the master's. If this message stays, see " + see
 }

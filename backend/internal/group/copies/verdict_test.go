@@ -10,7 +10,7 @@ import (
 )
 
 // Each comparison lists its participants, the master first. After a node's letter, ! means that it differs, ? that it has
-// no vote, and * that it has changed its own data.
+// no vote, ^ that it has been the master, and * that it has changed its own data.
 func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		members           int
@@ -36,6 +36,11 @@ func TestJudge(t *testing.T) {
 		{3, "a b c!; a c!", "c"},
 		{3, "a b c!; a b c?", "equal proven"},
 		{3, "a b c!; c a! b!", "a b disputed"},
+		{3, "b c a!^", "a disputed"},
+		{3, "a b!* c!*", ""},
+		{3, "a* b! c!", "b c disputed"},
+		{3, "a b!; a b?", ""},
+		{3, "a b! c!; b c a!*", "disputed"},
 		{3, "a c!; a b c!", "c proven"},
 		{3, "a b! c!; a", "b c disputed"},
 		{3, "a b! c!; a b? c!", "c disputed"},
@@ -47,7 +52,7 @@ func TestJudge(t *testing.T) {
 		for i, text := range strings.Split(c.comparisons, ";") {
 			var nodes []node
 			for word := range strings.FieldsSeq(text) {
-				r := report{Addr: word[:1], Witness: !strings.Contains(word, "?"), Changed: strings.Contains(word, "*")}
+				r := report{Addr: word[:1], Witness: !strings.Contains(word, "?"), Led: strings.Contains(word, "^"), Changed: strings.Contains(word, "*")}
 				nodes = append(nodes, node{id: word[:1], report: r, differs: strings.Contains(word, "!")})
 			}
 			v = judge(v, nodes, c.members, time.Unix(int64(i), 0))
