@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,6 +72,24 @@ var alertStories = []alertStory{
 			s.must(os.WriteFile(filepath.Join(m.dir, "data", "node", "epoch"), nil, 0o600))
 			s.await("the node knows its sentinels", func() bool { _, err := os.Stat(filepath.Join(m.dir, "data", "node", "sentinels")); return err == nil })
 			m.restart()
+		}},
+	}},
+	{"copies", func(s *scene) { s.serve(3, "--node.enable-debug-command", "yes") }, []alertStep{
+		{"only the master has a key", "CopiesDiffer NotWhole", "", func(s *scene) {
+			s.do(s.master(), "node", "DEBUG", "POPULATE", "1")
+			s.do(s.master(), "node", "HOLDFAST", "COMPARE", "START")
+		}},
+	}},
+	{"comparisons", func(s *scene) { s.serve(3, "--node.compare-interval", "10s") }, []alertStep{
+		{"a replica has missed them for a minute", "ComparisonOverdue NodeDown NotWhole PartDown", "NoFailover", func(s *scene) {
+			s.crash("node", s.replicas()[0])
+			master := s.master()
+			harness.Await(s.t, 3*time.Minute, "the comparison is overdue", func() error {
+				if harness.Sleep(1000); master.metric("holdfast_node_comparison_overdue") == 0 {
+					return errors.New("not yet")
+				}
+				return nil
+			})
 		}},
 	}},
 	{"zones", func(s *scene) { s.zones = "aab"; s.serve(3) }, []alertStep{
