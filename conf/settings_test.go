@@ -235,7 +235,7 @@ func TestRewriteCarriesEveryDirective(t *testing.T) {
 		"client-output-buffer-limit": "normal 1 2 3 slave 4 5 6 pubsub 7 8 9", "oom-score-adj-values": "1 2 3", "loadmodule": "a.so b",
 		"admin": "127.0.0.1:9121", "write-acks-timeout": "1m30s", "port": "7001", "tls-port": "7002",
 		"backup-url": "s3://bucket/a b?endpoint=http://127.0.0.1:9000&region=r", "backup-snapshot-interval": "90m", "backup-retention": "2w",
-		"password": "word", "password-file": write(t, "password", "word"), "tls-group-lifetime": "2d", "availability-zone": "eu-1a"}
+		"password": "word", "password-file": write(t, "password", "word"), "tls-group-lifetime": "2d", "availability-zone": "eu-1a", "compare-interval": "6h"}
 	for _, name := range []string{"node.toml", "redis.conf"} {
 		start := "# mine\n\nmaxclients 50\n"
 		if strings.HasSuffix(name, ".toml") {

@@ -54,6 +54,11 @@ func TestDisputesAreSettledByTheManual(t *testing.T) {
 	d.follow(steps[1])
 	d.checkSettled("right:0", 4)
 	d.OnlyErrors(d.Verify(), nil)
+
+	d.plant(c.Master(), "harmless") // as a false alarm
+	d.run(1, "cannot tell which is right", "compare")
+	d.run(0, "OK", "cli", "config", "set", "compare-interval", "0")
+	awaitOutput(c, 0, "whole: yes", "status", "--dir", c.Opts.Dir)
 }
 
 type dispute struct{ *harness.Scenario }
