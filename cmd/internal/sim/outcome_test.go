@@ -28,6 +28,7 @@ type outcome struct {
 type cost struct {
 	seconds, masterChanges, requests int
 	leases, recalls, joins           int
+	comparisons, repairs             int
 	cpu                              time.Duration
 }
 
@@ -44,8 +45,8 @@ func (p program) try(t trial) outcome {
 	var err error
 	o.log, o.cpu, err = p.execute("-seed", strconv.Itoa(t.seed), "-only", t.only, "-match", t.match,
 		fmt.Sprint("-requests=", *requests), fmt.Sprint("-packets=", *packets))
-	_, unfinished := fmt.Sscanf(summaryLine.FindString(o.log), "summary: %d seconds, %d changes of master, %d requests, %d leases, %d recalls, %d joins, trace %s",
-		&o.seconds, &o.masterChanges, &o.requests, &o.leases, &o.recalls, &o.joins, &o.trace)
+	_, unfinished := fmt.Sscanf(summaryLine.FindString(o.log), "summary: %d seconds, %d changes of master, %d requests, %d leases, %d recalls, %d joins, %d comparisons, %d repairs, trace %s",
+		&o.seconds, &o.masterChanges, &o.requests, &o.leases, &o.recalls, &o.joins, &o.comparisons, &o.repairs, &o.trace)
 	_, o.violation, _ = strings.Cut(o.log, violationText)
 	if err = cmp.Or(err, unfinished); err != nil && o.violation == "" {
 		o.violation = "crash: " + cmp.Or(crashLine.FindString(o.log), err.Error())

@@ -33,7 +33,8 @@ func TestSeeds(t *testing.T) {
 	for o := range p.tryAll(trials(t, "1-4", *match)) {
 		days++
 		total = cost{total.seconds + o.seconds, total.masterChanges + o.masterChanges, total.requests + o.requests,
-			total.leases + o.leases, total.recalls + o.recalls, total.joins + o.joins, total.cpu + o.cpu}
+			total.leases + o.leases, total.recalls + o.recalls, total.joins + o.joins,
+			total.comparisons + o.comparisons, total.repairs + o.repairs, total.cpu + o.cpu}
 		explain := o.violation != "" && !t.Failed() && !*brief
 		if explain && o.only == "" {
 			o = p.shrink(o)
@@ -48,8 +49,9 @@ func TestSeeds(t *testing.T) {
 	if days == 0 {
 		t.Fatalf("no seed's plan has %q", *match)
 	}
-	t.Logf("%d seeds: %.2f simulated hours, %d changes of master, %d requests, %d read leases, %d recalls, %d joins, %v of CPU",
-		days, float64(total.seconds)/3600, total.masterChanges, total.requests, total.leases, total.recalls, total.joins, total.cpu.Round(time.Second))
+	t.Logf("%d seeds: %.2f simulated hours, %d changes of master, %d requests, %d read leases, %d recalls, %d joins, %d comparisons, %d repairs, %v of CPU",
+		days, float64(total.seconds)/3600, total.masterChanges, total.requests, total.leases, total.recalls, total.joins,
+		total.comparisons, total.repairs, total.cpu.Round(time.Second))
 }
 
 // TestReplay runs each seed three times, and compares the logs, which end with a hash of all packets.

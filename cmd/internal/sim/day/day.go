@@ -28,17 +28,20 @@ type day struct {
 	visitors              workload.Visitors
 	residence             *deploy.Machine // see home
 	leases                leaseCounts
+	comparisons           *comparisons
 	chronicles            []*chronicle
 	strikes               []*strike
 	wholeAt               time.Time // when all groups were last seen whole
 }
 
 func newDay(p plan) *day {
-	return &day{
+	d := &day{
 		plan: p, began: time.Now(), violations: make(chan error, 1), leases: leaseCounts{},
 		application: kernel.NewMachine("application", netip.MustParseAddr("203.0.113.1")),
 		operator:    kernel.NewMachine("operator", netip.MustParseAddr("203.0.113.2")),
 	}
+	d.comparisons = newComparisons(d)
+	return d
 }
 
 // run is the course of a day. The first failed check ends it.
@@ -54,19 +57,26 @@ func (d *day) run() {
 		d.admitVisitors()
 	}
 	stateful := d.startStateful()
+	endWrongHash := d.plantHash()
 	for _, r := range d.rounds {
 		d.rememberFiles(r)
 		d.awaitRound(r)
 		d.play(r)
 	}
+	faultsEnded := time.Now()
 	d.awaitWhole()
+	endWrongHash()
 	time.Sleep(time.Second) // the clients use the group that has recovered
 	stateful.Stop()
 	d.workload.Stop()
 	d.report(errors.Join(d.workload.Check(d.facts())...))
 	d.report(stateful.Check(d.facts()))
 	d.checkDiscarded()
+	d.awaitEqual(faultsEnded)
 	d.report(d.sites.finish(d))
+	if d.standby > 0 { // the evening has had further faults
+		d.awaitEqual(time.Now())
+	}
 	if d.aged {
 		d.report(d.checkReceipts())
 	}
@@ -119,8 +129,9 @@ func (d *day) summary() string {
 	if d.workload != nil {
 		requests = d.workload.Requests()
 	}
-	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, %d leases, %d recalls, %d joins, trace %016x", // without skipped hours
-		(time.Since(d.began) % time.Hour).Seconds(), changes, requests, d.leases.total("grants"), d.leases.total("recalls"), *knobs["joins"], kernel.Trace())
+	return fmt.Sprintf("%.0f seconds, %d changes of master, %d requests, %d leases, %d recalls, %d joins, %d comparisons, %d repairs, trace %016x",
+		(time.Since(d.began) % time.Hour).Seconds(), // without skipped hours
+		changes, requests, d.leases.total("grants"), d.leases.total("recalls"), *knobs["joins"], d.comparisons.verdicts, d.comparisons.repairs, kernel.Trace())
 }
 
 // say adds a line to the merged log.

@@ -23,7 +23,7 @@ type features struct {
 
 	writeAcks                      int
 	policy, promotion, consistency string
-	holdTimeout                    time.Duration
+	holdTimeout, compareEvery      time.Duration
 	tuning                         map[string]string
 
 	hasVisitors bool // all other clients use one proxy
@@ -81,6 +81,7 @@ func (f features) spec() deploy.Spec {
 		"write-acks-policy":   f.policy,
 		"promotion":           f.promotion,
 		"consistency":         f.consistency,
+		"compare-interval":    f.compareEvery.String(),
 		"hold-timeout":        f.holdTimeout.String(),
 	}
 	maps.Copy(settings, f.tuning)

@@ -12,11 +12,12 @@ import (
 type plan struct {
 	features
 	load
-	rounds   []round
-	ages     bool       // see addWeeks
-	r        *rand.Rand // for the standby and the backup
-	stateful *rand.Rand // for the clients of that package
-	visits   *rand.Rand // for the residence and its lag
+	rounds    []round
+	wrongHash *wrongHash // nil on most days
+	ages      bool       // see addWeeks
+	r         *rand.Rand // for the standby and the backup
+	stateful  *rand.Rand // for the clients of that package
+	visits    *rand.Rand // for the residence and its lag
 }
 
 // round is a series of events that overlap.
@@ -80,6 +81,7 @@ func drawPlan(seed uint64) plan {
 	p.addBundleStorm(fork(r))
 	p.addAbsences(fork(r))
 	p.addBlackout(fork(r))
+	p.addComparisons(fork(r))
 	return p
 }
 
@@ -181,6 +183,9 @@ func (p plan) String() string {
 	fmt.Fprintln(w, "plan:", p.clients)
 	fmt.Fprintf(w, "plan: weeks=%t aged=%t neighbor=%t bundles=%t restless=%t %v\n", p.ages, p.aged, p.neighbor, p.bundles, p.restless, p.values)
 	fmt.Fprintf(w, "plan: durable=%t balanced=%t %s\n", p.isDurable(), p.isBalanced(), p.balancer)
+	if p.wrongHash != nil {
+		fmt.Fprintln(w, "plan:", p.wrongHash)
+	}
 	for _, r := range p.rounds {
 		if r.absence {
 			fmt.Fprintln(w, "plan:", r.describeAbsence())

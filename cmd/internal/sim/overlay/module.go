@@ -35,7 +35,22 @@ var moduleEdits = []Edit{
 	{File: "backend/batch.go", Old: "n.timing.clock > until", New: "n.timing.clock > until || s.batch.replies > 0 && oneIn(batchLength)"},
 	prologue("backend/idlelinks.go", "(s *session) becomeClient", "if oneIn(fullEvery) { s.node.links.closeOldestIdle() }"),
 
+	// For copies.Observer.
+	observed("round.go", "(r *round) hash", "defer r.observeHash(c)"),
+	observed("comparison.go", "(k *comparison) conclude", "defer k.m.Own.observeVerdict()"),
+	observed("repair.go", "(r *repair) begin", "Observed.Repairing(c.Addr(), o.Round)"),
+	observed("copy.go", "(c *Copy) Resynced", "Observed.Resynced(c.Addr(), c.repair.resyncIn != 0)"),
+	observed("copy.go", "(c *Copy) NoteChange", "defer c.observeChange()"),
+	{File: copiesDir + "comparison.go", Old: "return digests, nil", New: "if Observed != nil { k.observeRound() }; return digests, nil"},
+	{File: copiesDir + "status.go", Old: "s.Conditions.Problemf(protocol.KindCopiesDiffer", New: "s.alarmf(protocol.KindCopiesDiffer"},
+
 	// For Backlog.Extent.
 	{File: "backend/internal/repl/backlog.go", Old: "type Backlog struct {", New: "type Backlog struct { origin uint64"},
 	{File: "backend/internal/repl/backlog.go", Old: "Reset(pos uint64) {", New: "Reset(pos uint64) { b.origin = pos"},
+}
+
+const copiesDir = "backend/internal/group/copies/"
+
+func observed(file, function, statement string) Edit {
+	return prologue(copiesDir+file, function, "if Observed != nil { "+statement+" }")
 }

@@ -1,5 +1,11 @@
 package main
 
-import "holdfast/backend/netio"
+import (
+	"holdfast/backend"
+	"holdfast/backend/netio"
+)
 
-func init() { knobs = netio.Knobs }
+func init() {
+	knobs = netio.Knobs
+	observeComparisons = func(c *comparisons) { backend.ObserveComparisons(c) }
+}
