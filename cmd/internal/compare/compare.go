@@ -71,6 +71,7 @@ func Run(ctx context.Context, o Options) error {
 func (o *Options) ask(ctx context.Context, master, action string) (protocol.Comparison, error) {
 	ticket, err := send(ctx, master, action)
 	for shown, shownAt := "", (time.Time{}); err == nil; {
+		poll.Sleep(ctx, pollInterval) // send notices a cancellation
 		var state protocol.Comparison
 		var text string
 		if text, err = send(ctx, master, ticket); err == nil {
@@ -86,7 +87,6 @@ func (o *Options) ask(ctx context.Context, master, action string) (protocol.Comp
 			shown, shownAt = state.Progress, time.Now()
 			fmt.Fprintln(o.Progress, shown)
 		}
-		poll.Sleep(ctx, pollInterval) // send notices a cancellation
 	}
 	if reply, _ := errors.AsType[resp.Error](err); strings.HasPrefix(string(reply), "ERR unknown ") {
 		err = fmt.Errorf("%w: it needs Holdfast 0.5.0 or later", errors.ErrUnsupported)

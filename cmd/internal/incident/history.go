@@ -56,6 +56,9 @@ func AskHistory(ctx context.Context, g *view.Group) History {
 		}
 		told, _ := view.Do(ctx, conf.Node, n.Addr, "INFO", "journal") // the sentinels have all but the latest events
 		for _, e := range protocol.ParseJournal(resp.ParseInfo(told.Text)["holdfast_journal"]).Events {
+			if e.Kind == protocol.KindDamagedFile || e.Kind == protocol.KindOwnChanges { // as the sentinels record them
+				e.Subject = n.Addr
+			}
 			all = append(all, Event{At: e.At, Until: e.Until, Kind: e.Kind, Subject: e.Subject, Text: e.Text})
 		}
 	}
