@@ -121,7 +121,7 @@ func printResult(w io.Writer, r protocol.Comparison) error {
 	list("different", r.Differing...)
 	for _, k := range r.Keys {
 		if k.DB < 0 {
-			fmt.Fprintln(w, "  the function libraries")
+			fmt.Fprintf(w, "  function library %q\n", k.Name)
 		} else {
 			fmt.Fprintf(w, "  db %d, key %q\n", k.DB, k.Name)
 		}

@@ -75,6 +75,7 @@ func (k *comparison) compare() (_ []protocol.DifferingKey, err error) {
 		if differing == nil || slices.Equal(differing, before) {
 			return differingKeys(digests), nil
 		}
+		k.m.Own.Log.Info("Comparison of the copies: a round has found a difference, which counts if the next one repeats it", "run-ids", differing)
 		o.Listed, before = bucketsToList(digests, keys), differing
 	}
 	return nil, cmp.Or(err, errors.New("no two rounds had the same result"))

@@ -180,7 +180,7 @@ func (c *Copy) publish() {
 		Verdict: c.Verdict.Round, Repair: c.repair.ended, RepairError: c.repair.failure}
 	if c.round != nil {
 		c.round.describe(&r)
-		r.Ready = c.Snapshots.Idle() && !c.Store.Walking()
+		r.Ready = c.Snapshots.Idle() && !c.Store.Walking() && !c.Keeper.AOF.Rewriting() && !c.Keeper.AOF.Saves.Busy()
 	}
 	if r != c.told {
 		c.told = r
