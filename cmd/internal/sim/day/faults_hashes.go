@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -14,11 +15,20 @@ type wrongHash struct {
 	r         *rand.Rand
 }
 
-// addComparisons has the nodes compare their data every few seconds, and on an eighth of the days with a wrong hash.
+// directWrite makes a replica report its own changes, until the next comparison finds it equal.
+var directWrite = &kind{"direct write", 0, action, delays, perform(func(s *strike) error {
+	s.day.comparisons.written = s.machine.NodeAddr()
+	return s.group.WriteDirectly(s.machine)
+})}
+
+// addComparisons has the nodes compare their data every few seconds. Some days get a wrong hash, or a direct write.
 func (p *plan) addComparisons(r *rand.Rand) {
 	p.compareEvery = time.Duration(1+r.IntN(4)) * time.Second
 	if p.machines > 1 && oneIn(r, 7) {
 		p.wrongHash = &wrongHash{oneOf(r, "replica", "replica", "master", "all"), oneIn(r, 2), r}
+	}
+	if first := &p.rounds[0]; p.machines > 1 && first.style == storm && oneIn(r, 8) {
+		first.events = slices.Insert(first.events, 0, event{number: p.countEvents() + 1, kind: directWrite, role: replica, r: fork(r)})
 	}
 }
 

@@ -195,7 +195,7 @@ func (p plan) String() string {
 				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
 			} else if r.blackout {
 				fmt.Fprintf(w, "plan: blackout with %s\n", e.kind.name)
-			} else if r.style != storm || e.kind.harm&(cutsPower|fills) != 0 || e.kind.name == failingReads || e.kind == coup || e.kind.harm == resets || slices.Contains(bundleFaults, e.kind) {
+			} else if r.style != storm || e.kind.harm&(cutsPower|fills) != 0 || e.kind.name == failingReads || e.kind == coup || e.kind == directWrite || e.kind.harm == resets || slices.Contains(bundleFaults, e.kind) {
 				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
 			}
 		}

@@ -1,10 +1,13 @@
 package deploy
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/cmd/internal/view"
 )
 
 // comparingNode is what the overlay adds to backend.Node.
@@ -28,4 +31,22 @@ func (g *Group) AwaitEqual(since time.Time, limit time.Duration) error {
 // KeptCopies returns the files in which repairs have saved the node's data.
 func (m *Machine) KeptCopies() []string {
 	return slices.DeleteFunc(m.Files(Dir), func(file string) bool { return !strings.Contains(file, "/unused-differing-") })
+}
+
+// WriteDirectly makes a node writable for one transaction, which creates a key and deletes it. So the data stays equal.
+func (g *Group) WriteDirectly(m *Machine) error {
+	return g.Operate(actionLimit, func(ctx context.Context) error {
+		conn, err := view.Dial(ctx, m.NodeAddr())
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		for _, request := range []string{"CONFIG SET replica-read-only no", "MULTI", "SET own 1", "DEL own", "EXEC", "CONFIG SET replica-read-only yes"} {
+			conn.Send(strings.Fields(request)...)
+		}
+		for err == nil && conn.Pending() > 0 {
+			_, err = conn.Receive(ctx)
+		}
+		return err
+	})
 }
