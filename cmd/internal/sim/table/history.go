@@ -192,3 +192,10 @@ func (t *trial) growAndShrink() {
 	t.awaitWhole()
 	time.Sleep(5 * time.Second)
 }
+
+// awaitComparison waits for the one that follows a restart.
+func (t *trial) awaitComparison() {
+	began := time.Now()
+	t.restartVictim()
+	must(t.group.AwaitEqual(began, time.Minute))
+}

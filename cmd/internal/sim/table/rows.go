@@ -67,7 +67,7 @@ var rows = []row{
 	{"node/sentinels", 0, usual, (*trial).growAndShrink},
 	{"node/tokens", 0, usual, nil},
 	{"node/site", 0, []state{standby}, nil},
-	{"node/comparison", 0, usual, nil},
+	{"node/comparison", 0, []state{whole}, (*trial).awaitComparison}, // a single node compares nothing
 	{"node/saves", 0, usual, nil},
 	{"node/node.toml", 0, usual, nil},
 	{"node/node.toml.copy", 0, []state{whole}, (*trial).reconfigure},
