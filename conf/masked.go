@@ -11,7 +11,6 @@ import (
 const (
 	generatedHeader = "# holdfast serve and the component update this file."
 	maskPrefix      = "# holdfast, for newer releases: "
-	maskPrefix050   = "# holdfast, for 0.5.0 and later: " // 0.4.0 reads what has maskPrefix
 )
 
 // maskable matches the lines of the directives that are newer than the first release with `holdfast serve`.
@@ -20,20 +19,13 @@ var maskable = regexp.MustCompile(`(?m)^(backup-[a-z-]+|tls-group-[a-z-]+|tls-au
 // IsMasked reports whether the files that `holdfast serve` generates hide a directive from earlier releases.
 func IsMasked(name string) bool { return maskable.MatchString(name + " = ") }
 
-var maskable050 = regexp.MustCompile(`(?m)^compare-interval = `)
-
-// IsMasked050 is like IsMasked for the directives that are hidden from all releases before 0.5.0.
-func IsMasked050(name string) bool { return maskable050.MatchString(name + " = ") }
-
 // masked returns the text to write to a file.
 func masked(text string) string {
 	if !strings.HasPrefix(text, generatedHeader) {
 		return text
 	}
-	return maskable.ReplaceAllString(maskable050.ReplaceAllString(text, maskPrefix050+"$0"), maskPrefix+"$0")
+	return maskable.ReplaceAllString(text, maskPrefix+"$0")
 }
 
 // unmasked returns the text to parse or edit.
-func unmasked(text string) string {
-	return strings.NewReplacer("\n"+maskPrefix, "\n", "\n"+maskPrefix050, "\n").Replace(text)
-}
+func unmasked(text string) string { return strings.ReplaceAll(text, "\n"+maskPrefix, "\n") }

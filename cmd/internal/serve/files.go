@@ -34,8 +34,6 @@ type record struct {
 	Keys map[string][]string `json:"keys"`
 	// MaskedKeys is like Keys, for the directives that an earlier release would fail to delete (conf.IsMasked).
 	MaskedKeys map[string][]string `json:"masked_keys"`
-	// NodeKeys050 is the same for conf.IsMasked050, because 0.4.0 reads MaskedKeys.
-	NodeKeys050 []string `json:"node_keys_050,omitempty"`
 	// Origins tells the components, by component and directive, where their values came from. Package conf reads it.
 	Origins map[string]map[string]conf.Origin `json:"origins,omitempty"`
 }
@@ -45,9 +43,6 @@ type record struct {
 // to go back would return with the next upgrade. Settings of the group stay: a shorter backup-retention deletes data.
 func (r record) written(kind conf.Part) []string {
 	all := slices.Concat(r.Keys[kind.String()], r.MaskedKeys[kind.String()])
-	if kind == conf.Node {
-		all = append(all, r.NodeKeys050...)
-	}
 	for _, d := range conf.Directives(kind) {
 		if conf.IsMasked(d.Name) && (!d.Settable() || r.MaskedKeys == nil && !d.OfGroup) {
 			all = append(all, d.Name)
@@ -82,10 +77,6 @@ func (p plan) record() record {
 	r.Entrance = fmt.Sprintf("--peers %s --join %s", list(p.peers), list(p.join))
 	r.Origins = p.origins()
 	for _, s := range p.directives() {
-		if conf.IsMasked050(s.Key) {
-			r.NodeKeys050 = append(r.NodeKeys050, s.Key)
-			continue
-		}
 		keys := r.Keys
 		if conf.IsMasked(s.Key) {
 			keys = r.MaskedKeys

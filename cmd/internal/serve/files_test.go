@@ -120,26 +120,6 @@ func TestBackupIsMaskedForEarlierReleases(t *testing.T) {
 	}
 }
 
-// 0.4.0 reads what is masked for the releases before it, and does not start with a directive that it lacks.
-func TestCompareIntervalIsMaskedFor040(t *testing.T) {
-	dir := t.TempDir()
-	p, _, err := checked(t, dir, "", "--peers ::1 --compare-interval 6h")
-	must(t, err)
-	must(t, p.write(p.membership(p.presumed())))
-	text, _ := os.ReadFile(File(dir, conf.Node))
-	keys := strings.Join(append(p.record().Keys["node"], p.record().MaskedKeys["node"]...), " ")
-	if regexp.MustCompile(`(?m)(^|newer releases: )compare-`).Match(text) || strings.Contains(keys, "compare-") {
-		t.Errorf("the record lists %v, and the node's file has:\n%s", keys, text)
-	}
-	node, err := conf.Load[conf.NodeConfig](File(dir, conf.Node), nil)
-	must(t, err)
-	_, cfg, err := checked(t, dir, "", "--peers ::1")
-	must(t, err)
-	if set, removed := node.Config().CompareInterval, cfg.node.CompareInterval; set != 6*time.Hour || removed != 24*time.Hour {
-		t.Errorf("compare-interval is %v with the flag, and %v after its removal", set, removed)
-	}
-}
-
 func TestKeysRemovedForAnEarlierReleaseStayRemoved(t *testing.T) {
 	dir := t.TempDir()
 	p, _, err := checked(t, dir, "", "--peers ::1 --availability-zone a --tls-auth-clients-user CN")
