@@ -1,4 +1,4 @@
-package keyhash
+package copies_test
 
 import (
 	"fmt"
@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/format/keyhash"
 	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 	"holdfast/backend/resp"
 )
 
-// samples has the requests that add element # to the key K. If a sum changes, Version must change too.
+// samples has the requests that add element # to the key K. If a sum changes, keyhash.Version must change too.
 var samples = []struct {
 	name, requests string
 	sum            uint64 // of 3000 elements
@@ -89,7 +90,7 @@ func (d *data) encode(enc snapshot.Encoder) {
 }
 
 func (d *data) sum() (sum uint64) {
-	d.encode(NewEncoder(func(_ int, _ []byte, s uint64) { sum += s }))
+	d.encode(keyhash.NewEncoder(func(_ int, _ []byte, s uint64) { sum += s }))
 	return sum
 }
 
@@ -112,7 +113,7 @@ func TestFrozenPausesAndEqualsEntry(t *testing.T) {
 	check := func(requests string, elements int) {
 		d := newData(t).fill("k", requests, elements)
 		want, got, pauses := d.sum(), uint64(0), 0
-		enc := NewEncoder(func(_ int, _ []byte, sum uint64) { got = sum })
+		enc := keyhash.NewEncoder(func(_ int, _ []byte, sum uint64) { got = sum })
 		d.paused = func() {
 			if pauses++; pauses < 5 {
 				d.fill("k", requests, 1)
@@ -137,7 +138,7 @@ func TestFrozenPausesAndEqualsEntry(t *testing.T) {
 
 func TestLibrariesAreReportedByName(t *testing.T) {
 	got := map[string]uint64{}
-	enc := NewEncoder(func(db int, key []byte, sum uint64) { got[fmt.Sprint(db, " ", string(key))] = sum })
+	enc := keyhash.NewEncoder(func(db int, key []byte, sum uint64) { got[fmt.Sprint(db, " ", string(key))] = sum })
 	enc.Header(rdb.Info{Functions: []string{"#!lua name=a\nx=1", "#!LUA  \"NAME=b\" \r\nx=1"}})
 	if want := map[string]uint64{"-1 a": 0x256d2415c2fbc0a, "-1 b": 0x13f9cf5fbdbc5aec}; !maps.Equal(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)
@@ -166,7 +167,7 @@ func BenchmarkAgainstRDB(b *testing.B) {
 		for _, elements := range []int{1, 20, 20000} {
 			d := manyKeys(b, s.requests, 20000/elements, elements)
 			d.paused = func() {}
-			for _, enc := range []snapshot.Encoder{NewEncoder(func(int, []byte, uint64) {}), rdb.NewWriter(true)} {
+			for _, enc := range []snapshot.Encoder{keyhash.NewEncoder(func(int, []byte, uint64) {}), rdb.NewWriter(true)} {
 				b.Run(fmt.Sprintf("%s/%d/%T", s.name, elements, enc), func(b *testing.B) {
 					var piece rdb.Piece
 					for b.Loop() {
