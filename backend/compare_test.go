@@ -113,7 +113,7 @@ func TestRepairThatWouldCostDataOrServiceIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestCopyOfAWrongMasterIsNoWitness(t *testing.T) {
+func TestCopyOfAWrongMasterHasNoVote(t *testing.T) {
 	t.Parallel()
 	m, a, b := comparedGroup(t, 1)
 	m.plants("SET", "key", "wrong")
@@ -190,4 +190,18 @@ func TestReplicaThatChangesItsOwnData(t *testing.T) {
 			t.Fatalf("%s: the replica was outvoted", change)
 		}
 	}
+}
+
+func TestOwnChangesOutlastARestartUntilTheyAreGone(t *testing.T) {
+	t.Parallel()
+	m, a, r := comparedGroup(t, 1, "--replica-read-only", "no")
+	r.mustAll("FLUSHALL", "BGREWRITEAOF")
+	r.rewritten()
+	r.stop()
+	r = life(t, r.dir, comparedMember...)
+	r.awaitWithheld()
+	m.must("DEL key")
+	r.followIn(1, m)
+	m.knowsNodes(m, a, r)
+	testkit.Eventually(t, "the replica is found equal", func() bool { return r.info("holdfast_withheld") != "1" })
 }

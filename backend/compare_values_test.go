@@ -311,10 +311,10 @@ func (g *restlessGroup) compare() (replicas, keys []string) {
 	ticket := m.must("HOLDFAST COMPARE START").Text
 	testkit.Eventually(g.t, "all nodes are compared", func() bool {
 		result = protocol.Comparison{}
-		if err := json.Unmarshal([]byte(m.must("HOLDFAST COMPARE "+ticket).Text), &result); err != nil || result.Error != "" {
-			g.t.Fatal(err, result.Error)
+		if err := json.Unmarshal([]byte(m.must("HOLDFAST COMPARE "+ticket).Text), &result); err != nil {
+			g.t.Fatal(err)
 		}
-		if len(result.Absent) > 0 { // a replica has only just connected
+		if len(result.Absent) > 0 || result.Error != "" { // a replica has only just connected, or was starved
 			ticket = m.must("HOLDFAST COMPARE START").Text
 		}
 		return len(result.Equal)+len(result.Differing) == len(g.all)-1

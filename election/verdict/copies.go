@@ -18,8 +18,10 @@ func (g *group) copies() Copies {
 	switch {
 	case info["holdfast_copies_differ"] == "":
 		c.Reason = "no master of 0.5.0 or later answers"
-	case info["holdfast_copies_differ"] == "1", g.countReplicas(func(n *node) bool { return n.Info["holdfast_withheld"] == "1" }) > 0:
+	case info["holdfast_copies_differ"] == "1":
 		c.State = "different"
+	case g.countReplicas(func(n *node) bool { return n.Info["holdfast_withheld"] == "1" }) > 0:
+		c.State, c.Reason = "different", "a replica has other data; the rest were "+c.Reason
 	case info["holdfast_comparison_overdue"] == "1":
 		c.State = "overdue"
 	case c.LastEqual.IsZero():

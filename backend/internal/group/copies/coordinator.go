@@ -131,6 +131,7 @@ func (m *Coordinator) startAsked() bool {
 
 func (m *Coordinator) start(k *comparison) {
 	c, present := m.Own, m.present
+	k.result.Progress = "starting"
 	if m.running, k.m = k, m; k.ticket == "" {
 		k.epoch = c.Role.Epoch
 	}

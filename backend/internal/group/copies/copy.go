@@ -41,9 +41,9 @@ type Deps struct {
 type stored struct {
 	Node    string  `json:"node"` // a copied directory gets another ID
 	Verdict verdict `json:"verdict,omitzero"`
-	// Witness says that the data has a vote: it has not been copied from another node since it was empty, or
+	// Votes says that the data has a vote: it has not been copied from another node since it was empty, or
 	// was proven equal. A copy would only repeat the vote of its original.
-	Witness bool `json:"witness,omitempty"`
+	Votes   bool `json:"votes,omitempty"`
 	Changed bool `json:"changed,omitempty"` // the node has changed its data while it was a replica
 }
 
@@ -71,7 +71,7 @@ func (c *Copy) Init() {
 	if err := conf.ReadCheckedJSON(c.path(), &c.stored); err != nil {
 		c.stored, c.unsaved = stored{}, !errors.Is(err, fs.ErrNotExist)
 	}
-	c.Witness = c.Witness && c.Node == c.NodeID()
+	c.Votes = c.Votes && c.Node == c.NodeID()
 	c.Told.Set("")
 	c.updateStatus()
 }
@@ -80,15 +80,15 @@ func (c *Copy) path() string { return filepath.Join(c.Home, datadir.ComparisonFi
 
 // Loaded is called when the node has loaded its files, or has none.
 func (c *Copy) Loaded() {
-	if c.Store.Len() == 0 && len(c.Functions()) == 0 {
-		c.Witness, c.Changed, c.unsaved = true, false, true
+	if !c.Changed && c.Store.Len() == 0 && len(c.Functions()) == 0 {
+		c.Votes, c.unsaved = true, true
 	}
 	c.Doubt()
 }
 
 // Resynced is called when the master's snapshot has replaced the data.
 func (c *Copy) Resynced() {
-	c.Witness, c.Changed, c.led, c.unsaved = false, false, false, true
+	c.Votes, c.Changed, c.led, c.unsaved = false, false, false, true
 	c.repair.resynced()
 	c.Loaded()
 }
@@ -105,8 +105,9 @@ func (c *Copy) NoteChange() {
 	if !c.Role.Managed || c.Role.Kind == role.Master || c.Loading.Load() || cfg.ReplicaReadOnly && cfg.ReplicaIgnoreMaxMemory {
 		return
 	}
-	if c.hashed = ""; !c.Changed {
-		c.Witness, c.Changed, c.unsaved = false, true, true
+	c.hashed, c.wants = "", false // no round would be recent enough for a replica that keeps changing
+	if !c.Changed {
+		c.Votes, c.Changed, c.led, c.unsaved = false, true, false, true
 		c.Log.Warn("This replica has changed its own data, and answers no proxy any more; see holdfast status")
 		c.Journal.Note(protocol.KindOwnChanges, "the replica has changed its own data")
 		c.publish()
@@ -150,7 +151,7 @@ func (c *Copy) accept(v verdict) {
 		return
 	}
 	if c.wants = false; slices.Contains(v.Equal, c.NodeID()) {
-		c.Witness, c.led, c.repair = c.Witness || v.Proven, c.Unit.Leads, repair{}
+		c.Votes, c.led, c.repair = c.Votes || v.Proven, c.Unit.Leads, repair{}
 		c.Changed = c.Changed && c.Unit.Leads && v.disputed()
 	}
 }
@@ -175,8 +176,8 @@ func (c *Copy) Tick() {
 
 // publish tells the master, the rest of the node, and the file about any change.
 func (c *Copy) publish() {
-	r := report{Version: keyhash.Version, Addr: c.Addr(), Witness: c.Witness, Changed: c.Changed, Led: c.led,
-		Wants:   c.wants && (!c.Changed || c.Unit.Leads), // no round would be recent enough for a replica that keeps changing
+	r := report{Version: keyhash.Version, Addr: c.Addr(), Votes: c.Votes, Changed: c.Changed, Led: c.led,
+		Wants:   c.wants,
 		Verdict: c.Verdict.Round, Repair: c.repair.ended, RepairError: c.repair.failure}
 	if c.round != nil {
 		c.round.describe(&r)

@@ -130,7 +130,7 @@ func TestFrozenPausesAndEqualsEntry(t *testing.T) {
 		}
 	}
 	for _, request := range []string{"SET K ", "RPUSH K ", "SADD K ", "ZADD K 1 ", "HSET K f ", "XADD K * f "} {
-		for _, size := range []int{16*chunk - 1, 16 * chunk, 16*chunk + 1} {
+		for _, size := range []int{1<<18 - 1, 1 << 18, 1<<18 + 1} { // around the end of a chunk
 			check(request+strings.Repeat("v", size), 1)
 		}
 	}

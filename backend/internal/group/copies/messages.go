@@ -43,7 +43,7 @@ type order struct {
 type report struct {
 	Version int    `json:"version"` // of the hash
 	Addr    string `json:"addr"`
-	Witness bool   `json:"witness,omitempty"` // see stored
+	Votes   bool   `json:"votes,omitempty"` // see stored
 	Changed bool   `json:"changed,omitempty"`
 	Led     bool   `json:"led,omitempty"`     // see Copy
 	Wants   bool   `json:"wants,omitempty"`   // a comparison soon

@@ -16,7 +16,7 @@ type verdict struct {
 	LastEqual time.Time `json:"last-equal,omitzero"` // when all nodes took part, and all that vote were equal
 
 	Equal     []string          `json:"equal,omitempty"`     // the IDs of the nodes with the master's data
-	Proven    bool              `json:"proven,omitempty"`    // they count as witnesses from now on
+	Proven    bool              `json:"proven,omitempty"`    // they have a vote from now on
 	Differing map[string]string `json:"differing,omitempty"` // the addresses of the others by ID, unless they have changed their own data
 	Disputant string            `json:"disputant,omitempty"` // while the data is disputed, the ID of the present or former master that lacks a majority
 }
@@ -47,7 +47,7 @@ func judge(last verdict, nodes []node, members int, at time.Time) verdict {
 			voters--
 		case n.differs:
 			v.Differing[n.id], isNew = n.Addr, isNew || last.Differing[n.id] == ""
-		case n.Witness:
+		case n.Votes:
 			votes++
 		}
 		if !n.differs {

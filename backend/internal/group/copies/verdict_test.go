@@ -52,7 +52,7 @@ func TestJudge(t *testing.T) {
 		for i, text := range strings.Split(c.comparisons, ";") {
 			var nodes []node
 			for word := range strings.FieldsSeq(text) {
-				r := report{Addr: word[:1], Witness: !strings.Contains(word, "?"), Led: strings.Contains(word, "^"), Changed: strings.Contains(word, "*")}
+				r := report{Addr: word[:1], Votes: !strings.Contains(word, "?"), Led: strings.Contains(word, "^"), Changed: strings.Contains(word, "*")}
 				nodes = append(nodes, node{id: word[:1], report: r, differs: strings.Contains(word, "!")})
 			}
 			v = judge(v, nodes, c.members, time.Unix(int64(i), 0))
