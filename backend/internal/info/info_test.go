@@ -63,7 +63,8 @@ func TestReplicationSection(t *testing.T) {
 		"holdfast_lineage:|holdfast_former_replids:|holdfast_last_write_offset:0|holdfast_last_flush_offset:0|holdfast_uploaded_offset:0|holdfast_holders_version:4|holdfast_holders_pending:5|holdfast_holder:0|" +
 		"holdfast_write_acks:1|holdfast_lease_left_ms:-1|holdfast_read_lease:0|holdfast_read_lease_grants:0|holdfast_read_lease_recalls:0|" +
 		"lost_writes_total:6|lost_acked_writes_total:7|lost_file:lost-2.aof|" +
-		"holdfast_acks_waiting_clients:11|holdfast_acks_waits:8|holdfast_acks_wait_usec:9|holdfast_acks_wait_percentiles_usec:p50=1|holdfast_acks_timeouts:10|holdfast_site_state:primary|"
+		"holdfast_acks_waiting_clients:11|holdfast_acks_waits:8|holdfast_acks_wait_usec:9|holdfast_acks_wait_percentiles_usec:p50=1|holdfast_acks_timeouts:10|" +
+		"holdfast_copies_last_equal_time:0|holdfast_copies_differ:0|holdfast_comparison_overdue:0|holdfast_withheld:0|holdfast_site_state:primary|"
 	const replicas = "slave0:ip=a,port=1,state=online,offset=30,lag=0|slave2:ip=c,port=3,state=wait_bgsave,offset=0,lag=0|"
 	for master, want := range map[bool]string{
 		true: "# Replication|role:master|connected_slaves:3|min_slaves_good_slaves:1|" + replicas + common + "holdfast_role:master|holdfast_serving:1|" + own,
