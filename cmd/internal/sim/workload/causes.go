@@ -85,6 +85,9 @@ func (c checker) explainsUnknown(o *operation, sameKey []*operation) bool {
 	if c.waited(o, c.target.holdTimeout()) || overtaken && (c.waited(o, acksTimeout) || c.FullDisks.during(o)) {
 		return true
 	}
+	if o.isRead() && c.FullDisks.during(o) && c.followedBy(o, func(w *operation) bool { return w.errorCode() == "MISCONF" }) {
+		return true // the proxy decides before it learns that the write was refused
+	}
 	if overtaken && c.LostLinks.during(o) && largestReply(o, sameKey) > keptOvertakenReply {
 		return true
 	}
@@ -101,9 +104,12 @@ func (c checker) lacksReplies(m Reign) bool {
 }
 
 // overtaken reports whether a write that was pipelined behind o may have taken effect.
-func (c checker) overtaken(o *operation) bool {
+func (c checker) overtaken(o *operation) bool { return c.followedBy(o, (*operation).mayHaveWritten) }
+
+// followedBy reports whether such a request was pipelined behind o.
+func (c checker) followedBy(o *operation, is func(*operation) bool) bool {
 	return slices.ContainsFunc(c.operations, func(w *operation) bool {
-		return w.conn == o.conn && o.sent < w.sent && w.sent < o.ended && w.mayHaveWritten()
+		return w.conn == o.conn && o.sent < w.sent && w.sent < o.ended && is(w)
 	})
 }
 
