@@ -31,6 +31,7 @@ type Machine struct {
 	Zone                  string
 	Node, Sentinel, Proxy *Component // a witness has only a sentinel
 	Released              time.Time  // when its proxy last gave up the floating address
+	WrittenDirectly       bool       // see Group.WriteDirectly
 	hiddenUntil           time.Time  // see agent
 
 	group      *Group

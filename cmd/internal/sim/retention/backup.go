@@ -64,10 +64,23 @@ func (r *Record) observeLoads(master *deploy.Machine) {
 // ExcusesGap is like Excuses for a backup that ends at an offset, or 0 if that is unknown. The beginning of a master's
 // stream excuses a gap only if no former master was able to upload the writes before it.
 func (r *Record) ExcusesGap(offset uint64, from, to time.Time) bool {
+	if r.beganWithOwnChanges(from, to) {
+		return true
+	}
 	if offset == 0 {
 		return r.Excuses(offset, from, to)
 	}
 	return r.excuses(from, to, func(d duty) bool { return d.misses(offset) }) || r.beganAfterBackup(from, to)
+}
+
+// beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream.
+func (r *Record) beganWithOwnChanges(from, to time.Time) bool {
+	for i, at := range r.group.MasterChanges() {
+		if m := r.group.MasterAfter(i); m != nil && m.WrittenDirectly && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
+			return true
+		}
+	}
+	return false
 }
 
 // misses reports whether the master may be unable to continue a backup that ends at an offset.
