@@ -120,7 +120,7 @@ func (c *chronicle) noteMasters() bool {
 		}
 		reign := workload.Reign{Span: workload.Span{From: at}}
 		if m := c.member(c.group.MasterAfter(len(c.masters))); m != nil { // it may have been replaced already
-			reign.Loaded = m.loaded
+			reign.Loaded, reign.OwnChange = m.loaded, m.OwnChange
 		}
 		c.masters = append(c.masters, reign)
 	}

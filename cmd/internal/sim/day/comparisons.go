@@ -22,7 +22,7 @@ type comparisons struct {
 	skews    map[hashing]uint64     // what was added to each wrong hash
 	outvoted map[hashing]bool       // the hash was wrong, and the master's was right
 	repaired map[string]int
-	written  string // the victim of directWrite
+	written  *deploy.Machine // the victim of directWrite
 
 	verdicts, repairs, resyncs int
 }
@@ -82,9 +82,10 @@ func (c *comparisons) Resynced(addr string, repaired bool) {
 
 // ChangedOwnData is called when a replica reports that.
 func (c *comparisons) ChangedOwnData(addr string) {
-	if addr != c.written {
+	if c.written == nil || addr != c.written.NodeAddr() {
 		c.fail("%s says that it has changed its own data", addr)
 	}
+	c.written.OwnChange = time.Now()
 }
 
 // checkRepairs checks the limit on a node's repairs, which only the loss of its files renews.

@@ -76,7 +76,7 @@ func (c *chronicle) addMasters(f *workload.Facts, strikes []*strike) {
 	for i, m := range c.masters { // a switchover can fit between two glances
 		changes = append(changes, c.everywhere(aftermath, workload.Span{From: m.From.Add(-glanceEvery), To: m.From})...)
 		for _, span := range c.everywhere(0, m.Span) {
-			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded, LeftBehind: c.leftBehind(i, strikes)})
+			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded, OwnChange: m.OwnChange, LeftBehind: c.leftBehind(i, strikes)})
 		}
 	}
 	f.Delays = append(f.Delays, changes...)

@@ -17,7 +17,7 @@ type wrongHash struct {
 
 // directWrite makes a replica report its own changes, until the next comparison finds it equal.
 var directWrite = &kind{"direct write", 0, action, delays, perform(func(s *strike) error {
-	s.day.comparisons.written = s.machine.NodeAddr()
+	s.day.comparisons.written = s.machine
 	return s.group.WriteDirectly(s.machine)
 })}
 

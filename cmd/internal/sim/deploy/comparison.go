@@ -35,7 +35,6 @@ func (m *Machine) KeptCopies() []string {
 
 // WriteDirectly makes a node writable for one transaction, which creates a key and deletes it. So the data stays equal.
 func (g *Group) WriteDirectly(m *Machine) error {
-	m.WrittenDirectly = true
 	return g.Operate(actionLimit, func(ctx context.Context) error {
 		conn, err := view.Dial(ctx, m.NodeAddr())
 		if err != nil {

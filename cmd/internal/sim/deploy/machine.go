@@ -31,7 +31,7 @@ type Machine struct {
 	Zone                  string
 	Node, Sentinel, Proxy *Component // a witness has only a sentinel
 	Released              time.Time  // when its proxy last gave up the floating address
-	WrittenDirectly       bool       // see Group.WriteDirectly
+	OwnChange             time.Time  // when Group.WriteDirectly took effect at its replica; the caller sets it
 	hiddenUntil           time.Time  // see agent
 
 	group      *Group

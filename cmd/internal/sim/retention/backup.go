@@ -76,7 +76,7 @@ func (r *Record) ExcusesGap(offset uint64, from, to time.Time) bool {
 // beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream.
 func (r *Record) beganWithOwnChanges(from, to time.Time) bool {
 	for i, at := range r.group.MasterChanges() {
-		if m := r.group.MasterAfter(i); m != nil && m.WrittenDirectly && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
+		if m := r.group.MasterAfter(i); m != nil && !m.OwnChange.IsZero() && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
 			return true
 		}
 	}

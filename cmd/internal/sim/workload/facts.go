@@ -50,6 +50,8 @@ type Reign struct {
 	// Loaded is when its node had last restarted, taken a new copy, discarded the end of its stream or caught up with a
 	// restarted node; zero if never. It may lack the messages and replies from before.
 	Loaded time.Time
+	// OwnChange is when its node changed its data as a replica; zero if never. Its stream proves nothing from before.
+	OwnChange time.Time
 	// LeftBehind are the times in which a proxy was cut off together with the master that this one has replaced in a
 	// failover. They excuse old data with fresh consistency, in the first 5 seconds of the reign.
 	LeftBehind Spans

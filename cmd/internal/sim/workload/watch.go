@@ -92,5 +92,7 @@ func (c checker) mayLackProof(o *operation) bool {
 		}
 	}
 	return c.target.ShortBacklog || c.evicts || written > provenBytes || c.lossBetween(from, o.ended) ||
-		slices.ContainsFunc(c.newMasters(o.conn.endpoint, from, o.ended), func(m Reign) bool { return m.loadedAfter(from) })
+		slices.ContainsFunc(c.newMasters(o.conn.endpoint, from, o.ended), func(m Reign) bool {
+			return m.loadedAfter(from) || !m.OwnChange.IsZero() && from <= instantOf(m.OwnChange)
+		})
 }
