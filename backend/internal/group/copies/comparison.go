@@ -223,7 +223,8 @@ func (k *comparison) await(o order, limit time.Duration, check func() (done bool
 		if time.Since(began) > limit {
 			return fmt.Errorf("the step %s has not ended within %v", o.Step, limit)
 		}
-		_ = engine.Sleep(k.m.Own.Tasks.Context(), pollInterval) // locked notices a shutdown
+		pause := min(max(time.Since(began)/4, pollInterval), 10*pollInterval)
+		_ = engine.Sleep(k.m.Own.Tasks.Context(), pause) // locked notices a shutdown
 		if lost := k.locked(func() { done, err = check() }); lost != nil {
 			return lost
 		}
