@@ -57,7 +57,7 @@ type Copy struct {
 	withheld        bool
 	led             bool   // the data in memory was a master's, and has not been found equal since
 	wants           bool   // a comparison soon
-	hashed          string // the last round, unless the data has been replaced or changed locally since
+	hashed          string // the round that awaits its verdict, unless the data has been replaced or changed locally since
 	round           *round // nil between comparisons
 	repair          repair
 	told            report
@@ -150,7 +150,8 @@ func (c *Copy) accept(v verdict) {
 	if c.Verdict = v; c.hashed == "" || c.hashed != v.Round {
 		return
 	}
-	if c.wants = false; slices.Contains(v.Equal, c.NodeID()) {
+	c.hashed, c.wants = "", false // the master may repeat this verdict later, which proves nothing new
+	if slices.Contains(v.Equal, c.NodeID()) {
 		c.Votes, c.led, c.repair = c.Votes || v.Proven, c.Unit.Leads, repair{}
 		c.Changed = c.Changed && c.Unit.Leads && v.disputed()
 	}
@@ -176,8 +177,7 @@ func (c *Copy) Tick() {
 
 // publish tells the master, the rest of the node, and the file about any change.
 func (c *Copy) publish() {
-	r := report{Version: keyhash.Version, Addr: c.Addr(), Votes: c.Votes, Changed: c.Changed, Led: c.led,
-		Wants:   c.wants,
+	r := report{Version: keyhash.Version, Addr: c.Addr(), Votes: c.Votes, Changed: c.Changed, Led: c.led, Wants: c.wants,
 		Verdict: c.Verdict.Round, Repair: c.repair.ended, RepairError: c.repair.failure}
 	if c.round != nil {
 		c.round.describe(&r)
