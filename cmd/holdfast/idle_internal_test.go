@@ -47,6 +47,7 @@ var walk = map[string]string{
 	"top -p PORT -i 100ms":                              "bytes json",
 	"remove h --sentinel ADDR":                          "",
 	"follow ADDR --sentinel ADDR":                       "auth-user auth-pass replace master-name stop proxy",
+	"compare --sentinel ADDR":                           "auth-user auth-pass repair proxy",
 	"promote --sentinel ADDR":                           "auth-user auth-pass force back no-way-back writers-stopped proxy",
 	"token create t --sentinel ADDR":                    "",
 	"token list --sentinel ADDR":                        "",

@@ -153,10 +153,8 @@ func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
 	for _, p := range clients {
 		want = append(want, p.receive(p.requests))
 	}
-	for i := range hugeReplies {
-		want[i][0] = "UNKNOWN"
-	}
 
+	unknown := 0
 	for _, fault := range []string{"broken links", "killed master"} {
 		c.AwaitHealthy()
 		reset()
@@ -180,12 +178,19 @@ func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
 		}
 		s.Thaw()
 		for i, p := range clients {
-			if got := p.receive(p.requests); fmt.Sprint(got) != fmt.Sprint(want[i]) {
+			got := p.receive(p.requests)
+			if i < len(hugeReplies) && got[0] == "UNKNOWN" { // unless the master's batch ended before the write, and sent the reply
+				got[0], unknown = want[i][0], unknown+1
+			}
+			if fmt.Sprint(got) != fmt.Sprint(want[i]) {
 				t.Errorf("%s: %s\n got %q\nwant %q", fault, p.requests, got, want[i])
 			}
 		}
 		if harness.ProxyMetric(t, c, "holdfast_proxy_resolved_total") == resolved {
 			t.Errorf("%s: no write in flight had taken effect: the test shows nothing", fault)
 		}
+	}
+	if unknown == 0 {
+		t.Error("no request with a huge reply got an error")
 	}
 }
