@@ -21,7 +21,10 @@ const (
 	absenceLimit = 15 * time.Second // for a replica under repair, which connects again
 )
 
-var errNeeded = errors.New("writes would wait for its full resync. holdfast compare --repair accepts that")
+var (
+	errDisconnected = errors.New("it has lost its connection to the master")
+	errNeeded       = errors.New("writes would wait for its full resync. holdfast compare --repair accepts that")
+)
 
 // comparison is one run of the Coordinator, in a goroutine of its own.
 type comparison struct {
@@ -109,7 +112,7 @@ func (k *comparison) step(o order, number int, limit time.Duration, done func(no
 	return k.await(o, limit, func() (all bool, err error) {
 		now, all := k.m.participants(), true
 		for i, was := range k.nodes {
-			at := slices.IndexFunc(now, func(n node) bool { return n.runID == was.runID })
+			at := slices.IndexFunc(now, func(n node) bool { return n.runID == was.runID && n.conn == was.conn })
 			if at < 0 || was.Round == o.Round && now[at].Round != o.Round {
 				return false, fmt.Errorf("%s has lost its connection to the master", was.Addr)
 			}
@@ -196,12 +199,14 @@ func (k *comparison) repair(n node) error {
 				return false, errors.New(told.RepairError)
 			case told.Repair == n.Round:
 				return isAlive(r), nil
+			case r.Copy != "" && r.Client != n.conn:
+				return false, errDisconnected
 			case r.Copy != "" && needed(): // another replica has failed while this one saves
 				return false, errNeeded
 			}
 		}
 		if time.Since(seen) > absenceLimit {
-			return false, errors.New("it has lost its connection to the master")
+			return false, errDisconnected
 		}
 		return false, nil
 	})

@@ -45,7 +45,7 @@ func (m *Coordinator) participants() []node {
 	c := m.Own
 	nodes := []node{{id: c.NodeID(), runID: c.RunID, report: c.told}}
 	for _, r := range c.Feeds.Replicas() {
-		n := node{id: r.NodeID, runID: r.RunID, report: parseReport(r.Copy)}
+		n := node{id: r.NodeID, runID: r.RunID, conn: r.Client, report: parseReport(r.Copy)}
 		if !slices.Contains(c.Members(), n.Addr) {
 			n.Addr = r.Addr()
 		}

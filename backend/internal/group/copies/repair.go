@@ -116,6 +116,7 @@ func (c *Copy) BeforeResync(ctx context.Context) {
 
 // WantsResync reports whether the replica should ask its master for a full resync.
 func (c *Copy) WantsResync() bool {
+	defer c.publish()
 	switch r := &c.repair; {
 	case r.resyncIn == 0:
 	case r.resyncIn != c.Role.Epoch:

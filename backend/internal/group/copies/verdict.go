@@ -24,6 +24,7 @@ type verdict struct {
 // node is a participant of a comparison.
 type node struct {
 	id, runID string
+	conn      any // of a replica; with a new one, a full resync may have skipped an order
 	report
 	differs bool // from the master
 }
