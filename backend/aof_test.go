@@ -807,3 +807,31 @@ func TestLogKeepsReplacedFilesWhileAsked(t *testing.T) {
 	p.rewritten()
 	testkit.Eventually(t, "nothing is kept any more", func() bool { return listed("h") == 0 && there() == 2 })
 }
+
+// The master's stream continues without a SELECT, so a snapshot must not make a node forget the database.
+func TestRewriteBeforeTheFirstRoleKeepsTheDatabase(t *testing.T) {
+	withAndWithoutLog(t, func(t *testing.T, appendOnly string) {
+		flags := []string{"--managed", "yes"}
+		if appendOnly == "yes" {
+			flags = append(flags, "--appendonly", "yes")
+		}
+		all := found(t, 3, 1, flags...)
+		m, r := all[0], all[1]
+		m.mustAll("SELECT 3", "SET before 1")
+		r.awaitCopyOf(m)
+		r.must("SAVE")
+		r.stop()
+		m.must("SET after 1")
+		r = life(t, r.dir, flags...)
+		r.must("BGREWRITEAOF")
+		r.rewritten()
+		full := m.info("sync_full")
+		r.followIn(1, m)
+		r.awaitInfo("master_link_status", "up")
+		written := m.offset()
+		testkit.Eventually(t, "the replica catches up", func() bool { return r.offset() >= written })
+		if !strings.HasPrefix(r.info("db3"), "keys=2,") || m.info("sync_full") != full {
+			t.Errorf("after %s and then %s full resyncs: %s", full, m.info("sync_full"), r.must("INFO keyspace").Text)
+		}
+	})
+}

@@ -169,12 +169,12 @@ func (n *Node) resumeHistory(info rdb.Info) {
 	n.gate.hideLoadedData()
 }
 
-// continueHistory resumes the replication stream, as master or replica, at the end of the loaded data.
+// continueHistory resumes the replication stream, as master or replica, at the end of the loaded data. A node without
+// a role counts as a replica. Otherwise a rewrite would make it forget which database its master's stream has selected.
 func (n *Node) continueHistory() {
-	switch n.Role.Kind {
-	case role.Master:
+	if n.Role.Kind == role.Master {
 		n.Stream.Lead()
-	case role.Replica:
+	} else {
 		n.Stream.Follow()
 	}
 }
