@@ -60,6 +60,9 @@ func (d *day) facts() (f workload.Facts) {
 	for _, c := range d.chronicles {
 		c.addMasters(&f, d.strikes)
 		c.addEndpoints(&f)
+		if len(d.chronicles) > 1 {
+			c.addRestartPauses(&f)
+		}
 		for _, s := range d.strikes {
 			if s.group == c.group {
 				c.addStrike(&f, s)
@@ -82,6 +85,15 @@ func (c *chronicle) addMasters(f *workload.Facts, strikes []*strike) {
 	f.Delays = append(f.Delays, changes...)
 	f.SilentMasters = append(f.SilentMasters, changes...)
 	f.LostLinks = append(f.LostLinks, changes...)
+}
+
+// addRestartPauses allows for a primary that restarts as the master: it waits up to 3 seconds for the other site.
+func (c *chronicle) addRestartPauses(f *workload.Facts) {
+	for i, m := range c.masters {
+		if i > 0 && m.Loaded.After(c.masters[i-1].From) {
+			f.Delays = append(f.Delays, c.everywhere(100*time.Millisecond, workload.Span{From: m.From, To: m.From.Add(3 * time.Second)})...)
+		}
+	}
 }
 
 // leftBehind returns the cuts that proxies were behind at a failover, provided that the replaced master was behind one too.
