@@ -26,6 +26,8 @@ type chronicle struct {
 	moves     workload.Spans // the floating address got another holder
 	astray    workload.Spans // its holder lacked it, or a former one still had it
 	standby   workload.Spans
+
+	wasStandby bool // at the last glance
 }
 
 // member is what a chronicle knows of a machine with a node.
@@ -76,8 +78,11 @@ func (c *chronicle) glance(primary *deploy.Group) {
 	extendIf(g.WriteAcks() == 0, &c.leased)
 	extendIf(holder != c.holder, &c.moves)
 	extendIf(g.Spec.Floating && (holder == nil || time.Since(holder.Released) <= glanceEvery || slices.ContainsFunc(g.Machines(), astray)), &c.astray)
+	if c.wasStandby && g != primary { // a standby does not catch up while the clocks jump
+		c.standby[len(c.standby)-1].To = time.Now()
+	}
 	extendIf(g != primary, &c.standby)
-	c.holder = holder
+	c.holder, c.wasStandby = holder, g != primary
 	for _, e := range endpoints(g) {
 		if !slices.Contains(c.endpoints, e) {
 			c.endpoints = append(c.endpoints, e)
