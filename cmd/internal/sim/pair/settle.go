@@ -127,6 +127,8 @@ func (p *Pair) checkFollowing() error {
 		return err
 	case source.State != protocol.SitePrimary || own.State != protocol.SiteFollowing || own.Pending != 0:
 		return errors.New("one should be the primary, and the other following")
+	case primary.HasDeposedMaster():
+		return errors.New("the primary is in a failover")
 	case !source.Contact.Connected || !own.Contact.Connected:
 		return fmt.Errorf("no stream flows: %s", own.Contact.Error)
 	}
