@@ -46,17 +46,8 @@ func (g *Group) CheckEpochs() error {
 // HasDeposedMaster reports whether a node still leads an epoch that another node has left.
 func (g *Group) HasDeposedMaster() bool {
 	var newest uint64
-	var led []uint64
 	for _, m := range g.servers() {
-		if node := m.Backend(); node != nil {
-			promised, leads := any(node).(interface{ Epochs() (uint64, uint64) }).Epochs()
-			newest, led = max(newest, promised), append(led, leads)
-		}
+		newest = max(newest, m.Promised())
 	}
-	for _, epoch := range led {
-		if epoch != 0 && epoch < newest {
-			return true
-		}
-	}
-	return false
+	return g.find(func(m *Machine) bool { return m.Leads() && m.Promised() < newest }) != nil
 }
