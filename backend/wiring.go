@@ -165,7 +165,13 @@ func (n *Node) wireReplication(state *engine.State) {
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,
 		BeforeChange: n.memory.ScoreRole, FenceLinks: n.links.fence, UnblockClients: n.clients.unblockAll, LeadSetup: n.setup.Lead,
 		FenceProxies: func() { n.links.address.enforce(n.links.conns); n.links.sessions.reopen() },
-		AfterChange:  func() { n.pause.followRole(); n.backup.FollowRole(); n.standby.Refresh(); renewWatchMarks(n) },
+		AfterChange: func() {
+			n.pause.followRole()
+			n.backup.FollowRole()
+			n.standby.Refresh()
+			renewWatchMarks(n)
+			n.copy.UpdateStatus()
+		},
 		InheritPause: n.pause.inherit, HoldersProposed: n.alone.Update,
 		BeginExpiryGrace: func(epoch uint64) { n.expiry.grace.begin(&n.hub.events, epoch, n.Store) },
 	}

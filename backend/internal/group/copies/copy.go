@@ -73,7 +73,7 @@ func (c *Copy) Init() {
 	}
 	c.Votes = c.Votes && c.Node == c.NodeID()
 	c.Told.Set("")
-	c.updateStatus()
+	c.UpdateStatus()
 }
 
 func (c *Copy) path() string { return filepath.Join(c.Home, datadir.ComparisonFile) }
@@ -188,7 +188,7 @@ func (c *Copy) publish() {
 		c.Told.Set(r.String())
 	}
 	c.Hashing = c.round != nil && r.digest == "" && r.Error == ""
-	c.updateStatus()
+	c.UpdateStatus()
 	if !c.Tasks.Canceled() {
 		c.save()
 	}

@@ -22,7 +22,8 @@ type Status struct {
 // Status is safe for concurrent use.
 func (c *Copy) Status() *Status { return c.status.Load() }
 
-func (c *Copy) updateStatus() {
+// UpdateStatus must follow a change of role, or a new master would not report a dispute until the next Tick.
+func (c *Copy) UpdateStatus() {
 	v, s := c.Verdict, new(Status)
 	defer c.status.Store(s)
 	if c.Disputed = c.Role.Managed && v.disputed(); !c.Role.Managed {
