@@ -66,6 +66,9 @@ func (b *Backup) checkStore(ctx context.Context, s store, mayLose bool, copying 
 	for range earlierMoments {
 		at := pick(b.r, moments...)
 		if err := b.checkMoment(ctx, s, at, final, mayLose); err != nil {
+			if now, _ := s.ranges(); len(now) > 0 && at.Before(now[0].From) && time.Since(at) > b.duration("backup-retention") {
+				return b.checkStore(ctx, s, mayLose, copying) // the moment has expired since it was listed
+			}
 			return fmt.Errorf("the state at %s: %w", at.Format(time.TimeOnly), err)
 		}
 	}
