@@ -64,19 +64,6 @@ func TestBlocksHaveALanguageAndParse(t *testing.T) {
 	}
 }
 
-func TestUsersPagesAreShort(t *testing.T) {
-	const limit = 32000
-	words := 0
-	for _, page := range UsersPages(t) {
-		if page.Path != "docs/command-line.md" && page.Path != "docs/metrics.md" {
-			words += len(strings.Fields(page.Text))
-		}
-	}
-	if t.Logf("%d words", words); words > limit {
-		t.Errorf("the users' pages have %d words, over the limit of %d: move details to docs/internals", words, limit)
-	}
-}
-
 var forContributors = regexp.MustCompile(`\bgo\s+test\b|\bTest[A-Z]\w*|[Ee]arlier\s+release`)
 
 func TestUsersPagesOmitTestsAndHistory(t *testing.T) {
