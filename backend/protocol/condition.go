@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Condition is a health problem or notice that a node, sentinel or proxy reports, for `holdfast
@@ -13,17 +14,26 @@ import (
 //	holdfast_problem<N>:<kind> <text>
 //	holdfast_notice<N>:<kind> <text>
 //
-// A sentinel watches several groups, and writes <kind>@<group> for a condition of one of them.
+// A sentinel watches several groups, and writes <kind>@<group> for a condition of one of them. The subject and
+// the time follow in lines of their own, which 0.4.0 neither sends nor reads:
+//
+//	holdfast_notice<N>_subject:<subject>
+//	holdfast_notice<N>_since:<Unix seconds>
 type Condition struct {
 	// Problem is set if clients are not served or a node cannot rejoin. Any other condition is a notice.
 	Problem bool
-	// Kind is one word that programs can match, such as "replica-slow".
+	// Kind is one word that programs can match, such as "replica-slow". Package verdict declares all kinds.
 	Kind string
 	// Group names the replication group that the condition applies to. It is empty if the condition
 	// applies to all of the component's groups.
 	Group string
 	// Text says what is wrong, where, and what to do.
 	Text string
+	// Subject has the addresses or names of what the condition is about, separated by spaces. It is empty if that is
+	// the reporter itself, or if the reporter runs 0.4.0 or older.
+	Subject string
+	// Since is when the condition began, or zero if that is unknown. It is a whole second in UTC, so that == works.
+	Since time.Time
 }
 
 // Conditions lists the current health problems and notices of one node, sentinel or proxy.
@@ -69,6 +79,19 @@ func (cs *Conditions) Noticef(kind, format string, args ...any) {
 	*cs = append(*cs, Condition{Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
+// About sets the Subject of the condition that was added last, and returns cs.
+func (cs Conditions) About(subjects ...string) Conditions {
+	cs[len(cs)-1].Subject = strings.Join(subjects, " ")
+	return cs
+}
+
+// Began sets the Since of the condition that was added last. It ignores the zero time, and that of Unix.
+func (cs Conditions) Began(at time.Time) {
+	if at.Unix() > 0 {
+		cs[len(cs)-1].Since = time.Unix(at.Unix(), 0).UTC()
+	}
+}
+
 // NotInForce adds a notice for each warning about a line of the configuration. The group may be "".
 func (cs *Conditions) NotInForce(group string, warnings []string) {
 	for _, text := range warnings {
@@ -108,6 +131,12 @@ func (cs Conditions) InfoLines() string {
 			c.Kind += "@" + c.Group
 		}
 		fmt.Fprintf(&b, "%s%d:%s %s\r\n", field, count[field], c.Kind, strings.Join(strings.Fields(c.Text), " "))
+		if c.Subject != "" {
+			fmt.Fprintf(&b, "%s%d_subject:%s\r\n", field, count[field], strings.Join(strings.Fields(c.Subject), " "))
+		}
+		if !c.Since.IsZero() {
+			fmt.Fprintf(&b, "%s%d_since:%d\r\n", field, count[field], c.Since.Unix())
+		}
 		count[field]++
 	}
 	return b.String()
@@ -117,9 +146,13 @@ func (cs Conditions) InfoLines() string {
 func ParseConditions(info map[string]string) (cs Conditions) {
 	for _, field := range []string{problemField, noticeField} {
 		for i := 0; info[field+strconv.Itoa(i)] != ""; i++ {
-			kind, text, _ := strings.Cut(info[field+strconv.Itoa(i)], " ")
+			name := field + strconv.Itoa(i)
+			kind, text, _ := strings.Cut(info[name], " ")
 			kind, group, _ := strings.Cut(kind, "@")
-			cs = append(cs, Condition{Problem: field == problemField, Kind: kind, Group: group, Text: text})
+			cs = append(cs, Condition{Problem: field == problemField, Kind: kind, Group: group, Text: text, Subject: info[name+"_subject"]})
+			if since, err := strconv.ParseInt(info[name+"_since"], 10, 36); err == nil { // JSON cannot hold every larger time
+				cs.Began(time.Unix(since, 0))
+			}
 		}
 	}
 	return cs

@@ -63,7 +63,7 @@ func whyExpired(err error) string {
 
 // add records a condition, merging identical ones from different reporters.
 func (all *findings) add(reporter string, c protocol.Condition) {
-	if at := slices.IndexFunc(*all, func(f finding) bool { return f.Condition == c }); at >= 0 {
+	if at := slices.IndexFunc(*all, func(f finding) bool { return f.Problem == c.Problem && f.Kind == c.Kind && f.Text == c.Text }); at >= 0 {
 		(*all)[at].reporters = append((*all)[at].reporters, reporter)
 	} else {
 		*all = append(*all, finding{c, []string{reporter}})
