@@ -136,6 +136,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 	}
 	n.rulesChanged(n.users.Default())
 	n.clients.kill(s, (*session).hasForbiddenSubscription)
+	n.Settings.NoteACLFile(nil)
 	n.setup.Loaded()
 	x.OK()
 }
@@ -152,7 +153,7 @@ func aclSave(s *session, x *commands.Ctx) {
 	}
 	if err := n.setup.SaveUsers(); err != nil {
 		n.Log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
-		x.Err(userconf.NotSaved)
+		x.Err(userconf.SaveReply(err, userconf.NotSaved))
 		return
 	}
 	x.OK()

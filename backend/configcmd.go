@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -241,7 +242,7 @@ func configRewrite(s *session, x *commands.Ctx) { s.node.rewriteFor(x, false) }
 // rewriteFor writes the settings to the configuration file and replies whether that worked.
 func (n *Node) rewriteFor(x *commands.Ctx, all bool) {
 	next, err := n.Settings.AfterRewrite()
-	if err == nil {
+	if err = cmp.Or(n.Settings.CheckUnedited(), err); err == nil {
 		err = n.setup.Rewrite(next, func() error { return n.Settings.Rewrite(all) })
 	}
 	switch {

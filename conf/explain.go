@@ -28,7 +28,8 @@ func (s *Settings[C]) Explain(overrides ...Pair) []Value {
 	return s.explain(Directives(s.part), overrides)
 }
 
-// NotInForce returns the warnings of Explain, and those about a CONFIG SET without a unit. It is cheap enough for INFO.
+// NotInForce returns the warnings of Explain, and those about a CONFIG SET without a unit or a refused write.
+// It is cheap enough for INFO.
 func (s *Settings[C]) NotInForce(overrides ...Pair) (warnings []string) {
 	var configured []*Directive
 	s.origins.mu.Lock()
@@ -43,7 +44,7 @@ func (s *Settings[C]) NotInForce(overrides ...Pair) (warnings []string) {
 		}
 	}
 	s.origins.mu.Unlock()
-	return append(warnings, WarningsOf(s.explain(configured, overrides))...)
+	return slices.Concat(warnings, s.edits.warnings(), WarningsOf(s.explain(configured, overrides)))
 }
 
 // LogNew passes to log those of a component's current warnings that the previous call did not have.

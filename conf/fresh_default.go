@@ -1,8 +1,6 @@
 package conf
 
 import (
-	"errors"
-	"os"
 	"slices"
 	"strings"
 )
@@ -56,18 +54,10 @@ func withoutFallback(settings []setting) []setting {
 // sets consistency, it makes "fresh" the default, in a form that earlier releases can load. Their reads then go to
 // the master, unless the result sets read-policy.
 func RewriteWithFreshDefault(file string, changes ...Change) error {
-	original, err := ReadText(file)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	text, err := edit(file, withoutFreshDefault(original), Proxy, changes)
-	if err != nil {
-		return err
-	}
-	if text = withFreshDefault(file, text); text == original {
-		return nil
-	}
-	return WriteText(file, text)
+	return updateText(file, readOrEmpty, func(original string) (string, error) {
+		text, err := edit(file, withoutFreshDefault(original), Proxy, changes)
+		return withFreshDefault(file, text), err
+	})
 }
 
 // withoutFreshDefault removes the lines that withFreshDefault has added. It keeps a policy that the user has changed.

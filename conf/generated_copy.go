@@ -39,7 +39,7 @@ func saveCopy(file string) {
 			_ = os.Chmod(file+copySuffix, info.Mode().Perm())
 			return
 		}
-		err = replaceText(file+copySuffix, info, info.Mode().Perm(), copyHeader(identity, string(data))+"\n"+string(data))
+		err = replaceText(file+copySuffix, info, info.Mode().Perm(), copyHeader(identity, string(data))+"\n"+string(data), always)
 	}
 	if err != nil {
 		os.Remove(file + copySuffix)
@@ -95,7 +95,7 @@ func RestoreGenerated(file string) error {
 	if err := cmp.Or(errRead, errStat, err); err != nil {
 		return err
 	}
-	return cmp.Or(replaceText(target, info, info.Mode().Perm(), text), ProtectGenerated(file))
+	return cmp.Or(replaceText(target, info, info.Mode().Perm(), text, always), ProtectGenerated(file))
 }
 
 // ProtectGenerated renews the checksum and the copy of a generated file or MachineFile if they are outdated, as after

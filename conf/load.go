@@ -70,7 +70,7 @@ func loadBy[C Config](r reader, file string, flags []string) (*Settings[C], erro
 		s.inLines, s.byRedis, s.leftToDefault = true, r.byRedis, said.leftToDefault()
 	}
 	s.workDir, _ = os.Getwd() // on failure, relative names use the working directory at the time of use
-	s.origins.generated = r.generated
+	s.origins.generated, s.edits.applied = r.generated, r.texts
 	s.noteOrigins(said)
 	for _, v := range said.all {
 		if v.directive.Inert != "" {

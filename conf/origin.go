@@ -212,7 +212,7 @@ func (s *Settings[C]) Reset(names []string, erase bool, apply func(...Pair) erro
 		return err
 	}
 	if len(edits) > 0 {
-		if err := Rewrite(s.File(), s.part, edits...); err != nil {
+		if err := s.update(s.file, editing(s.file, s.part, edits)); err != nil {
 			return errors.New("the saved value would return at a restart: " + err.Error())
 		}
 	}

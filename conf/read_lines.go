@@ -16,6 +16,7 @@ type reader struct {
 	workDir   string // base directory of relative file names; empty: the working directory
 	stdin     io.Reader
 	edited    map[string]string // maps a file name to a text that is read instead of the file on disk
+	texts     fileTexts         // what was read from the disk
 	settings  []setting
 	ignored   []Warning // warnings found while reading, such as for sentinel.conf lines without effect
 	problems  problems
@@ -62,7 +63,20 @@ func (r *reader) content(name string) (string, error) {
 		data, err := io.ReadAll(r.stdin)
 		return DecodeText(data), err
 	}
-	return ReadText(inDir(r.workDir, name))
+	text, err := ReadText(inDir(r.workDir, name))
+	if r.texts == nil {
+		r.texts = fileTexts{}
+	}
+	r.texts[absolute(r.workDir, name)] = text
+	return text, err
+}
+
+// absolute is like inDir, but uses the working directory if dir is empty.
+func absolute(dir, name string) string {
+	if dir == "" {
+		dir, _ = os.Getwd() // on failure, the name stays relative
+	}
+	return inDir(dir, name)
 }
 
 // inDir resolves a relative file name against dir.

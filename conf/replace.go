@@ -23,12 +23,19 @@ func WriteAtomic(file string, data []byte, mode os.FileMode) error {
 // ReplaceFile is like WriteAtomic, but calls the write function to fill the temporary file. The
 // content can thus depend on the file's inode, which the rename preserves.
 func ReplaceFile(file string, mode os.FileMode, write func(temp *os.File) error) error {
+	return replaceIf(file, mode, write, always)
+}
+
+func always() error { return nil }
+
+// replaceIf is like ReplaceFile, but gives up if check fails. It calls check after the slow steps, just before the rename.
+func replaceIf(file string, mode os.FileMode, write func(temp *os.File) error, check func() error) error {
 	dir := filepath.Dir(file)
 	temp, err := os.CreateTemp(dir, "."+filepath.Base(file)+"-*")
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", file, err)
 	}
-	err = errors.Join(write(temp), temp.Chmod(mode), temp.Sync(), temp.Close())
+	err = errors.Join(write(temp), temp.Chmod(mode), temp.Sync(), temp.Close(), check())
 	if err == nil {
 		err = os.Rename(temp.Name(), file)
 	}

@@ -12,7 +12,7 @@ import (
 // that CONFIG SET can apply (changes), and the names of the other differing directives (fixed). After
 // an error, the next Reread finds the same differences again. So it does with those that take has left alone.
 func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) error) error {
-	read, err := loadBy[C](reader{part: s.part, workDir: s.workDir, stdin: os.Stdin}, s.File(), s.flags)
+	read, err := s.beginReload()
 	if err != nil {
 		return err
 	}
@@ -50,6 +50,9 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	if err := take(read.Config(), changes, fixed); err != nil {
 		return err
 	}
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+	s.edits.reloaded(read.edits.applied)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken := *is.cfg
@@ -69,6 +72,17 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	defer s.origins.mu.Unlock()
 	s.origins.lines, s.origins.generated = read.origins.lines, read.origins.generated
 	return nil
+}
+
+// beginReload loads the files again. What the component writes from now on does not count as an edit of them.
+func (s *Settings[C]) beginReload() (*Settings[C], error) {
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+	read, err := loadBy[C](reader{part: s.part, workDir: s.workDir, stdin: os.Stdin}, s.File(), s.flags)
+	if err == nil {
+		s.edits.reloading = read.edits.applied
+	}
+	return read, err
 }
 
 // Unapplied returns the directives whose changes in the file the last Reread has not applied, the warnings

@@ -18,15 +18,12 @@ type Change struct {
 // comments and order, stays as it is. The file is replaced in one step, so that a crash leaves either the old
 // or the new one.
 func Rewrite(file string, part Part, changes ...Change) error {
-	original, err := ReadText(file)
-	if err != nil {
-		return fmt.Errorf("rewriting %s: %w", file, err)
-	}
-	text, err := edit(file, original, part, changes)
-	if err != nil || text == original {
-		return err
-	}
-	return WriteText(file, text)
+	return updateText(file, ReadText, editing(file, part, changes))
+}
+
+// editing returns a function that makes changes to the text of a file.
+func editing(file string, part Part, changes []Change) func(string) (string, error) {
+	return func(text string) (string, error) { return edit(file, text, part, changes) }
 }
 
 // edit makes changes to the text of a file.
@@ -58,10 +55,16 @@ var ErrNoFile = redisText("The server is running without a config file")
 
 // Rewrite implements CONFIG REWRITE: it writes every directive whose value differs from the file. If
 // all is true, it also writes directives that have their default value or no effect (DEBUG
-// CONFIG-REWRITE-FORCE-ALL).
-func (s *Settings[C]) Rewrite(all bool) error { return s.rewrite(Directives(s.part), all) }
+// CONFIG-REWRITE-FORCE-ALL). It fails like CheckUnedited.
+func (s *Settings[C]) Rewrite(all bool) error {
+	if err := s.CheckUnedited(); err != nil {
+		return err
+	}
+	return s.rewrite(Directives(s.part), all)
+}
 
-// RewriteOnly is like Rewrite for one directive. It preserves other edits made to the file since startup.
+// RewriteOnly is like Rewrite for one directive. It preserves other edits made to the file since startup, and returns an
+// EditedError only if it would replace an edited line.
 func (s *Settings[C]) RewriteOnly(name string) error {
 	return s.rewrite([]*Directive{Lookup(s.part, name)}, false)
 }
@@ -72,15 +75,8 @@ func (s *Settings[C]) rewrite(which []*Directive, all bool) error {
 	}
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
-	original, err := ReadText(s.File())
-	if err != nil {
-		return fmt.Errorf("rewriting %s: %w", s.file, err)
-	}
 	saved := s.now.Load()
-	text, err := s.rewritten(original, saved, which, all)
-	if err == nil && text != original {
-		err = WriteText(s.File(), text)
-	}
+	err := s.update(s.file, func(text string) (string, error) { return s.rewritten(text, saved, which, all) })
 	if err != nil {
 		return err
 	}
@@ -122,7 +118,8 @@ func (s *Settings[C]) rewritten(original string, now *snapshot[C], which []*Dire
 		if isMonitorKey(d) || derived[d.Name] {
 			continue
 		}
-		if !d.Settable() && d.Type != Lines && d.Name != "replicaof" && slices.Contains(unapplied, d.Name) {
+		_, commanded := s.origins.of(d, "")
+		if !(d.Settable() && commanded) && d.Type != Lines && d.Name != "replicaof" && slices.Contains(unapplied, d.Name) {
 			continue // the running value would undo an edit that waits for a restart
 		}
 		before, text := was.text(d), now.text(d)

@@ -7,9 +7,11 @@ import (
 
 // RewriteFile is like the function Rewrite, but takes the running component's included files and
 // startup flags into account. A monitored group is changed in the file that declares it. If the
-// changes would keep the component from starting, nothing is written.
+// changes would keep the component from starting, nothing is written. It treats edits like RewriteOnly.
 func (s *Settings[C]) RewriteFile(file string, changes ...Change) error {
-	d := draft[C]{settings: s, main: file, texts: map[string]string{}}
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+	d := draft[C]{settings: s, main: file, texts: map[string]string{}, changes: map[string][]Change{}}
 	before, err := d.load()
 	if err != nil {
 		return err
@@ -27,7 +29,7 @@ func (s *Settings[C]) RewriteFile(file string, changes ...Change) error {
 		return fmt.Errorf("%s was not changed, because the %s would not start with the result: %w", file, s.part, err)
 	}
 	for _, name := range d.changed {
-		if err := WriteText(inDir(s.workDir, name), d.texts[name]); err != nil {
+		if err := s.update(name, editing(name, s.part, d.changes[name])); err != nil {
 			return err
 		}
 	}
@@ -45,8 +47,9 @@ func (s *Settings[C]) RewriteFile(file string, changes ...Change) error {
 type draft[C Config] struct {
 	settings *Settings[C]
 	main     string
-	texts    map[string]string // the edited content of each file, by file name
-	changed  []string          // names of the edited files, in the order in which they will be written
+	texts    map[string]string   // the edited content of each file, by file name
+	changes  map[string][]Change // what has led to texts
+	changed  []string            // names of the edited files, in the order in which they will be written
 }
 
 func (d *draft[C]) reader() *reader {
@@ -105,13 +108,13 @@ func (d *draft[C]) edit(name string, changes ...Change) error {
 		return err
 	}
 	text, err := edit(name, old, d.settings.part, changes)
-	if err != nil || text == old {
+	if err != nil {
 		return err
 	}
 	if _, known := d.texts[name]; !known {
 		d.changed = append(d.changed, name)
 	}
-	d.texts[name] = text
+	d.texts[name], d.changes[name] = text, append(d.changes[name], changes...)
 	return nil
 }
 

@@ -37,6 +37,7 @@ type Settings[C Config] struct {
 	// rewriting serializes rewrites of the file, and is taken before mu. No rewrite holds mu while it waits for the
 	// disk, because a node changes settings under its engine lock.
 	rewriting sync.Mutex
+	edits     editGuard
 
 	mu    sync.Mutex // held by writers while they prepare and apply the next snapshot
 	apply func(next *C, changed []string) error

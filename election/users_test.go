@@ -353,6 +353,24 @@ func TestACLFileOfASentinel(t *testing.T) {
 	if got := alice("PING"); got != "PONG" {
 		t.Errorf("after ACL LOAD alice gets %s", got)
 	}
+
+	for _, c := range []struct{ request, file, edit string }{
+		{"ACL SAVE", users, "user edited on\n"},
+		{"SENTINEL FLUSHCONFIG", file, "# edited\n"},
+		{"SENTINEL CONFIG SET loglevel debug", file, "loglevel verbose\n"},
+	} {
+		before, _ := os.ReadFile(c.file)
+		if err := os.WriteFile(c.file, append(before, c.edit...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		reply, info, named := admin(c.request), admin("INFO everything"), c.file+" has changed"
+		if after, _ := os.ReadFile(c.file); !strings.Contains(string(after), c.edit) || !strings.Contains(reply, named) || !strings.Contains(info, named) {
+			t.Errorf("%s after an edit: %s\n%s\n%s", c.request, reply, after, info)
+		}
+		if s.Reread(); strings.Contains(admin("INFO everything"), named) || admin(c.request) != "OK" {
+			t.Errorf("%s is still refused after a reload", c.request)
+		}
+	}
 }
 
 // SIGHUP changes the users whose lines in the ACL file have changed. Others stay as they are, and so do all if a line is

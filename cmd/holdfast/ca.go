@@ -145,12 +145,12 @@ func caRotateCommand() *cobra.Command {
 copy the file to the others in any order. Running machines use it without a reload.`,
 		Example: "  holdfast ca rotate /etc/holdfast/group-ca.pem",
 		Args:    oneArgument("file"),
-		RunE: withCA(func(cmd *cobra.Command, args []string, ca *groupca.CA) error {
+		RunE: editingCA(func(cmd *cobra.Command, args []string, ca *groupca.CA, read string) error {
 			next, err := ca.Rotate(time.Now())
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			return replaceCA(cmd, args[0], next, `has a new CA. Next:
+			return replaceCA(cmd, args[0], read, next, `has a new CA. Next:
   1. copy this file to every other machine; do not run rotate there
   2. give applications the output of holdfast ca cert, and new certificates from holdfast ca issue if they have any
   3. run holdfast ca retire`)
@@ -170,7 +170,7 @@ Machines and applications that have only the previous CA are then locked out.
 On a machine of holdfast serve, it first checks that every machine uses the new CA.`,
 		Example: "  holdfast ca retire /etc/holdfast/group-ca.pem",
 		Args:    oneArgument("file"),
-		RunE: withCA(func(cmd *cobra.Command, args []string, ca *groupca.CA) error {
+		RunE: editingCA(func(cmd *cobra.Command, args []string, ca *groupca.CA, read string) error {
 			next, err := ca.Retire()
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
@@ -183,7 +183,7 @@ On a machine of holdfast serve, it first checks that every machine uses the new 
 			} else if err != nil {
 				return fmt.Errorf("nothing was changed: %w; --force skips this check", err)
 			}
-			return replaceCA(cmd, args[0], next, "has only the new CA: copy it to every other machine")
+			return replaceCA(cmd, args[0], read, next, "has only the new CA: copy it to every other machine")
 		}),
 	}
 	cmd.Flags().StringVar(&o.Dir, "dir", up.Defaults().Dir, "directory of holdfast serve on this machine")
@@ -191,10 +191,18 @@ On a machine of holdfast serve, it first checks that every machine uses the new 
 	return cmd
 }
 
-func replaceCA(cmd *cobra.Command, file string, ca *groupca.CA, outcome string) error {
+// editingCA is like withCA, and also passes the text that the file had before, for replaceCA.
+func editingCA(run func(*cobra.Command, []string, *groupca.CA, string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		read, _ := conf.ReadText(args[0]) // withCA reports the error
+		return withCA(func(cmd *cobra.Command, args []string, ca *groupca.CA) error { return run(cmd, args, ca, read) })(cmd, args)
+	}
+}
+
+func replaceCA(cmd *cobra.Command, file, read string, ca *groupca.CA, outcome string) error {
 	text, err := ca.PEM()
 	if err == nil {
-		err = conf.WriteText(file, string(text))
+		err = conf.ReplaceText(file, read, string(text))
 	}
 	if err == nil {
 		fmt.Fprintln(cmd.OutOrStdout(), file, outcome)

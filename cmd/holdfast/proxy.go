@@ -70,7 +70,7 @@ to replicas, and holds requests during a failover.`,
 				p.UseSettings(settings, successor.Warn)
 				applyScheduling(p, settings.Config().CPUScheduling, log)
 				saving := new(conf.Retrier)
-				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings.File(), addrs, log) })
+				p.OnSentinels(func(addrs []string) { saveSentinels(saving, settings, addrs, log) })
 				if machine := os.Getenv(serve.MachineEnv); machine != "" { // its supervisor knows the sentinels
 					p.SetMachine(machine)
 					p.UseAddressAgent(addressagent.NewClient(os.Getenv(addressagent.SocketEnv)))
@@ -118,13 +118,14 @@ func learnedFile(cfg *conf.ProxyConfig, file string) string {
 
 // saveSentinels writes the current list of sentinels to the proxy's configuration file. Otherwise the file
 // might list only removed sentinels at the next start.
-func saveSentinels(saving *conf.Retrier, file string, addrs []string, log *slog.Logger) {
+func saveSentinels(saving *conf.Retrier, settings *conf.Settings[conf.ProxyConfig], addrs []string, log *slog.Logger) {
+	file := settings.File()
 	if file == "" || file == conf.Stdin {
 		log.Warn("The list of sentinels has changed. This proxy has no configuration file: unless dir is set, start it with the new list of sentinels next time", "sentinels", strings.Join(addrs, " "))
 		return
 	}
 	change := conf.Change{Key: "sentinels", Text: strings.Join(addrs, " ")}
-	if err := saving.Do(context.Background(), func() error { return conf.Rewrite(file, conf.Proxy, change) }); err != nil {
+	if err := saving.Do(context.Background(), func() error { return settings.RewriteFile(file, change) }); err != nil {
 		log.Warn("Cannot write the new list of sentinels into the configuration file; free some space if the disk is full, or update the file by hand before this proxy is restarted", "sentinels", strings.Join(addrs, " "), "error", err)
 	}
 }

@@ -26,6 +26,14 @@ const (
 	NotSaved = "ERR There was an error trying to save the ACLs. Please check the server logs for more information"
 )
 
+// SaveReply returns the reply to a save that has failed with err: the given one of Redis, unless the file was edited.
+func SaveReply(err error, ofRedis string) string {
+	if conf.IsEdited(err) {
+		return "ERR " + err.Error()
+	}
+	return ofRedis
+}
+
 // Source holds the directives that define users.
 type Source struct {
 	Group       conf.GroupPassword
@@ -114,10 +122,13 @@ func (s Source) read(load func(file, text string) ([]*acl.User, error)) (removed
 	return load(s.File, text)
 }
 
-// Save writes the users to the ACL file.
-func (s Source) Save(users *acl.Users) error {
+// Save writes the users to the ACL file. It returns a conf.EditedError if the file has changed since they were loaded or saved.
+func (s Source) Save(users *acl.Users) error { return s.SaveOver(users.FileText(), users) }
+
+// SaveOver is like Save, for a file that had the given text when it was last read.
+func (s Source) SaveOver(read string, users *acl.Users) error {
 	text := users.File()
-	err := conf.WriteText(s.path(), text)
+	err := conf.ReplaceText(s.path(), read, text)
 	if err == nil {
 		users.SetFileText(text)
 	}

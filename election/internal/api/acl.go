@@ -98,7 +98,7 @@ func aclLoad(c *conn, _ [][]byte) {
 		return
 	}
 	removed, err := from.Load(s.Users)
-	if err != nil {
+	if s.Settings.NoteACLFile(err); err != nil {
 		c.fail("ERR " + err.Error())
 		return
 	}
@@ -129,9 +129,10 @@ func aclSave(c *conn, _ [][]byte) {
 		c.fail(userconf.NoFile)
 		return
 	}
-	if err := to.Save(s.Users); err != nil {
+	err := to.Save(s.Users)
+	if s.Settings.NoteACLFile(err); err != nil {
 		s.Log.Warn("Writing ACL file for ACL SAVE: " + err.Error())
-		c.fail(userconf.NotSaved)
+		c.fail(userconf.SaveReply(err, userconf.NotSaved))
 		return
 	}
 	c.ok()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/acl/userconf"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -88,7 +89,7 @@ func (c *conn) configSet(args [][]byte) {
 func (c *conn) saved(command string, err error) {
 	if err != nil {
 		c.server.Log.Warn("Cannot update the configuration file, so this " + command + " is lost when the sentinel stops: " + err.Error())
-		c.fail("ERR Failed to save config file. Check server logs.")
+		c.fail(userconf.SaveReply(err, "ERR Failed to save config file. Check server logs."))
 		return
 	}
 	c.ok()

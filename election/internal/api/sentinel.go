@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/acl/userconf"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
@@ -87,7 +88,7 @@ func sentinel(c *conn, args [][]byte) {
 func flushConfig(c *conn, _ [][]byte) {
 	if err := c.server.File.SaveUsers(c.server.Users, c.server.Log); err != nil {
 		c.server.Log.Warn("Cannot save the ACL users to the configuration file: " + err.Error())
-		c.fail("ERR Failed to save config file. Check server logs.")
+		c.fail(userconf.SaveReply(err, "ERR Failed to save config file. Check server logs."))
 		return
 	}
 	c.ok()

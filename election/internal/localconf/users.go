@@ -35,6 +35,9 @@ func (f *File) SaveUsers(users *acl.Users, log *slog.Logger) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if err := f.settings.CheckUnedited(); err != nil {
+		return err
+	}
 	Users(f.settings.Config()).WarnOfUnsaved(users, log)
 	changed, err := f.movePassword(users)
 	if err != nil {

@@ -1,6 +1,7 @@
 package groupsetup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -90,7 +91,9 @@ func (g *Setup) applySaves(record []Change) {
 		} else {
 			err = g.rewriteGroupSettings()
 		}
-		if err != nil {
+		if conf.IsEdited(err) { // recorded as executed, because a later attempt would undo the edit after its reload
+			g.Log.Warn("Not repeating the master's save: " + err.Error())
+		} else if err != nil {
 			g.Log.Warn("Cannot write the users or settings that the master saved to this node's ACL or configuration file: correct the cause, then repeat ACL SAVE or CONFIG REWRITE", "err", err)
 			continue
 		}
@@ -184,12 +187,14 @@ func (g *Setup) writeUsers(saved *acl.Users) error {
 	source := UsersIn(g.Config())
 	inFile, err := source.All()
 	if err != nil || inFile.File() != saved.File() {
-		if err := source.Save(saved); err != nil {
+		if err := source.SaveOver(g.Users.FileText(), saved); err != nil {
+			g.Settings.NoteACLFile(err)
 			return err
 		}
 		g.Log.Info("Replaced the ACL file with the master's", "file", source.File)
 		inFile = saved
 	}
+	g.Settings.NoteACLFile(nil)
 	g.Users.SetFileText(inFile.FileText())
 	g.setOwnUsers(listing.Of(saved), true)
 	return nil
@@ -198,10 +203,12 @@ func (g *Setup) writeUsers(saved *acl.Users) error {
 // SaveUsers implements ACL SAVE.
 func (g *Setup) SaveUsers() error {
 	users := g.usersToSave()
-	if err := UsersIn(g.Config()).Save(usersOf(users)); err != nil {
+	saved := usersOf(users)
+	err := UsersIn(g.Config()).SaveOver(g.Users.FileText(), saved)
+	if g.Settings.NoteACLFile(err); err != nil {
 		return err
 	}
-	g.Users.SetFileText(users.File())
+	g.Users.SetFileText(saved.FileText())
 	g.setOwnUsers(users, true)
 	g.ShareSave(SavedUsers, users.File())
 	return nil
@@ -244,19 +251,18 @@ func (g *Setup) Rewrite(next *conf.NodeConfig, write func() error) error {
 		g.setOwnUsers(users, true)
 	}
 	if err == nil && dropsPass {
-		err = conf.Rewrite(g.Settings.File(), conf.Node, conf.Change{Key: "requirepass", Remove: true})
+		err = g.Settings.RewriteFile(g.Settings.File(), conf.Change{Key: "requirepass", Remove: true})
 	}
 	return err
 }
 
 // rewriteGroupSettings performs CONFIG REWRITE, but only for the settings and users that the group has
-// set. It leaves the rest of the file alone, because an operator may have edited it for the node's
-// next start.
+// set. It leaves the rest of the file alone.
 func (g *Setup) rewriteGroupSettings() error {
 	next, err := g.Settings.AfterRewrite()
 	if errors.Is(err, conf.ErrNoFile) {
 		return nil
-	} else if err != nil {
+	} else if err = cmp.Or(g.Settings.CheckUnedited(), err); err != nil {
 		return err
 	}
 	hasUsers := false
