@@ -15,6 +15,7 @@ type observer struct {
 	n      *Node
 	vitals health.Vitals
 	ready  readyState
+	onsets protocol.Onsets // the sentinels ask for INFO often enough to keep it current
 }
 
 // conditions collects what `holdfast status` must say about this node. Any goroutine may call it, with
@@ -37,7 +38,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 		cs.Noticef("proxy-user", "%s", stats.proxyAdvice)
 	}
 	n.ports.certificates().List().Report(cs.Noticef)
-	return cs
+	return o.onsets.Stamp(cs, time.Now())
 }
 
 // watchVitals monitors whether the node is blocked by a slow command or starved of CPU. It returns

@@ -156,6 +156,7 @@ func (p *Proxy) open() error {
 		p.tasks.Go(p.monitor.WatchExposure)
 	}
 	p.tasks.Go(p.certificates.Watch)
+	p.tasks.Go(p.report.WatchConditions)
 	p.tasks.Go(p.server.Scheduler.Run)
 	p.tasks.Go(p.engine.BalanceLoops)
 	if p.member != nil {

@@ -61,8 +61,7 @@ proxy sees them, and exits 0 if all slots are served. Select the proxy with --fi
 	f := cmd.Flags()
 	f.DurationVar(&wait, "wait", 0, "wait up to this long for the group to be whole; exit 1 on timeout")
 	f.BoolVar(&history, "history", false, "list the group's last events")
-	f.BoolVar(&asJSON, "json", false, "print only the verdicts and states, as JSON")
-	cmd.MarkFlagsMutuallyExclusive("history", "json")
+	f.BoolVar(&asJSON, "json", false, "print the same as JSON")
 	runOnGroup(cmd, true, func(o status.Options, _ []string) error {
 		switch o.Wait, o.JSON = wait, asJSON; {
 		case history && wait > 0:

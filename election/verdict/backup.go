@@ -46,6 +46,7 @@ func (g *group) backup() (Backup, []Finding) {
 	}
 	var notices []Finding
 	for _, c := range slices.Concat(g.backupTrouble(b), g.backupGap(), replicas) {
+		c.Subject = cmp.Or(c.Subject, g.master.Addr)
 		notices = append(notices, Finding{"the nodes", c})
 	}
 	return b, notices
@@ -97,8 +98,10 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 	switch m, age := &g.master, seconds(b.AgeSeconds); {
 	case b.State == "none" && !m.isPlain() && !g.isTrial():
 		cs.Noticef("no-backup", "the group has no continuous backup, and replicas do not protect against a wrong FLUSHALL or DEL: set backup-url on every node, and restart them one at a time")
+		cs.About(g.Group).Began(m.outline().Started)
 	case b.State == "stopped":
 		cs.Noticef("backup-stopped", "the master %s has no backup-url or runs an earlier release, so its writes are a gap in the backup: upgrade it and set backup-url, or move the master with SENTINEL FAILOVER %s", m.Addr, g.Group)
+		cs.Began(configuredAt(g.nodes()...))
 	case b.State == "behind":
 		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)
 	case b.State == "failing": // the store's errors end with their remedy
@@ -119,6 +122,7 @@ func (g *group) backupGap() (cs protocol.Conditions) {
 			advice += "; all machines must share the directory, or each master leaves a piece on its own disk"
 		}
 		cs.Noticef("backup-gap", "the node %s found a gap in the backup %v ago: %s", n.Addr, n.since(at), advice)
+		cs.About(n.Addr).Began(time.Unix(at, 0))
 	}
 	return cs
 }
@@ -130,12 +134,16 @@ func (g *group) backupReplicas(b Backup) (cs protocol.Conditions) {
 		case want == "" || n.Err != nil || !n.mayLead():
 		case url == "":
 			cs.Noticef("backup-not-on-replica", "the replica %s has no backup-url or runs an earlier release, so the backup would stop if it became the master: upgrade it, set backup-url, and restart it", n.Addr)
+			cs.About(n.Addr).Began(configuredAt(n, g.master))
 		case url != want:
 			cs.Noticef("backup-urls-differ", "the replica %s has the backup-url %s, and the master %s, so a failover would split the backup: give all nodes the same, and restart those that change", n.Addr, url, want)
+			cs.About(n.Addr).Began(configuredAt(n, g.master))
 		case n.Info["holdfast_backup_recipients"] != g.master.Info["holdfast_backup_recipients"]:
 			cs.Noticef("backup-recipients-differ", "the replica %s has the backup-recipients %q, and the master %q, so a failover would change who can read the backup: give all nodes the same, and restart those that change", n.Addr, n.Info["holdfast_backup_recipients"], g.master.Info["holdfast_backup_recipients"])
+			cs.About(n.Addr).Began(configuredAt(n, g.master))
 		case b.State == "ok" && n.Info["holdfast_backup_check_error"] != "":
 			cs.Noticef("backup-at-risk", "the replica %s could not continue the backup if it became the master: %s", n.Addr, n.Info["holdfast_backup_check_error"])
+			cs.About(n.Addr)
 		}
 	}
 	return cs

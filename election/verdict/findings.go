@@ -19,7 +19,7 @@ func (g *group) findings() (all []Finding) {
 	add := func(from string, cs protocol.Conditions) {
 		for _, c := range cs {
 			if c.Group == "" || c.Group == g.Group {
-				c.Problem = c.Problem || c.Kind == linkExpired
+				c.Problem = isProblem(c)
 				all = append(all, Finding{from, c})
 			}
 		}
@@ -47,6 +47,7 @@ func (g *group) inferFromTopology() (cs protocol.Conditions) {
 	if t := g.Topology; t.Serves() && g.lacksCopies() {
 		cs.Problemf("copies-missing", "each write is confirmed by %s, fewer than write-acks asks for: bring the replicas back, or add a node; if the group is to stay this small, lower write-acks with SENTINEL SET",
 			count(t.WriteAcks, "replica"))
+		cs.About(g.Group)
 	}
 	return cs
 }

@@ -43,11 +43,16 @@ func readSite(m *node, group string) (Site, protocol.Conditions) {
 		return Site{}, nil
 	}
 	cs := s.trouble(m)
+	if len(cs) > 0 && !s.Connected {
+		cs.Began(time.Unix(m.Info.Int("holdfast_site_last_contact_time"), 0))
+	}
 	if at := m.Info.Int("holdfast_site_forced_time"); at != 0 && m.since(at) < recentForce {
 		cs.Noticef("forced-promotion", "this group was promoted by force %v ago, and may lack writes that %s had acknowledged", m.since(at), s.Peer)
+		cs.About(group).Began(time.Unix(at, 0))
 	}
 	if m.Info["holdfast_site_version"] == "0" {
 		cs.Noticef("site-unprotected", "only the data says which site takes writes, so both may after a restore, a start without files, or a failover with write-acks 0: once this group is upgraded and need not go back to 0.3.0, send its sentinels SENTINEL SET %s feature-level 3", group)
+		cs.About(group)
 	}
 	s.Summary, s.Problem = s.summary(m), cs.Err() != nil
 	return s, cs

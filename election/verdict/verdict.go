@@ -71,6 +71,9 @@ type Finding struct {
 func Judge(f Facts) Verdicts {
 	g := readGroup(f)
 	v := g.judge()
+	for _, c := range g.differences() {
+		v.Findings = append(v.Findings, Finding{"the nodes", c})
+	}
 	v.Upgrade, v.Reads, v.Copies = g.upgrade(), g.reads(), g.copies()
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
 	v.Floating, v.Outage = g.floating(), g.outage(&v)

@@ -30,6 +30,7 @@ func (g *group) lacksOtherZone(master *node, is func(*node) bool) bool {
 func (g *group) zoneConditions() (cs protocol.Conditions) {
 	if g.Topology.Serves() && g.state["zone_degraded"] == "1" {
 		cs.Problemf("zone-degraded", "writes are acknowledged without a copy outside the master's zone: bring back a replica in another zone, or add one")
+		cs.About(g.Group)
 	}
 	zones, without := map[string]bool{}, []string{}
 	for _, n := range g.nodes() {
@@ -41,9 +42,11 @@ func (g *group) zoneConditions() (cs protocol.Conditions) {
 	}
 	if len(zones) > 0 && len(without) > 0 {
 		cs.Noticef("node-without-zone", "a node without a zone counts as being in the master's: set availability-zone on %s", strings.Join(without, ", "))
+		cs.About(without...).Began(configuredAt(g.nodes()...))
 	}
 	if len(zones) > 1 && g.state != nil && !g.zoned() && g.writeAcks > 0 {
 		cs.Noticef("zones-ignored", "writes may stay in the master's zone: upgrade and start all sentinels and nodes, and give nodes in two zones a replica-priority above 0")
+		cs.About(g.Group)
 	}
 	voters := map[string]int{}
 	for _, v := range g.voters {
@@ -53,6 +56,7 @@ func (g *group) zoneConditions() (cs protocol.Conditions) {
 		if zone != "" && len(g.voters) > 1 && len(g.voters)-voters[zone] < g.needed() {
 			cs.Noticef("sentinels-in-one-zone", "the zone %s has %d of %d sentinels, and a failover needs %d, so none follows the loss of that zone: spread the sentinels over three zones",
 				zone, voters[zone], len(g.voters), g.needed())
+			cs.About(zone)
 		}
 	}
 	return cs

@@ -19,20 +19,20 @@ import (
 
 // History is the merged history of a group.
 type History struct {
-	Events  []Event  // oldest first
-	Missing []string // the sentinels whose events may be missing, and why
+	Events  []Event  `json:"events"`            // oldest first
+	Missing []string `json:"missing,omitempty"` // the sentinels whose events may be missing, and why
 }
 
 // Event is an entry of the history. protocol.Event describes the fields.
 type Event struct {
-	At      time.Time
-	Kind    string
-	Subject string
-	Text    string
-	Seen    bool
-	Until   time.Time
-	After   time.Time
-	SeenBy  []string // the sentinels that have observed it; empty for a certain fact
+	At      time.Time `json:"at"`
+	Kind    string    `json:"kind"`
+	Subject string    `json:"subject"`
+	Text    string    `json:"text"`
+	Seen    bool      `json:"seen,omitempty"`
+	Until   time.Time `json:"until,omitzero"`
+	After   time.Time `json:"after,omitzero"`
+	SeenBy  []string  `json:"seenBy,omitempty"` // the sentinels that have observed it; empty for a certain fact
 }
 
 // AskHistory merges what the sentinels and nodes remember.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"holdfast/cmd/internal/view"
 )
@@ -42,27 +41,25 @@ func followsRedisSentinel(ctx context.Context, proxies, sentinels []string) bool
 }
 
 // reportEndpoint prints the back end as the proxies see it, after waiting for it to be fully available.
-func reportEndpoint(ctx context.Context, proxies []string, wait time.Duration, w io.Writer) error {
-	missing := await(ctx, wait, func() error { return askEndpoint(ctx, proxies).missing() })
-	e := askEndpoint(ctx, proxies)
-	healthy := e.print(w)
-	printProxies(w, processes(proxies), e)
-	switch {
-	case !healthy:
+func reportEndpoint(ctx context.Context, proxies []string, o Options, w io.Writer) error {
+	missing := await(ctx, o.Wait, func() error { return askEndpoint(ctx, proxies).missing() })
+	r := askEndpoint(ctx, proxies).report()
+	switch err := r.write(w, o); {
+	case err != nil:
+		return err
+	case !r.Healthy:
 		return ErrUnhealthy
 	case missing != nil:
-		return fmt.Errorf("after %v the back end is not fully available: %w", wait, missing)
+		return fmt.Errorf("after %v the back end is not fully available: %w", o.Wait, missing)
 	}
 	return nil
 }
 
-// findings collects what the proxies report. Slots that are not served are only a notice for a proxy, which
-// has to stay in service for the other slots, but they are a problem for the operator.
+// findings collects what the proxies report.
 func (e endpointStatus) findings() (all findings) {
 	for _, p := range e {
 		all.addExpired("proxy "+p.Addr, p.Err)
 		for _, c := range p.Conditions {
-			c.Problem = c.Problem || c.Kind == "shard-down" || c.Kind == "slots-unassigned"
 			all.add("proxy "+p.Addr, c)
 		}
 	}
@@ -81,28 +78,42 @@ func (e endpointStatus) missing() error {
 			}
 		}
 	}
-	return e.findings().err()
+	if problems := e.report().Problems; len(problems) > 0 {
+		return fmt.Errorf("%s: %s", problems[0].From[0], problems[0].Text)
+	}
+	return nil
 }
 
-// print prints a summary, the findings, and the shards of the first proxy that has answered. It reports
-// whether all slots are served.
-func (e endpointStatus) print(w io.Writer) (healthy bool) {
+// report describes the back end as the first proxy that has answered sees it. It is healthy if all slots are served.
+func (e endpointStatus) report() *report {
+	r := newReport(e.findings())
+	r.addProxies(nil, e)
+	r.Notes.addRefusals(&view.Group{Proxies: e})
 	first := slices.IndexFunc(e, func(p view.Proxy) bool { return p.Err == nil })
 	if first < 0 {
-		fmt.Fprintln(w, "no proxy describes the back end: start one, or name it with --proxy")
-		e.findings().print(w)
-		printRefusals(w, &view.Group{Proxies: e})
-		return false
+		r.Error = "no proxy describes the back end: start one, or name it with --proxy"
+		return r
 	}
-	p, found, summary := e[first], e.findings(), "serving"
-	if found.err() != nil {
-		summary = "impaired"
+	r.BackEnd, r.Shards, r.State = e[first].BackEnd, e[first].Shards, "impaired"
+	if len(r.Problems) == 0 {
+		r.Healthy, r.State = true, "serving"
 	}
-	fmt.Fprintf(w, "%s behind %s: %s, %s\n", p.BackEnd, p.Addr, summary, count(int64(len(p.Shards)), "shard"))
-	found.print(w)
-	printRefusals(w, &view.Group{Proxies: e})
-	printShards(w, p.Shards)
-	return found.err() == nil
+	if len(r.Shards) == 1 {
+		r.Master = r.Shards[0].Master
+	}
+	return r
+}
+
+func printEndpoint(w io.Writer, r *report) {
+	if first := slices.IndexFunc(r.Proxies, func(p proxyRow) bool { return p.State == stateUp }); first < 0 {
+		fmt.Fprintln(w, r.Error)
+	} else {
+		fmt.Fprintf(w, "%s behind %s: %s, %s\n", r.BackEnd, r.Proxies[first].Addr, r.State, count(int64(len(r.Shards)), "shard"))
+	}
+	printDigest(w, r.Digest)
+	fmt.Fprint(w, r.Notes.lines("login"))
+	printShards(w, r.Shards)
+	printProxies(w, r.Proxies)
 }
 
 func printShards(w io.Writer, shards []view.Shard) {

@@ -9,23 +9,15 @@ import (
 	"strings"
 
 	"holdfast/backend/protocol"
+	"holdfast/election/verdict"
 )
 
-// finding is a problem or notice, together with the components that report it.
-type finding struct {
-	protocol.Condition
-	reporters []string
-}
-
-type findings []finding
+type findings []verdict.Finding
 
 // findings returns the problems and notices that concern the group.
 func (p *groupStatus) findings() (all findings) {
-	for _, f := range p.verdicts.Findings {
-		all.add(f.From, f.Condition)
-	}
+	all = slices.Clone(p.verdicts.Findings)
 	all.addOtherProxies(p)
-	all.addDifferences(p.Nodes)
 	for _, s := range p.Strangers {
 		all.add("sentinel "+s.Addr, protocol.Condition{Kind: protocol.KindStranger, Text: s.Error()})
 	}
@@ -61,33 +53,15 @@ func whyExpired(err error) string {
 	return ""
 }
 
-// add records a condition, merging identical ones from different reporters.
 func (all *findings) add(reporter string, c protocol.Condition) {
-	if at := slices.IndexFunc(*all, func(f finding) bool { return f.Problem == c.Problem && f.Kind == c.Kind && f.Text == c.Text }); at >= 0 {
-		(*all)[at].reporters = append((*all)[at].reporters, reporter)
-	} else {
-		*all = append(*all, finding{c, []string{reporter}})
-	}
+	*all = append(*all, verdict.Finding{From: reporter, Condition: c})
 }
 
-// err returns the first problem, or nil if there are only notices.
-func (all findings) err() error {
-	for _, f := range all {
-		if f.Problem {
-			return fmt.Errorf("%s: %s", f.reporters[0], f.Text)
-		}
-	}
-	return nil
-}
-
-// print prints the problems, and then the notices.
-func (all findings) print(w io.Writer) {
-	for _, problems := range []bool{true, false} {
-		for _, f := range all {
-			if f.Problem == problems {
-				fmt.Fprintf(w, "  %s from %s: %s\n", Label(f.Condition), strings.Join(f.reporters, ", "), f.Text)
-			}
-		}
+// printDigest prints the problems, and then the notices.
+func printDigest(w io.Writer, d verdict.Digest) {
+	for i, e := range slices.Concat(d.Problems, d.Notices) {
+		label := Label(protocol.Condition{Problem: i < len(d.Problems), Kind: e.Kind})
+		fmt.Fprintf(w, "  %s from %s: %s\n", label, strings.Join(e.From, ", "), e.Text)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestSummaryOfAGroup(t *testing.T) {
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `
 	var out strings.Builder
-	if printGroup(&out, p, new(up.State), nil); !strings.HasPrefix(out.String(), want) {
+	if printGroup(&out, viaJSON(t, p.report(new(up.State))), nil); !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
 }
@@ -66,7 +66,7 @@ func TestOutageIsPrintedOnce(t *testing.T) {
 		{}:  fits, {80, 24}: fits, {80, 12}: scrolls, {20, 24}: scrolls,
 	} {
 		var out strings.Builder
-		printGroup(&out, p, new(up.State), terminal)
+		printGroup(&out, viaJSON(t, p.report(new(up.State))), terminal)
 		if got := out.String(); !regexp.MustCompile("(?s)"+want).MatchString(got) || strings.Count(got, "b is down") != 1 || strings.Contains(got, "symptom") {
 			t.Errorf("terminal %v: got\n%s\nwant %s", terminal, got, want)
 		}
@@ -78,7 +78,7 @@ func TestVerdictsKeepTheirOwnReasonsInAPipe(t *testing.T) {
 	p := &groupStatus{Group: view.Group{Topology: new(topology.Topology)}, verdicts: verdict.Verdicts{Failover: no, Whole: no}}
 	for terminal, want := range map[*Terminal]int{nil: 2, {}: 1} {
 		var out strings.Builder
-		if printGroup(&out, p, new(up.State), terminal); strings.Count(out.String(), no.Reason) != want {
+		if printGroup(&out, viaJSON(t, p.report(new(up.State))), terminal); strings.Count(out.String(), no.Reason) != want {
 			t.Errorf("terminal %v: got\n%s", terminal, &out)
 		}
 	}
@@ -91,7 +91,7 @@ func TestRefusalIsPrintedOnce(t *testing.T) {
 	}
 	for _, terminal := range []*Terminal{nil, {}} {
 		var out strings.Builder
-		printGroup(&out, &groupStatus{Group: g, verdicts: g.Judge()}, new(up.State), terminal)
+		printGroup(&out, viaJSON(t, (&groupStatus{Group: g, verdicts: g.Judge()}).report(new(up.State))), terminal)
 		if strings.Count(out.String(), "--auth-user") != 1 || !strings.Contains(out.String(), `a:1, b:1 refuse the default user: see "serving"`) {
 			t.Errorf("terminal %v: got\n%s", terminal, &out)
 		}

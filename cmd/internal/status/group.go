@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"holdfast/cmd/internal/inforce"
 	"holdfast/cmd/internal/up"
@@ -95,23 +95,50 @@ func (p *groupStatus) summary() (state, waits string) {
 	}
 }
 
-// isSilent reports whether the node at addr did not answer.
-func (p *groupStatus) isSilent(addr string) bool {
-	return slices.ContainsFunc(p.Nodes, func(n view.Node) bool { return n.Addr == addr && n.Err != nil && !isRefused(n.Err) })
+// report describes the group. The state has the process IDs.
+func (p *groupStatus) report(state *up.State) *report {
+	r := newReport(p.findings())
+	r.Verdicts, r.Healthy, r.BackEnd, r.Group, r.LastFailover = &p.verdicts, p.verdicts.Healthy, "holdfast", p.Name, p.lastFailover
+	if t := p.Topology; p.Err == nil {
+		r.Group, r.Epoch, r.Master, r.WriteAcks, r.Degraded = t.Group, t.Epoch, t.Master.Addr, t.WriteAcks, t.Degraded && !r.Healthy
+		r.State, r.Waits = p.summary()
+	} else {
+		p.explainNoTopology(r)
+	}
+	r.addNodes(state.Nodes, &p.Group)
+	r.addSentinels(state.Sentinels, p.Sentinels)
+	r.addProxies(state.Proxies, p.Proxies)
+	r.Notes.addVersions(p)
+	r.Notes.addDisks(p)
+	r.Notes.addRefusals(&p.Group)
+	r.Notes.addWaits(p.Nodes)
+	r.Notes.addRefusedNodes(p.Sentinels)
+	r.Notes.addSilentSentinels(p.Sentinels)
+	return r
+}
+
+func (p *groupStatus) explainNoTopology(r *report) {
+	r.Error = p.Err.Error()
+	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) || whyExpired(s.Err) != "" }) {
+		r.Waits = "no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir"
+	}
+	if slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {
+		r.Notes.addf("backend", "behind Redis Sentinel, status needs a running proxy: name one with --proxy")
+	}
 }
 
 // printGroup prints the whole report. An outage stands apart only on a terminal, because scripts take the master from
 // the first line. If the report would scroll, it ends with what matters most.
-func printGroup(w io.Writer, p *groupStatus, state *up.State, terminal *Terminal) {
+func printGroup(w io.Writer, r *report, terminal *Terminal) {
 	var outage, verdicts, notices, tables strings.Builder
 	var printed paragraphs
-	if o := p.verdicts.Outage; o.Summary != "" && terminal != nil {
+	if o := r.Outage; o.Summary != "" && terminal != nil {
 		printWrapped(&outage, o.Summary)
 		printWrapped(&outage, o.Advice+"\n")
 	}
-	printVerdicts(&verdicts, p, &printed, terminal != nil).print(&notices)
-	printLastFailover(&notices, p, time.Now())
-	printComponents(&tables, p, state, &printed)
+	printDigest(&notices, printVerdicts(&verdicts, r, &printed, terminal != nil))
+	printLastFailover(&notices, r.LastFailover, r.At)
+	printComponents(&tables, r, &printed)
 	text := outage.String() + verdicts.String() + notices.String() + tables.String()
 	if terminal != nil && terminal.scrolls(text) {
 		text = strings.Trim(tables.String()+notices.String()+"\n"+verdicts.String()+"\n"+outage.String(), "\n") + "\n"
@@ -120,29 +147,31 @@ func printGroup(w io.Writer, p *groupStatus, state *up.State, terminal *Terminal
 }
 
 // printVerdicts prints the summary and the verdicts. It returns the findings that remain to be printed.
-func printVerdicts(w io.Writer, p *groupStatus, printed *paragraphs, terminal bool) findings {
-	v := &p.verdicts
-	if p.Err != nil {
-		printNoTopology(w, p)
-	} else {
-		printSummary(w, p, printed)
-	}
+func printVerdicts(w io.Writer, r *report, printed *paragraphs, terminal bool) verdict.Digest {
+	v := r.Verdicts
+	printSummary(w, r, printed)
 	if v.Outage.Summary != "" && !terminal {
 		fmt.Fprintf(w, "  %s\n  %s\n", v.Outage.Summary, v.Outage.Advice)
 	}
 	if v.Site.Summary != "" {
 		fmt.Fprintf(w, "  %s\n", v.Site.Summary)
 	}
-	found := slices.DeleteFunc(p.findings(), func(f finding) bool { return slices.Contains(v.Outage.Notices, f.Text) })
-	for i, f := range found {
-		found[i].Text = printed.once(f.Kind, f.Text)
+	shorten := func(all []verdict.Entry) (rest []verdict.Entry) {
+		for _, e := range all {
+			if !slices.Contains(v.Outage.Notices, e.Text) {
+				e.Text = printed.once(e.Kind, e.Text)
+				rest = append(rest, e)
+			}
+		}
+		return rest
 	}
+	found := verdict.Digest{Problems: shorten(r.Problems), Notices: shorten(r.Notices)}
 	if !terminal { // a script may read only the verdicts, so they keep their own reasons, and refer to no other line
 		printed.references, printed.closed = nil, true
 	}
-	for _, n := range p.Nodes {
-		if r, is := errors.AsType[*view.Refused](n.Err); is {
-			printed.known = append(printed.known, r.Error()[strings.Index(r.Error(), " ("):])
+	for _, n := range r.Nodes {
+		if n.State == stateRefused {
+			printed.known = append(printed.known, " ("+n.Error+"): "+n.Advice)
 		}
 	}
 	printVerdict := func(name string, v verdict.Verdict) { // one line, for scripts too
@@ -159,35 +188,26 @@ func printVerdicts(w io.Writer, p *groupStatus, printed *paragraphs, terminal bo
 	return found
 }
 
-func printNoTopology(w io.Writer, p *groupStatus) {
-	fmt.Fprintf(w, "group %s: %v\n", p.Name, p.Err)
-	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) || whyExpired(s.Err) != "" }) {
-		fmt.Fprintln(w, "  waits: no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir")
-	}
-	if slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {
-		fmt.Fprintln(w, "  behind Redis Sentinel, status needs a running proxy: name one with --proxy")
-	}
-}
-
-func printSummary(w io.Writer, p *groupStatus, printed *paragraphs) {
-	t := p.Topology
+func printSummary(w io.Writer, r *report, printed *paragraphs) {
 	master := "no master"
-	if t.Master.Addr != "" {
-		master = "master " + t.Master.Addr
-		if p.isSilent(t.Master.Addr) {
-			master += " (no answer)"
-		}
+	if r.Master != "" {
+		master = "master " + r.Master
 	}
-	degraded := ""
-	if t.Degraded && !p.verdicts.Healthy {
-		degraded = " (degraded: replicas are missing)"
+	if slices.ContainsFunc(r.Nodes, func(n nodeRow) bool { return n.Addr == r.Master && n.State != stateUp && n.State != stateRefused }) {
+		master += " (no answer)"
 	}
-	state, waits := p.summary()
-	fmt.Fprintf(w, "group %s: %s, epoch %d, %s, write-acks %d%s\n", t.Group, state, t.Epoch, master, t.WriteAcks, degraded)
-	if waits != "" {
-		fmt.Fprintf(w, "  waits: %s\n", printed.once("waits", waits))
+	summary := fmt.Sprintf("%s, epoch %d, %s, write-acks %d", r.State, r.Epoch, master, r.WriteAcks)
+	if r.Degraded {
+		summary += " (degraded: replicas are missing)"
 	}
-	if f := p.verdicts.Floating; f.Holder != "" {
+	fmt.Fprintf(w, "group %s: %s\n", r.Group, cmp.Or(r.Error, summary))
+	if r.Waits != "" {
+		fmt.Fprintf(w, "  waits: %s\n", printed.once("waits", r.Waits))
+	}
+	if line := r.Notes.lines("backend"); line != "" {
+		fmt.Fprint(w, "  ", line)
+	}
+	if f := r.Floating; f.Holder != "" {
 		fmt.Fprintf(w, "  floating address: %s, held by %s\n", f.Address, f.Holder)
 	}
 }

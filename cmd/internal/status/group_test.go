@@ -36,7 +36,7 @@ func TestExpiryIsNamedIfNothingAnswers(t *testing.T) {
 	} {
 		p := &groupStatus{Group: view.Group{Err: cause, Sentinels: []view.Sentinel{{Addr: "s:1", Err: fmt.Errorf("dial: %w", cause)}}}}
 		var out strings.Builder
-		if printGroup(&out, p, new(up.State), nil); !strings.Contains(out.String(), want) || strings.Contains(out.String(), "start the sentinels again") {
+		if printGroup(&out, viaJSON(t, p.report(new(up.State))), nil); !strings.Contains(out.String(), want) || strings.Contains(out.String(), "start the sentinels again") {
 			t.Errorf("want %q in\n%s", want, &out)
 		}
 	}

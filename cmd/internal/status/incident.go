@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,14 +16,17 @@ import (
 func History(ctx context.Context, o Options, w io.Writer) error {
 	ctx, g, err := Components(ctx, o)
 	if err != nil {
-		return err
+		return reportFailure(w, o, err)
 	}
 	if len(g.Sentinels) == 0 {
-		return errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379")
+		return reportFailure(w, o, errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379"))
 	}
 	h := incident.AskHistory(ctx, g)
 	if len(h.Events) == 0 && g.Err != nil {
-		return fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err)
+		return reportFailure(w, o, fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err))
+	}
+	if o.JSON {
+		return json.NewEncoder(w).Encode(h)
 	}
 	h.Print(w)
 	return nil

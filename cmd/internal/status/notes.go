@@ -11,60 +11,80 @@ import (
 	"holdfast/cmd/internal/view"
 )
 
-// printWaits prints what the nodes are waiting for, grouped by reason.
-func printWaits(w io.Writer, nodes []view.Node) {
+// note is a remark that is neither a problem nor a notice.
+type note struct {
+	Topic string `json:"topic"`
+	Text  string `json:"text"`
+}
+
+type notes []note
+
+func (all *notes) addf(topic, format string, args ...any) {
+	*all = append(*all, note{topic, fmt.Sprintf(format, args...)})
+}
+
+// lines returns the notes on the given topics, one in each line.
+func (all notes) lines(topics ...string) (text string) {
+	for _, n := range all {
+		if slices.Contains(topics, n.Topic) {
+			text += n.Text + "\n"
+		}
+	}
+	return text
+}
+
+// addWaits notes what the nodes are waiting for, grouped by reason.
+func (all *notes) addWaits(nodes []view.Node) {
 	who := map[string][]string{}
-	var all []string
+	var reasons []string
 	for _, n := range nodes {
 		if n.WaitsFor == "" || strings.Contains(n.WaitsFor, "holdfast status") { // printGroup has already printed the group's reason
 			continue
 		}
 		if who[n.WaitsFor] == nil {
-			all = append(all, n.WaitsFor)
+			reasons = append(reasons, n.WaitsFor)
 		}
 		who[n.WaitsFor] = append(who[n.WaitsFor], n.Addr)
 	}
-	for _, what := range all {
-		fmt.Fprintf(w, "%s waits: %s\n", strings.Join(who[what], ", "), what)
+	for _, what := range reasons {
+		all.addf("waits", "%s waits: %s", strings.Join(who[what], ", "), what)
 	}
 }
 
-// printRefusals lists the components that rejected the login, with advice. It omits the sentinels if
-// printGroup has already listed them. The references are those of type paragraphs.
-func printRefusals(w io.Writer, p *view.Group, references ...string) {
-	var all []error
+// addRefusals lists the components that rejected the login, with advice. It omits the sentinels if
+// the group's error has already listed them.
+func (all *notes) addRefusals(p *view.Group) {
+	var errs []error
 	for _, n := range p.Nodes {
-		all = append(all, n.Err)
+		errs = append(errs, n.Err)
 	}
 	for _, x := range p.Proxies {
-		all = append(all, x.Err)
+		errs = append(errs, x.Err)
 	}
 	for _, s := range p.Sentinels {
 		if p.Err == nil {
-			all = append(all, s.Err)
+			errs = append(errs, s.Err)
 		}
 	}
-	for _, text := range view.Summarize(slices.DeleteFunc(all, func(err error) bool { return !isRefused(err) })) {
-		fmt.Fprintln(w, strings.NewReplacer(references...).Replace(text))
+	for _, text := range view.Summarize(slices.DeleteFunc(errs, func(err error) bool { return !isRefused(err) })) {
+		all.addf("login", "%s", text)
 	}
 }
 
-// printRefusedNodes prints the nodes that asked to join and were refused.
-func printRefusedNodes(w io.Writer, sentinels []view.Sentinel) {
-	var printed []string
+// addRefusedNodes lists the nodes that asked to join and were refused.
+func (all *notes) addRefusedNodes(sentinels []view.Sentinel) {
 	for _, s := range sentinels {
 		for _, line := range s.Outside {
-			if !slices.Contains(printed, line) {
-				printed = append(printed, line)
-				fmt.Fprintln(w, line)
+			if n := (note{"members", line}); !slices.Contains(*all, n) {
+				*all = append(*all, n)
 			}
 		}
 	}
 }
 
-// printSilentSentinels lists the raft members that are joining or unreachable. It uses the leader's view or,
+// addSilentSentinels lists the raft members that are joining or unreachable. It uses the leader's view or,
 // without a leader, that of any responding sentinel.
-func printSilentSentinels(w io.Writer, sentinels []view.Sentinel) {
+func (all *notes) addSilentSentinels(sentinels []view.Sentinel) {
 	var members []view.Member
 	for _, s := range sentinels {
 		if len(members) == 0 || s.ID == s.Leader && len(s.Members) > 0 {
@@ -75,7 +95,7 @@ func printSilentSentinels(w io.Writer, sentinels []view.Sentinel) {
 	voters := 0
 	for _, m := range members {
 		if m.Role == "joining" {
-			fmt.Fprintf(w, "sentinel %s (%s) is joining, and has no vote yet\n", m.ID, m.Addr)
+			all.addf("members", "sentinel %s (%s) is joining, and has no vote yet", m.ID, m.Addr)
 			continue
 		}
 		if voters++; !m.Heard {
@@ -83,13 +103,12 @@ func printSilentSentinels(w io.Writer, sentinels []view.Sentinel) {
 		}
 	}
 	if len(silent) > 0 {
-		fmt.Fprintf(w, "raft hears %d of %d sentinels: start or replace %s\n", voters-len(silent), voters, strings.Join(silent, ", "))
+		all.addf("members", "raft hears %d of %d sentinels: start or replace %s", voters-len(silent), voters, strings.Join(silent, ", "))
 	}
 }
 
 // printLastFailover prints the most recent failover and its cause.
-func printLastFailover(w io.Writer, p *groupStatus, now time.Time) {
-	f := p.lastFailover
+func printLastFailover(w io.Writer, f *view.Failover, now time.Time) {
 	if f == nil {
 		return
 	}
@@ -100,8 +119,8 @@ func printLastFailover(w io.Writer, p *groupStatus, now time.Time) {
 	}
 }
 
-// printVersions lists the components by version, if their versions differ.
-func printVersions(w io.Writer, p *groupStatus) {
+// addVersions lists the components by version, if their versions differ.
+func (all *notes) addVersions(p *groupStatus) {
 	who := map[string][]string{}
 	for _, n := range p.Nodes {
 		if n.Version != "" {
@@ -117,15 +136,15 @@ func printVersions(w io.Writer, p *groupStatus) {
 		return
 	}
 	for _, version := range slices.Sorted(maps.Keys(who)) {
-		fmt.Fprintf(w, "version %s: %s\n", version, strings.Join(who[version], " "))
+		all.addf("versions", "version %s: %s", version, strings.Join(who[version], " "))
 	}
 }
 
-// printDisks prints which nodes cannot write to their disks.
-func printDisks(w io.Writer, p *groupStatus) {
+// addDisks notes which nodes cannot write to their disks.
+func (all *notes) addDisks(p *groupStatus) {
 	for _, n := range p.Nodes {
 		if n.DiskTrouble != "" {
-			fmt.Fprintf(w, "%s cannot store its data: %s; see its log\n", n.Addr, n.DiskTrouble)
+			all.addf("disks", "%s cannot store its data: %s; see its log", n.Addr, n.DiskTrouble)
 		}
 	}
 }

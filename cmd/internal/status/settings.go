@@ -2,10 +2,8 @@ package status
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/inforce"
@@ -37,30 +35,6 @@ func (t target) loggedIn(ctx context.Context) context.Context {
 	access.At = map[string]view.Access{t.ownProxy: t.proxyAccess}
 	maps.Copy(access.At, t.access.At)
 	return view.WithAccess(ctx, access)
-}
-
-// addDifferences records a notice for each shared setting in which the nodes differ.
-func (all *findings) addDifferences(nodes []view.Node) {
-	reported := map[string]map[string]string{}
-	for _, n := range nodes {
-		reported[n.Addr] = n.SharedSettings()
-	}
-	for _, d := range conf.Directives(conf.Node) {
-		var values, places []string
-		for _, n := range nodes {
-			if shared := reported[n.Addr]; shared != nil && d.OfGroup {
-				value, set := shared[d.Name]
-				if !set {
-					value = d.DefaultText()
-				}
-				values, places = append(values, value), append(places, inforce.Printable(value)+" at "+n.Addr)
-			}
-		}
-		if len(slices.Compact(values)) > 1 {
-			all.add("the nodes", protocol.Condition{Kind: "settings-differ", Text: fmt.Sprintf("%s is %s, so a failover can change it: "+
-				"make the files agree and reload them; holdfast config shows where each value came from", d.Name, strings.Join(places, ", "))})
-		}
-	}
 }
 
 // addOtherProxies records the lines that are not in force at the proxies which status has not asked itself.

@@ -7,10 +7,10 @@ package status
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/inforce"
@@ -37,7 +37,7 @@ type Options struct {
 	Proxies     []string      // addresses of additional proxies to query
 	OnlyProxies bool          // leave out whatever runs on this machine
 	Wait        time.Duration // how long to wait for the group to be whole
-	JSON        bool          // print only the verdicts, as in the status page's live.json
+	JSON        bool          // print JSON instead of text
 	Terminal    *Terminal     // nil unless the output goes to one
 
 	// Access returns the credentials and TLS settings for querying the components. Its argument holds
@@ -53,13 +53,10 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 		t, err = o.complete(t)
 	}
 	if err != nil {
-		return err
+		return reportFailure(w, o, err)
 	}
 	if ctx := view.WithAccess(ctx, t.proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
-		if o.JSON {
-			return errors.New("--json needs a group with Holdfast's sentinels: read /live.json at the proxy's admin address instead")
-		}
-		return reportEndpoint(ctx, t.proxies, o.Wait, w)
+		return reportEndpoint(ctx, t.proxies, o, w)
 	}
 	var p *groupStatus
 	_ = await(ctx, o.waitLeft(began), func() error { // the report has the outcome
@@ -78,9 +75,7 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	if p.verdicts.Serving.Holds() {
 		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
 	}
-	if !o.JSON {
-		printGroup(w, p, t.state, o.Terminal)
-	} else if err := json.NewEncoder(w).Encode(p.verdicts); err != nil {
+	if err := p.report(t.state).write(w, o); err != nil {
 		return err
 	}
 	switch {
@@ -137,16 +132,15 @@ func await(ctx context.Context, timeout time.Duration, check func() error) (miss
 }
 
 // printComponents prints the state of each component.
-func printComponents(w io.Writer, p *groupStatus, state *up.State, printed *paragraphs) {
-	printVersions(w, p)
-	printDisks(w, p)
-	printRefusals(w, &p.Group, printed.references...)
-	printNodes(w, state.Nodes, p)
-	printSentinels(w, state.Sentinels, p.Sentinels)
-	if len(p.Proxies) > 0 {
-		printProxies(w, state.Proxies, p.Proxies)
+func printComponents(w io.Writer, r *report, printed *paragraphs) {
+	fmt.Fprint(w, r.Notes.lines("versions", "disks"), strings.NewReplacer(printed.references...).Replace(r.Notes.lines("login")))
+	printNodes(w, r.Nodes)
+	fmt.Fprint(w, r.Notes.lines("waits", "members"))
+	printSentinels(w, r.Sentinels)
+	if len(r.Proxies) > 0 {
+		printProxies(w, r.Proxies)
 	}
-	printListedProxies(w, p.verdicts.Upgrade.Proxies)
+	printListedProxies(w, r.Upgrade.Proxies)
 }
 
 // processes converts addresses to processes with an unknown PID.

@@ -6,14 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"strings"
 	"text/tabwriter"
 
-	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
-	"holdfast/election/topology"
 	"holdfast/election/verdict"
 )
 
@@ -39,64 +36,40 @@ func (z zoneColumn) cell(addr string) string {
 	return strings.Repeat("\t"+cmp.Or(z[addr], "–"), min(1, len(z)))
 }
 
-func printNodes(w io.Writer, components []up.Process, p *groupStatus) {
-	nodes := p.Nodes
-	var head int64 // the master's offset, from which the lag of the replicas is computed
-	for _, n := range nodes {
-		if n.Role == "master" {
-			head = max(head, n.Offset)
-		}
-	}
+func printNodes(w io.Writer, nodes []nodeRow) {
 	zones := zoneColumn{}
-	for _, s := range p.Sentinels { // they also know the zones of nodes that are down
-		maps.Copy(zones, s.NodeZones(p.Name))
-	}
 	for _, n := range nodes {
 		zones.note(n.Addr, n.Zone)
 	}
 	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS"+zones.head()+"\tVERSION")
 	for _, n := range nodes {
-		if n.Err != nil {
-			state, why, _ := strings.Cut(describeFailure(n.Err), ": ")
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\t–\n", n.Addr, pid(components, n.Addr), state, why, zones.cell(n.Addr))
+		if n.State != stateUp {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\t–\n", n.Addr, n.pid(), n.State, n.Error, zones.cell(n.Addr))
 			continue
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\t%s\n", n.Addr, pid(components, n.Addr), role(n, p.Topology), link(n),
-			n.Epoch, n.Offset, behind(n, head), n.Keys, zones.cell(n.Addr), n.Software())
+		role, behind := n.Role, "–"
+		if n.Disputed {
+			role += " (the group disagrees)"
+		}
+		if n.BehindBytes != nil {
+			behind = count(*n.BehindBytes, "byte")
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\t%s\n", n.Addr, n.pid(), role, link(n),
+			n.Epoch, n.Offset, behind, n.Keys, zones.cell(n.Addr), n.Version)
 	}
 	t.Flush()
-	printWaits(w, nodes)
 }
 
-// role returns the role that a node reports, with a remark if the topology disagrees.
-func role(n view.Node, topo *topology.Topology) string {
-	name := map[string]string{"master": "master", "slave": "replica"}[n.Role]
-	if name == "replica" && n.Master == "" {
-		name = "none yet"
-	}
-	if topo != nil && topo.Phase == topology.Stable && (n.Role == "master") != (topo.Master.Addr == n.Addr) {
-		name += " (the group disagrees)"
-	}
-	return name
-}
-
-func link(n view.Node) string {
+func link(n nodeRow) string {
 	switch {
 	case n.Role == "master":
 		return count(int64(n.Replicas), "replica")
-	case n.Master == "":
+	case n.Follows == "":
 		return "–"
 	case n.LinkUp:
-		return "up to " + n.Master
+		return "up to " + n.Follows
 	}
-	return "down to " + n.Master
-}
-
-func behind(n view.Node, head int64) string {
-	if n.Role == "master" || head == 0 {
-		return "–"
-	}
-	return count(max(head-n.Offset, 0), "byte")
+	return "down to " + n.Follows
 }
 
 // count formats n with the singular or plural of noun.
@@ -107,17 +80,15 @@ func count(n int64, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-func printSentinels(w io.Writer, components []up.Process, sentinels []view.Sentinel) {
-	printRefusedNodes(w, sentinels)
-	printSilentSentinels(w, sentinels)
+func printSentinels(w io.Writer, sentinels []sentinelRow) {
 	zones := zoneColumn{}
 	for _, s := range sentinels {
 		zones.note(s.Addr, s.Zone)
 	}
 	t := table(w, "SENTINEL\tPID\tID\tLEADER\tTERM"+zones.head()+"\tVERSION")
 	for _, s := range sentinels {
-		if s.Err != nil {
-			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–%s\t–\n", s.Addr, pid(components, s.Addr), describeFailure(s.Err), zones.cell(s.Addr))
+		if s.State != stateUp {
+			fmt.Fprintf(t, "%s\t%s\t–\t%s\t–%s\t–\n", s.Addr, s.pid(), s.State+": "+s.Error, zones.cell(s.Addr))
 			continue
 		}
 		leader := s.Leader
@@ -127,19 +98,19 @@ func printSentinels(w io.Writer, components []up.Process, sentinels []view.Senti
 		case s.ID:
 			leader = "itself"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d%s\t%s\n", s.Addr, pid(components, s.Addr), s.ID, leader, s.Term, zones.cell(s.Addr), s.Software())
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d%s\t%s\n", s.Addr, s.pid(), s.ID, leader, s.Term, zones.cell(s.Addr), s.Version)
 	}
 	t.Flush()
 }
 
-func printProxies(w io.Writer, components []up.Process, proxies []view.Proxy) {
+func printProxies(w io.Writer, proxies []proxyRow) {
 	t := table(w, "PROXY\tPID\tANSWERS\tVERSION")
 	for _, p := range proxies {
-		answers := fmt.Sprintf("in %.1f ms", float64(p.Took.Microseconds())/1000)
-		if p.Err != nil {
-			answers = describeFailure(p.Err)
+		answers := fmt.Sprintf("in %.1f ms", p.AnswersMS)
+		if p.State != stateUp {
+			answers = p.State + ": " + p.Error
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", p.Addr, pid(components, p.Addr), answers, cmp.Or(p.Version, "–"))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", p.Addr, p.pid(), answers, cmp.Or(p.Version, "–"))
 	}
 	t.Flush()
 }
@@ -154,22 +125,11 @@ func printListedProxies(w io.Writer, listed []verdict.Proxies) {
 	}
 }
 
-// pid returns the process ID of the component at addr, which only `holdfast up` records.
-func pid(components []up.Process, addr string) string {
-	for _, p := range components {
-		if p.Addr == addr && p.PID != 0 {
-			return fmt.Sprint(p.PID)
-		}
+func (c component) pid() string {
+	if c.PID == 0 {
+		return "–"
 	}
-	return "–"
-}
-
-// describeFailure explains a failed query: the component is down, or it rejected the login.
-func describeFailure(err error) string {
-	if isRefused(err) {
-		return "refused: " + short(err)
-	}
-	return "down: " + short(err)
+	return fmt.Sprint(c.PID)
 }
 
 func isRefused(err error) bool {

@@ -15,8 +15,9 @@ func TestStatusOfWhatIsDown(t *testing.T) {
 	var out bytes.Buffer
 	components := []up.Process{{Addr: fmt.Sprintf("127.0.0.1:%d", freeport.Port(t)), PID: 7}}
 	p := askGroup(t.Context(), target{group: "mymaster", state: &up.State{Nodes: components, Sentinels: components}})
-	printNodes(&out, components, p)
-	printSentinels(&out, components, p.Sentinels)
+	r := viaJSON(t, p.report(&up.State{Nodes: components, Sentinels: components}))
+	printNodes(&out, r.Nodes)
+	printSentinels(&out, r.Sentinels)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	at := func(line, word string) int { return len([]rune(line[:max(0, strings.Index(line, word))])) }
 	for head, row := range map[string]string{"LINK": "connection refused", "LEADER": "down: connection refused"} {

@@ -146,11 +146,15 @@ func (r *Refused) Error() string {
 	if len(r.Addrs) == 1 {
 		verb = "refuses"
 	}
-	helps := "--auth-user and --auth-pass name a user with +@holdfast +info +ping"
+	return fmt.Sprintf("%s %s %s (%s): %s", strings.Join(r.Addrs, ", "), verb, who, r.Reply, r.Advice())
+}
+
+// Advice says how to log in to the components.
+func (r *Refused) Advice() string {
 	if r.Sentinels {
-		helps = "--sentinel-user and --sentinel-pass name a user with +@holdfast +info +sentinel|raft"
+		return "--sentinel-user and --sentinel-pass name a user with +@holdfast +info +sentinel|raft"
 	}
-	return fmt.Sprintf("%s %s %s (%s): %s", strings.Join(r.Addrs, ", "), verb, who, r.Reply, helps)
+	return "--auth-user and --auth-pass name a user with +@holdfast +info +ping"
 }
 
 // Unwrap returns the error reply with which the components rejected the user.

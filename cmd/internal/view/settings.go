@@ -23,6 +23,3 @@ func Do(ctx context.Context, kind conf.Part, addr string, args ...string) (v res
 
 // Outline returns what the node tells about its settings.
 func (n Node) Outline() conf.Outline { return conf.ParseOutline(n.info["holdfast_settings"]) }
-
-// SharedSettings returns the node's values that are not the default, or nil if it has not reported them.
-func (n Node) SharedSettings() map[string]string { return n.Outline().Values }

@@ -9,11 +9,13 @@ import (
 
 // Shard is a master and its replicas, as a proxy sees them.
 type Shard struct {
-	ID                     string // the proxy's number for the shard, as in its metrics
-	Master                 string
-	Serving                bool
-	Slots, Moving          int
-	Replicas, ReplicasDown []string
+	ID           string   `json:"id"` // the proxy's number for the shard, as in its metrics
+	Master       string   `json:"master"`
+	Serving      bool     `json:"serving"`
+	Slots        int      `json:"slots"`
+	Moving       int      `json:"moving"`
+	Replicas     []string `json:"replicas"`
+	ReplicasDown []string `json:"replicasDown"`
 }
 
 // parseShards reads the shards from a reply to INFO proxy.

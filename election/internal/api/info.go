@@ -135,13 +135,7 @@ func infoSentinel(c *conn) string {
 	fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())
 	fmt.Fprintf(&b, "holdfast_unreached_sentinels:%s\r\n", keysWhere(snap.Peers, func(p Peer) bool { return p.Down || p.Slow || p.Refuses }))
-	snap.Conditions.NotInForce("", s.Settings.NotInForce())
-	for _, name := range state.Names() {
-		snap.Conditions.NotInForce(name, conf.WarningsOf(s.ExplainGroup(state.Groups[name])))
-	}
-	s.watchers.reportUsers(&snap.Conditions)
-	s.watchers.reportBalancing(&snap.Conditions)
-	b.WriteString(snap.Conditions.InfoLines())
+	b.WriteString(s.conditions(snap, state).InfoLines())
 	b.WriteString(floatingInfo(snap, state))
 	for i, name := range state.Names() {
 		g := state.Groups[name]

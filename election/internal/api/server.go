@@ -18,6 +18,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -39,6 +40,8 @@ type Server struct {
 	timings  timings
 	added    addedGroups
 	slots    admission.Table
+	onsets   protocol.Onsets
+	closed   chan struct{}
 	wg       sync.WaitGroup
 
 	mu    sync.Mutex
@@ -67,7 +70,7 @@ const (
 
 // Listen opens the client port on every configured address.
 func Listen(o Options) (*Server, error) {
-	s := &Server{Options: o, cfg: o.Settings.Config(), conns: map[*conn]struct{}{}}
+	s := &Server{Options: o, cfg: o.Settings.Config(), conns: map[*conn]struct{}{}, closed: make(chan struct{})}
 	if err := s.open(); err != nil {
 		s.Close()
 		return nil, fmt.Errorf("sentinel: %w", err)
@@ -157,6 +160,9 @@ func (s *Server) Port() int {
 // Serve starts accepting clients in the background.
 func (s *Server) Serve(sentinel Sentinel) {
 	s.Sentinel = sentinel
+	if s.damaged == "" {
+		s.wg.Go(s.watchConditions)
+	}
 	for _, ln := range s.lns {
 		s.wg.Add(1)
 		go func() { defer s.wg.Done(); s.accept(ln) }()
@@ -268,6 +274,9 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	for c := range s.conns {
 		c.nc.Close()
+	}
+	if s.conns != nil {
+		close(s.closed)
 	}
 	s.conns = nil
 	s.mu.Unlock()

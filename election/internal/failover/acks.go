@@ -135,5 +135,6 @@ func (s *step) reportAcks(cs *protocol.Conditions) {
 			advice = "a long-running command is blocking the replica"
 		}
 		cs.Problemf("acks-stopped", "the master %s gets no acknowledgements from the replica %s: %s", s.g.Master.Addr, addr, advice)
+		cs.About(addr)
 	}
 }

@@ -164,6 +164,7 @@ func (s *step) reportFaultyHolders(cs *protocol.Conditions) {
 		if !n.faultSince.IsZero() && !n.down && n.probe.Priority != 0 && (noSpare || g.Holders.Has(n.probe.Incarnation)) {
 			cs.Problemf("holder-disk-failed", "the disk of the replica %s fails (%s), and write-acks %d leaves no healthy replica to spare. "+
 				"It cannot take part in a failover: free space on that disk, or repair it", addr, n.probe.Disk.Fault, g.Settings.WriteAcks)
+			cs.About(addr)
 		}
 	}
 }

@@ -195,6 +195,7 @@ func (a *Answers) reportOlder(cs *protocol.Conditions, g *group.Group) {
 		if h := a.node(addr).hello; h != nil && h.KnownLevel() < g.FeatureLevel {
 			cs.Problemf("older-node", "the node %s can neither replicate nor become the master: %s. Upgrade it, or lower the level with SENTINEL SET %s feature-level %d",
 				addr, olderRelease, g.Name, h.KnownLevel())
+			cs.About(addr)
 		}
 	}
 }

@@ -98,4 +98,5 @@ func (s *step) reportReaders(cs *protocol.Conditions) {
 		report, effect = cs.Problemf, "writes wait until a read ends or reaches busy-command-limit"
 	}
 	report("replica-reading", "slow reads delay the acknowledgements of %s, and %s. SLOWLOG GET there names the commands afterwards", strings.Join(late, ", "), effect)
+	cs.About(late...)
 }

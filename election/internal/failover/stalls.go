@@ -74,6 +74,7 @@ func (s *step) stalls() (replacing bool) {
 	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // a blocked master cannot report this on its data port
 		w.conditions.Problemf("engine-held", "one command has held the master %s for %v, and clients wait until it ends or reaches busy-command-limit. "+
 			"SLOWLOG GET names it afterwards", g.Master.Addr, v.Held.Round(time.Second))
+		w.conditions.About(s.g.Master.Addr)
 	}
 	if !m.probe.Vitals.Known {
 		return false
@@ -114,6 +115,7 @@ func (s *step) replace(f *stall) (possible bool) {
 		s.commit(c)
 	default:
 		report("master-"+string(f.kind), "%s, and it is not replaced: %s. %s", f.reason, obstacle, remedies[f.kind])
+		s.a.progress.conditions.About(s.g.Master.Addr)
 	}
 	return c != nil
 }

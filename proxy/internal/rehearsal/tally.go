@@ -78,6 +78,7 @@ func (t *Tally) InfoLines() string {
 func (t *Tally) Report(cs *protocol.Conditions) {
 	for f := range t.all {
 		cs.Noticef("cluster-rehearsal", "clients send %s in a way that would fail in a cluster: %s", spell(f.command), f.reason.Advice())
+		cs.About(f.command)
 	}
 }
 

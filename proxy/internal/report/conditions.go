@@ -1,9 +1,11 @@
 package report
 
 import (
+	"context"
 	"slices"
 	"time"
 
+	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/contact"
@@ -42,7 +44,21 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 		cs.Noticef("no-password", "%s", monitor.ExposureAdvice)
 	}
 	r.Certificates.List().Report(cs.Noticef)
-	return cs
+	return r.onsets.Stamp(cs, time.Now())
+}
+
+// WatchConditions dates the conditions even if nobody asks for them. It returns when ctx is done.
+func (r *Report) WatchConditions(ctx context.Context) {
+	timer := pace.NewTimer(10 * time.Second)
+	defer timer.Stop()
+	for ; ; timer.Next() {
+		select {
+		case <-timer.C:
+			r.Conditions()
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // reportReplicas adds a condition for each replica that is up according to t, but that this proxy avoids
@@ -70,8 +86,10 @@ func reportSlots(cs *protocol.Conditions, shards monitor.Shards) {
 		case s.Slots == 0:
 		case s.Trouble != nil:
 			cs.Noticef("shard-down", "%d slots are not served: %v", s.Slots, s.Trouble)
+			cs.About(s.Master.Addr)
 		case len(s.ReplicaAddrs(true)) == 0:
 			cs.Noticef("shard-without-replica", "no replica could replace the master %s: start or add one", s.Master.Addr)
+			cs.About(s.Master.Addr)
 		}
 	}
 	if n := shards.Unassigned(); n > 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/discovery"
@@ -45,6 +46,8 @@ type Report struct {
 	Rehearsed    *rehearsal.Tally
 	Certificates *netio.TLSInventory
 	History      statuspage.History // what the charts of the status page show
+
+	onsets protocol.Onsets
 }
 
 // Info returns the text of INFO proxy, which `holdfast status` reads. It does not block.

@@ -56,7 +56,7 @@ var directions = []struct {
 	// The interpreter knows nothing of Redis.
 	{"backend/internal/script/lua/...", []string{"backend/internal/script/lua/...", "backend/internal/doubledouble"}},
 	{"election/topology", []string{"backend/protocol"}},
-	{"election/verdict", []string{"backend/protocol", "backend/resp", "election/topology"}},
+	{"election/verdict", []string{"backend/protocol", "backend/resp", "conf", "election/topology"}},
 	{"election/internal/health", nil},
 	{"election/internal/scriptqueue", []string{"conf"}},
 	{"conf/...", []string{"conf/..."}},
