@@ -49,6 +49,10 @@ type Topology struct {
 	// unknown, as with sentinels of earlier releases.
 	LosslessFrom uint64 `json:"lossless_from,omitempty"`
 
+	// Planned says that Master has taken over from a working master, in a switchover. A busy proxy or sentinel may
+	// skip the short phase Switching. Sentinels of 0.4.0 leave it false.
+	Planned bool `json:"planned,omitempty"`
+
 	// Floating names the holder of the floating address.
 	Floating Floating `json:"floating,omitzero"`
 

@@ -117,7 +117,7 @@ func (c *conn) watch(name string, description []string) {
 				told.GroupID = ""
 			}
 			if !c.knowsCursors {
-				told.LosslessFrom = 0
+				told.LosslessFrom, told.Planned = 0, false
 			}
 			told.Missed, missed = missed > 0 && missed == t.Epoch, 0
 			told.Leaderless = s.Local.WhyLeaderless()

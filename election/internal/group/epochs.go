@@ -169,6 +169,7 @@ func (c *Open) apply(t *turn) error {
 	t.enter(Stable)
 	t.settleNodes(c.Synced)
 	t.sayOpened(old, c.Synced)
+	g.Planned = g.Attempt.Cause == ForSwitch && g.Stall == nil
 	g.Attempt, g.Stall = Attempt{}, nil
 	t.updateDegraded()
 	return nil

@@ -159,6 +159,9 @@ type Group struct {
 	// Seal and Choose entries, and is 0 after a snapshot of an earlier release until the next one.
 	LosslessFrom uint64 `json:"lossless_from,omitempty"`
 
+	// Planned says that Opened has taken over from a working master, in a switchover. It also follows from the commands.
+	Planned bool `json:"planned,omitempty"`
+
 	Holders     Holders  `json:"holders"`         // which replicas, and how many of them, must acknowledge each write
 	Next        *Holders `json:"next,omitempty"`  // the value that will replace Holders; nil unless a change is in progress
 	LastVersion uint64   `json:"holders_version"` // highest Holders.Version ever assigned, so that none is used twice

@@ -24,8 +24,8 @@ func (g *Group) Topology() *topology.Topology {
 	if t.Epoch > 0 { // omit the group ID until there has been a master: it may still change, which would raise the topology's Version here but not on older sentinels
 		t.GroupID = g.ID
 	}
-	if t.Phase != topology.Failover { // so it changes only with the phase, and Version stays the same as on older sentinels
-		t.LosslessFrom = g.LosslessFrom
+	if t.Phase != topology.Failover { // so they change only with the phase, and Version stays the same as on older sentinels
+		t.LosslessFrom, t.Planned = g.LosslessFrom, g.Planned
 	}
 	if t.Master.Addr == "" {
 		t.Master.Addr = g.Master.Addr

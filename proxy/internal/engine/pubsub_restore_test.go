@@ -255,18 +255,24 @@ func TestLastMessagesOfAReplacedMasterArrive(t *testing.T) {
 
 func TestSwitchoverWaitsForTheMessagesOfASlowMaster(t *testing.T) {
 	t.Parallel()
-	g := startMasterPair(t, "--hold-timeout", "60s")
-	c, old := connect(t, g.addr), connect(t, g.a.addr)
-	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
-	runOnLoops(g.p, func(l *loop) {
-		l.anyShard().setTopology(&topology.Topology{Epoch: 1, Phase: topology.Switching, Master: l.anyShard().topology.Master})
-		old.Send("CLIENT", "PAUSE", "300")
-		old.Send("PUBLISH", "c", "last")
-		old.hears("OK")
-		l.anyShard().setTopology(&topology.Topology{Epoch: 2, Phase: topology.Stable, Master: topology.Node{Addr: g.b.addr}})
-	})
-	old.hears("1")
-	c.hears("[message c last]")
+	for _, seen := range []topology.Phase{topology.Switching, topology.Failover, topology.Stable} {
+		t.Run("the last phase seen is "+string(seen), func(t *testing.T) {
+			t.Parallel()
+			g := startMasterPair(t, "--hold-timeout", "60s")
+			c, old := connect(t, g.addr), connect(t, g.a.addr)
+			c.want("[subscribe c 1]", "SUBSCRIBE", "c")
+			runOnLoops(g.p, func(l *loop) {
+				sh := l.anyShard()
+				sh.setTopology(&topology.Topology{Epoch: 1, Phase: seen, Master: sh.topology.Master})
+				old.Send("CLIENT", "PAUSE", "300")
+				old.Send("PUBLISH", "c", "last")
+				old.hears("OK")
+				sh.setTopology(&topology.Topology{Epoch: 2, Phase: topology.Stable, Master: topology.Node{Addr: g.b.addr}, Planned: seen != topology.Switching})
+			})
+			old.hears("1")
+			c.hears("[message c last]")
+		})
+	}
 }
 
 func TestSubscriberIsClosedWhenARefusingMasterWithoutCursorsServesAgain(t *testing.T) {

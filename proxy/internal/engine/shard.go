@@ -76,6 +76,9 @@ func (sh *shard) setTopology(t *topology.Topology) {
 		sh.swapped = sh.hasPlainMaster() && sh.loop.cluster == nil && t.Phase == topology.Stable && old.Master.Up &&
 			hasWorkingReplica(t, old.Master.Addr)
 	}
+	if t.Planned && sh.topology != nil && t.Epoch == sh.topology.Epoch+1 {
+		sh.planned = true
+	}
 	sh.followTerm(t)
 	sh.followNewMaster()
 	sh.topology, sh.master = t, sh.loop.nodeAt(t.Master.Addr)
