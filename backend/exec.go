@@ -3,6 +3,7 @@ package backend
 import (
 	"bytes"
 	"strings"
+	"time"
 
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
@@ -76,6 +77,9 @@ func (n *Node) countError(text string) {
 	code, _, _ := strings.Cut(text, " ")
 	if _, known := n.errors[code]; known || len(n.errors) < errorKinds {
 		n.errors[code]++
+	}
+	if strings.HasPrefix(strings.TrimPrefix(text, execAbort), "OOM ") {
+		n.memory.NoteRefusal(time.Now())
 	}
 	n.Counters.Errors++
 }

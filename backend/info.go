@@ -13,6 +13,7 @@ import (
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio/systemd"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -29,6 +30,7 @@ type infoStats struct {
 	keyspace    []info.Database
 	refusal     string // why a master refuses writes; "" if it accepts them
 	proxyAdvice string
+	shortages   protocol.Conditions
 	journal     string
 	site        info.Site
 	totals      info.Totals // cumulative counters for /metrics, unaffected by CONFIG RESETSTAT
@@ -64,6 +66,7 @@ func (n *Node) collectStats() {
 		clients: n.clientStats(), memory: n.memoryInfo(), stats: stats, journal: n.journal.Text(),
 		persistence: info.Persistence{Save: n.saves.Info(), AOF: n.aof.Info(), Backup: n.backup.Info()},
 		totals:      n.totals(&stats), times: n.commands.timesByKind(), refusal: n.writeRefusal(), proxyAdvice: proxyAdvice(&n.clients),
+		shortages: n.memory.Shortages(time.Now()),
 	}
 	if n.Role.Managed { // a node without a group ignores the state in its files
 		f.site.Site = n.Site

@@ -34,8 +34,10 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	if warning, _ := n.Config().Comments(); warning != "" {
 		cs.Noticef(protocol.KindPasswordComment, "%s", warning)
 	}
-	if stats := n.infoStats.Load(); stats != nil && stats.proxyAdvice != "" {
-		cs.Noticef("proxy-user", "%s", stats.proxyAdvice)
+	if stats := n.infoStats.Load(); stats != nil {
+		if cs = append(cs, stats.shortages...); stats.proxyAdvice != "" {
+			cs.Noticef("proxy-user", "%s", stats.proxyAdvice)
+		}
 	}
 	n.ports.certificates().List().Report(cs.Noticef)
 	return o.onsets.Stamp(cs, time.Now())

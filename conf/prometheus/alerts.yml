@@ -81,6 +81,15 @@ groups:
           summary: The group behind proxy {{ $labels.instance }} is not whole; restart none of its machines.
           manual: docs/operations.md#alerts
 
+      # To accept a kind of notice, exclude it here, as with kind!="not-in-force".
+      - alert: HoldfastNotice
+        expr: max by (instance, kind) (holdfast_proxy_conditions{alert="true"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Proxy {{ $labels.instance }} has shown the notice {{ $labels.kind }} for 30 minutes; holdfast status has the remedy.
+          manual: docs/conditions.md#kinds
+
       - alert: HoldfastNoSpareNode
         expr: >-
           sum by (group) (max by (group, node) (holdfast_sentinel_node_up and on (instance) max_over_time(holdfast_sentinel_leader[5m]) == 1)) <= 1

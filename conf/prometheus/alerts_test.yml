@@ -262,3 +262,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: p, use: server, file: f, subject: CN=p}
             exp_annotations: {summary: "The certificate CN=p in f at p has expired, or is about to.", manual: "docs/security.md#certificate-expiry"}
+
+  - name: a notice that lasts, one that passes, and one that may be intended
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_proxy_conditions{instance="p",kind="users-differ",severity="notice",alert="true"}', values: "1x40"}
+      - {series: 'holdfast_proxy_conditions{instance="p",kind="throttled",severity="notice",alert="true"}', values: "1x20 stale"}
+      - {series: 'holdfast_proxy_conditions{instance="p",kind="no-backup",severity="notice",alert="false"}', values: "1x40"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: HoldfastNotice}
+      - eval_time: 35m
+        alertname: HoldfastNotice
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: p, kind: users-differ}
+            exp_annotations: {summary: "Proxy p has shown the notice users-differ for 30 minutes; holdfast status has the remedy.", manual: "docs/conditions.md#kinds"}

@@ -46,6 +46,9 @@ type Governor struct {
 	tight    bool  // eviction has fallen behind: memory use exceeds the budget by more than margin()
 	backlog  int64 // size of the replication backlog at the last measurement, in bytes
 	oomScore memory.Score
+
+	denied    bool // a request was denied memory, and its error has not been counted yet
+	shortages [causes]shortage
 }
 
 const (
@@ -69,6 +72,7 @@ func (g *Governor) Init(deps Deps) {
 	g.Scripts.Memory = func(bytes int64) bool {
 		fits := g.measure(bytes)
 		if !fits {
+			g.denied = true
 			g.Guard.Dropped() // the script will be aborted, so its memory can be garbage collected
 		}
 		return fits

@@ -2,9 +2,9 @@ package maxmemory
 
 import (
 	"fmt"
+	"time"
 
 	"holdfast/backend/internal/info"
-	"holdfast/backend/internal/memory"
 	"holdfast/backend/internal/store/types"
 )
 
@@ -49,6 +49,7 @@ func (g *Governor) reclaim(bytes int64) (freed bool) {
 
 // Refusal returns the error for a request that may not take the given number of bytes.
 func (g *Governor) Refusal(bytes int64) string {
+	g.denied = true
 	return fmt.Sprintf("OOM this needs %s of memory, which the node does not have: it may use %s in all",
 		info.Human(bytes), info.Human(g.Guard.Limits().Most))
 }
@@ -75,7 +76,7 @@ func (g *Governor) Remeasure() {
 	if short := usable < 0 || g.Short && usable < limits.Everyday()/8; short != g.Short { // the low-memory state ends only once a margin is free, so that it does not flap
 		g.Short = short
 		g.RefreshFlags()
-		g.logShort(limits)
+		g.noteLimits(time.Now())
 	}
 	step := max(room/8, 1<<20)
 	g.Guard.MakeWay(step)
@@ -119,15 +120,6 @@ func (g *Governor) Exhausted() error {
 		return nil
 	}
 	return g.Guard.Demand(0)
-}
-
-func (g *Governor) logShort(limits memory.Limits) {
-	if g.Short {
-		g.Log.Warn("Low memory: commands that allocate are refused with -OOM. Delete keys or give the node more memory",
-			"limit", info.Human(limits.Most), "set-by", limits.Source, "left-by-others", info.Human(limits.Budget), "data", info.Human(g.Store.UsedMemory()))
-		return
-	}
-	g.Log.Info("Memory is no longer low: the node has stopped refusing commands for lack of system memory")
 }
 
 // ShortText is the error for a command that is refused while Governor.Short is set.

@@ -148,6 +148,7 @@ func (g *Governor) Retry(x *commands.Ctx, run commands.Handler, before int, dire
 		if !g.free(need) || g.Store.ResidentMemory() >= occupied { // unless memory was freed, the command would fail again
 			return
 		}
+		g.denied = false
 		x.Truncate(before)
 		x.Begin(x.Args)
 		run(x)

@@ -145,7 +145,8 @@ func (m *memoryAudit) enforce(kind budgetKind, limit int64, usages []clientUsage
 			break
 		}
 		m.loop.engine.counters.evicted.Add(1)
-		dropClient(u.client, "closing the client that uses the most memory", "bytes", size, "limit", limit, "set-by", budgetNames[kind])
+		dropClient(u.client, "closing the client that uses the most memory", "bytes", size, "limit", limit, "set-by", budgetNames[kind],
+			"remedy", "raise that limit, or make the client send less at once and read its replies")
 		own -= size
 		clear(usages[i].bytes[:])
 	}

@@ -141,6 +141,7 @@ func (f *Follower) ReportConditions(cs *protocol.Conditions, now time.Time) {
 	if r := f.state.Restart; now.Sub(r.At) < restartNoticeFor {
 		cs.Noticef("master-restarted", "the master %s restarted at %s without a failover, and has lost the writes that it had not saved: check the data",
 			r.Addr, r.At.UTC().Format(time.RFC3339))
+		cs.About(r.Addr).Began(r.At)
 	}
 	if now.Sub(f.ignoredAt) < ignoredNoticeFor {
 		cs.Noticef("sentinel-kind", "a sentinel is ignored, because %v", ErrRetired)

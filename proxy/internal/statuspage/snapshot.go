@@ -37,6 +37,9 @@ type Snapshot struct {
 	// The verdicts also rest on these. Topology has the announced addresses, as do the replies of the members.
 	Topology *topology.Topology `json:"-"`
 	Proxy    verdict.Proxy      `json:"-"`
+
+	verdict.Digest // of reported, once the survey is complete
+	reported       []verdict.Finding
 }
 
 // Shard is one shard of a cluster.
@@ -87,7 +90,7 @@ type Sentinel struct {
 	quorum string // the reply to SENTINEL CKQUORUM
 }
 
-// Finding is a problem or a notice that a component reports.
+// Finding is a problem or a notice that a component reports. It is the form of 0.4.0, which scripts may read.
 type Finding struct {
 	Problem bool   `json:"problem"`
 	From    string `json:"from"`
@@ -99,7 +102,7 @@ func (s *Snapshot) Report(from string, cs protocol.Conditions) {
 	for _, c := range cs {
 		f := Finding{c.Problem, from, c.Text}
 		if (c.Group == "" || c.Group == s.Group) && !slices.Contains(s.Findings, f) {
-			s.Findings = append(s.Findings, f)
+			s.Findings, s.reported = append(s.Findings, f), append(s.reported, verdict.Finding{From: from, Condition: c})
 		}
 	}
 }

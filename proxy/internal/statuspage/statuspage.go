@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/election/verdict"
 	"holdfast/proxy/internal/nodeconn"
 )
 
@@ -79,9 +80,9 @@ func (p *Page) snapshot() Snapshot {
 	}
 	p.survey.complete(ctx, &s)
 	asking.Wait()
-	s.Usage, s.Outlook = totalUsage(s.masters()), outlookOf(&s)
+	s.Usage, s.Outlook, s.Digest = totalUsage(s.masters()), outlookOf(&s), verdict.NewDigest(s.reported)
 	p.latest, p.latestAt = s, time.Now()
-	p.standby.surveyed(s.Verdicts, time.Since(began))
+	p.standby.surveyed(&s, time.Since(began))
 	return s
 }
 

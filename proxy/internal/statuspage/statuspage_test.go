@@ -127,17 +127,17 @@ func TestOnlyTheFirstScrapeWaitsForSilentNodes(t *testing.T) {
 			f := &fakeProxy{idleFor: time.Hour, backEnd: "unknown"}
 			p := f.startPage(t)
 			f.silent.Store(true)
-			p.verdicts()
+			p.forScrape()
 			for range 20 {
 				time.Sleep(interval)
-				if began := time.Now(); p.verdicts() == nil || time.Since(began) > 0 {
+				if began := time.Now(); p.forScrape().Verdicts == nil || time.Since(began) > 0 {
 					t.Fatalf("every %v: a scrape has no verdicts, or took %v", interval, time.Since(began))
 				}
 			}
 			f.silent.Store(false)
 			time.Sleep(3 * sampleEvery)
 			before := f.queries.Load()
-			if p.verdicts(); f.queries.Load() == before {
+			if p.forScrape(); f.queries.Load() == before {
 				t.Errorf("every %v: a scrape got old verdicts although the nodes answer again", interval)
 			}
 		})

@@ -73,6 +73,10 @@ var alertStories = []alertStory{
 			s.await("the node knows its sentinels", func() bool { _, err := os.Stat(filepath.Join(m.dir, "data", "node", "sentinels")); return err == nil })
 			m.restart()
 		}},
+		{"a node has had its own setting for an hour", "Notice", "DamagedFile", func(s *scene) {
+			s.do(s.replicas()[0], "node", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+			s.lasts = time.Hour
+		}},
 	}},
 	{"copies", func(s *scene) { s.serve(3, "--node.enable-debug-command", "yes") }, []alertStep{
 		{"only the master has a key", "CopiesDiffer NotWhole", "", func(s *scene) {

@@ -38,7 +38,7 @@ function service(s) {
   if (s.trouble) return ["bad", "Not serving", "Requests wait for a master, up to hold-timeout."];
   if (unserved) return ["bad", "Partly serving", `No master serves ${count(unserved, "slot")}.`];
   if (nodes.some(n => n.role === "master" && n.silent)) return ["bad", "Impaired", "A master does not answer this proxy."];
-  if (s.findings?.some(f => f.problem)) return ["bad", "Impaired", "A master is up, but see the reports below."];
+  if (s.problems?.length) return ["bad", "Impaired", "A master is up, but see the reports below."];
   if (missing) return ["warn", "Serving", `${missing} out of service.`];
   if (shards.length) return ["good", "Serving", "Every slot has a master."];
   return ["good", "Serving", "All nodes are up."];
@@ -64,18 +64,17 @@ function summary(s) {
 
 // reports returns the problems and notices, without those that the outage replaces.
 function reports(s) {
-  const all = (s.findings ?? []).filter(f => !s.verdicts?.outage?.notices?.includes(f.text));
-  if (s.waits && !all.some(f => f.text.includes(s.waits))) all.unshift({ problem: false, from: "sentinels", text: s.waits });
+  const all = [...s.problems ?? [], ...s.notices ?? []].filter(f => !s.verdicts?.outage?.notices?.includes(f.text));
+  if (s.waits && !all.some(f => f.text.includes(s.waits))) all.splice(s.problems?.length ?? 0, 0, { from: ["sentinels"], text: s.waits });
   return all;
 }
 
 // findings lists the problems before the notices, and each text once with all who report it.
 function findings(s) {
-  const all = reports(s);
-  return all.filter(f => f === all.find(x => x.text === f.text)).sort((a, b) => b.problem - a.problem).map(f => html("li",
-    f.problem ? html("b.state.bad", "Problem") : html("b.state.warn", "Notice"),
+  return reports(s).map(f => html("li",
+    s.problems?.includes(f) ? html("b.state.bad", "Problem") : html("b.state.warn", "Notice"),
     html("p", sentence(f.text)),
-    html("p.note", all.filter(x => x.text === f.text).map(x => x.from).join(", "))));
+    html("p.note", dotted(f.kind, f.since && `since ${moment(f.since)}`, f.from.join(", ")))));
 }
 
 // failoversOf returns the sentinels' list if they keep one, and otherwise what the proxy saw; newest first.
