@@ -15,6 +15,7 @@ import (
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -196,7 +197,7 @@ func (n *Node) locksOut(fromFile bool, change func(*acl.Users) error) error {
 	}
 	for _, l := range logins {
 		if n.users.Admits(l.Login, l.needs...) && !next.Admits(l.Login, l.needs...) {
-			return fmt.Errorf("%s logs in as '%s' and would be locked out: first set %s to the new credentials, "+
+			return fmt.Errorf("%s logs in as '%s' and would be locked out: "+protocol.PhraseFirstSet+"%s to the new credentials, "+
 				"or restart it with the group's password and 0.3.0 or later", l.who, orDefault(l.User), l.remedy)
 		}
 	}

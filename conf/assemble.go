@@ -115,11 +115,20 @@ func (s *allSources) take(from *setting) {
 // withValue appends the rejected value, text, to the message of err, unless the message already shows
 // it or the value may be a secret.
 func withValue(d *Directive, err error, text string) error {
-	if text == "" || d.Has(Secret) || namesSecret(text) || errors.Is(err, errArgs) || strings.Contains(err.Error(), ", got ") {
+	if text == "" || d.Has(Secret) || namesSecret(text) || errors.Is(err, errArgs) || errors.As(err, new(valueError)) {
 		return err
 	}
-	return fmt.Errorf("%w, got %q", err, HideURLPasswords(text))
+	return valueError{err, text}
 }
+
+// valueError is an error that shows the rejected value.
+type valueError struct {
+	err  error
+	text string
+}
+
+func (e valueError) Error() string { return fmt.Sprintf("%v, got %q", e.err, HideURLPasswords(e.text)) }
+func (e valueError) Unwrap() error { return e.err }
 
 func (s *allSources) warn(from *setting, why string) {
 	same := func(w Warning) bool { return w.Key == from.key }

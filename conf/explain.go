@@ -87,7 +87,7 @@ func (s *Settings[C]) explain(which []*Directive, overrides []Pair) (all []Value
 			source = FromComponent
 		}
 		v := o.explain(d, text, source, "")
-		if managed, isNode := s.Value("managed"); isNode && managed != "yes" && strings.HasSuffix(v.Warning, "reset "+v.Name) {
+		if managed, isNode := s.Value("managed"); isNode && managed != "yes" && strings.HasSuffix(v.Warning, runReset+v.Name) {
 			v.Warning += ", or without sentinels send this node HOLDFAST CONFIG RESET " + v.Name
 		}
 		if commanded || v.Warning != "" || text != d.DefaultText() {
@@ -117,7 +117,11 @@ func (s *Settings[C]) ExplainGroup(group string, inForce map[string]string) (all
 	return all
 }
 
-const awaitsRestart = " has changed in the file, and is not applied until a restart"
+// These end the warnings that Settings.explain extends, and that a reload leaves out.
+const (
+	runReset      = "run holdfast config reset "
+	awaitsRestart = " has changed in the file, and is not applied until a restart"
+)
 
 // explain describes a directive whose value in force is text, from the given source.
 func (o Origin) explain(d *Directive, text string, source Source, group string) Value {
@@ -138,7 +142,7 @@ func (o Origin) explain(d *Directive, text string, source Source, group string) 
 	case overridden && source == FromCommand && d.Name == "requirepass": // it has changed a user, which Reset cannot undo
 		ignored(o.Text, o.Source, "CONFIG SET overrides it. To undo that, repeat CONFIG SET with the configured password")
 	case overridden && source == FromCommand:
-		ignored(o.Text, o.Source, "CONFIG SET overrides it. To undo that, run holdfast config reset "+v.Name)
+		ignored(o.Text, o.Source, "CONFIG SET overrides it. To undo that, "+runReset+v.Name)
 	case o.Shadowed != nil && d.normalized(*o.Shadowed) != text && d.normalized(*o.Shadowed) != o.Text:
 		ignored(d.normalized(*o.Shadowed), FromFile, "a flag overrides it. Restart without the flag, or delete the line")
 	}

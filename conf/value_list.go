@@ -67,7 +67,7 @@ func parseAddrs(d *Directive, text string, _ any) (any, error) {
 	for i, word := range addrs {
 		addr, err := parseAddr(d, word, nil)
 		if err != nil {
-			return nil, fmt.Errorf("%w, got %q", err, HideURLPasswords(word))
+			return nil, valueError{err, word}
 		}
 		addrs[i] = addr.(string)
 	}
@@ -173,7 +173,7 @@ func parseMembers(d *Directive, text string, _ any) (any, error) {
 		id, addr, ok := strings.Cut(word, "=")
 		parsed, err := parseAddr(d, addr, nil)
 		if !ok || id == "" || addr == "" || err != nil {
-			return nil, fmt.Errorf("%w, got %q", errMember, HideURLPasswords(word))
+			return nil, valueError{errMember, word}
 		}
 		members = append(members, Member{id, parsed.(string)})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/membership"
 )
@@ -68,5 +69,5 @@ func (s *Sentinel) askToJoin(ctx context.Context, addr string) (again bool, err 
 	if code == "ERR" && strings.HasPrefix(text, "unknown subcommand") {
 		return false, errors.New("the sentinel given by --join runs an earlier release: upgrade all sentinels first")
 	}
-	return code == "TRYAGAIN" || code == "NOQUORUM" || strings.Contains(text, "may have been carried out"), errors.New(text)
+	return code == "TRYAGAIN" || code == "NOQUORUM" || strings.Contains(text, protocol.PhraseMaybeDone), errors.New(text)
 }

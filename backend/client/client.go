@@ -74,7 +74,7 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 		return nil, err
 	}
 	if nc, err = resolver.Default.Secure(ctx, &d, resolver.SmallWrites(nc), addr, opt.TLS); err != nil {
-		return nil, fmt.Errorf("client: TLS with %s: %w", addr, err)
+		return nil, fmt.Errorf("client: TLS with %s: %w", addr, protocol.TLSError{Err: err})
 	}
 	c := New(nc, opt)
 	if _, err := c.LogIn(ctx, opt.User, opt.Password); err != nil {

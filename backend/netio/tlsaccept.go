@@ -17,14 +17,15 @@ import (
 	"holdfast/backend/netio/internal/tlsconfig"
 	"holdfast/backend/netio/portcheck"
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 )
 
 const (
 	tlsRecord  = 22                     // the first byte of a TLS handshake; no plain request begins with it
 	replyGrace = 250 * time.Millisecond // how long a refused plain client may go on sending before it is reset
 
-	expectsTLS      = "-ERR this port expects TLS: connect with --tls, or a rediss:// address\r\n"
-	expectsGroupTLS = "-ERR this port expects TLS with a certificate of the group's components (tls-group-ca): applications connect to a proxy\r\n"
+	expectsTLS      = "-" + protocol.PhraseExpectsTLS + ": connect with --tls, or a rediss:// address\r\n"
+	expectsGroupTLS = "-" + protocol.PhraseExpectsTLS + " with a certificate of the group's components (tls-group-ca): applications connect to a proxy\r\n"
 )
 
 // admit is the way into a TLS port. It waits for the client's first byte, and calls handshake if that starts TLS.

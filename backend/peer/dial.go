@@ -61,7 +61,7 @@ func Dial(ctx context.Context, cfg *conf.NodeConfig, addr string) (net.Conn, err
 		return nil, err
 	}
 	if conn, err = resolver.Default.Secure(ctx, &dialer, conn, addr, secure); err != nil {
-		return nil, fmt.Errorf("no TLS connection (set source-ca to the CA of the other side, or source-tls to no if it has none): %w", err)
+		return nil, fmt.Errorf("no TLS connection (set source-ca to the CA of the other side, or source-tls to no if it has none): %w", protocol.TLSError{Err: err})
 	}
 	if err := logIn(ctx, client.New(conn, client.Options{}), cfg.SourceUser, passwords); err != nil {
 		conn.Close()
@@ -77,14 +77,18 @@ func logIn(ctx context.Context, conn *client.Conn, user string, passwords []stri
 	for _, password := range passwords {
 		if _, refusal = conn.LogIn(ctx, cmp.Or(user, protocol.GroupUser), password); refusal == nil {
 			return nil
+		} else if expectsTLS(refusal) {
+			break
 		}
 	}
 	reply, err := conn.Do(ctx, "PING")
 	switch needsLogin := strings.HasPrefix(reply.Text, "NOAUTH"); {
+	case expectsTLS(cmp.Or(refusal, err)):
+		return fmt.Errorf("the other side uses TLS (check source-ca and source-tls): %w", cmp.Or(refusal, err))
 	case needsLogin && user != "": // Redis Sentinel does not have the users of its servers
 		return logIn(ctx, conn, "", passwords)
 	case needsLogin:
-		return fmt.Errorf("cannot log in (check source-password-file and source-user): %w", cmp.Or(refusal, err))
+		return fmt.Errorf("%w (check source-password-file and source-user): %w", errLogIn, cmp.Or(refusal, err))
 	case err != nil && !errors.As(err, new(resp.Error)):
 		return fmt.Errorf("no reply (if the other side uses TLS, check source-ca and the client certificate, tls-client-cert-file): %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -27,7 +26,7 @@ const headStart = time.Second
 const errNoSites = resp.Error("ERR the node does not run Holdfast 0.3.0 or later: upgrade all components of its group")
 
 // Referral begins a replica's reply to HOLDFAST SITE. The address of its master follows.
-const Referral = "NOTMASTER this node is a replica of "
+const Referral = protocol.PhraseReplicaOf
 
 // Ask sends HOLDFAST SITE. Only a group's serving master answers, and other nodes reply with NOTMASTER.
 func Ask(ctx context.Context, conn *client.Conn, r protocol.SiteRequest) (report protocol.SiteReport, err error) {
@@ -106,12 +105,12 @@ func first(ctx context.Context, cfg *conf.NodeConfig, preferred, others []string
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
 	total := len(preferred) + len(others)
-	found, failed := make(chan string, total), make(chan string, total)
+	found, failed := make(chan string, total), make(chan error, total)
 	start := func(addrs []string) {
 		for _, addr := range addrs {
 			asking.Go(func() {
 				if master, err := ask.at(ctx, cfg, addr); err != nil {
-					failed <- addr + ": " + err.Error()
+					failed <- fmt.Errorf("%s: %w", addr, err)
 				} else {
 					found <- master
 				}
@@ -120,7 +119,7 @@ func first(ctx context.Context, cfg *conf.NodeConfig, preferred, others []string
 	}
 	start(preferred)
 	startOthers, late := sync.OnceFunc(func() { start(others) }), time.After(headStart)
-	var failures []string
+	var failures searchError
 	for len(failures) < total {
 		if len(failures) == len(preferred) {
 			startOthers()
@@ -134,8 +133,7 @@ func first(ctx context.Context, cfg *conf.NodeConfig, preferred, others []string
 			startOthers()
 		}
 	}
-	slices.Sort(failures)
-	return "", errors.New("found no master: " + strings.Join(failures, "; "))
+	return "", failures
 }
 
 func (ask question) at(ctx context.Context, cfg *conf.NodeConfig, addr string) (string, error) {

@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// FencedText is the error reply to a LINK whose Grant has ended.
-const FencedText = "FENCED the floating address has moved since these clients connected"
-
 const grantWord = "GRANT"
 
 // Grant says that the sentinels have given the floating address to a machine. Generation 0 is no grant.

@@ -12,8 +12,6 @@ const (
 	// SessionLimit is for how long a load-balanced proxy may be frozen or isolated. The manual's HAProxy disconnects the
 	// clients after three failed checks, of which the last begins this long after the first.
 	SessionLimit = 1200 * time.Millisecond
-	// SessionEndedText is the error reply to a LINK or ALIVE whose ProxySession has ended.
-	SessionEndedText = "FENCED the proxy was silent for so long that its clients may have left"
 
 	sessionWord = "SESSION"
 )

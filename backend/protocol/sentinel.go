@@ -24,10 +24,6 @@ type Introduction struct {
 	IP string
 }
 
-// AcceptsIP ends the error reply to an introduction if the node's host name does not lead the leader to it,
-// and all sentinels know Introduction.IP.
-const AcceptsIP = " (the leader also accepts the node's IP address)"
-
 // Proven returns the fields over which the authentication codes in i.Proofs are computed.
 func (i *Introduction) Proven() []string { return []string{i.NodeID, i.RunID, i.Addr, i.Control} }
 

@@ -84,7 +84,7 @@ whether a rolling update may continue with the next process.`,
 }
 
 func expectsTLS(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "port expects TLS")
+	return err != nil && strings.Contains(err.Error(), protocol.PhraseExpectsTLS)
 }
 
 // ready returns an error unless /readyz at the admin address addr answers 200.

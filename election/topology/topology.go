@@ -41,6 +41,9 @@ type Topology struct {
 	WriteAcks int    `json:"write_acks"`         // replica acknowledgements currently required per write
 	Degraded  bool   `json:"degraded,omitempty"` // WriteAcks is below the configured value because replicas are missing
 
+	// ReasonCode classifies Reason. Read it with Code, because sentinels of 0.4.0 leave it empty.
+	ReasonCode ReasonCode `json:"reason_code,omitempty"`
+
 	// GroupID is the group's random ID, which distinguishes it from other groups of the same name. It
 	// is empty until the group has its first master. Sentinels of earlier releases leave it empty.
 	GroupID string `json:"group_id,omitempty"`

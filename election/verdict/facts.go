@@ -2,8 +2,6 @@ package verdict
 
 import (
 	"errors"
-	"io"
-	"net"
 	"strings"
 	"time"
 
@@ -47,13 +45,9 @@ func (s Sentinel) damagedFile() string {
 }
 
 // IsRejection reports whether err shows that a component runs: it sent an error reply, or TLS failed for a reason
-// other than the network. Such reasons have no common type.
+// other than the network.
 func IsRejection(err error) bool {
-	_, replied := errors.AsType[resp.Error](err)
-	if cause, is := errors.AsType[net.Error](err); is {
-		return strings.HasPrefix(cause.Error(), "remote error: tls:")
-	}
-	return replied || err != nil && !errors.Is(err, io.EOF) && strings.Contains(err.Error(), "TLS with ")
+	return errors.As(err, new(resp.Error)) || protocol.IsTLSRejection(err)
 }
 
 // SentinelQueries returns what Judge needs from a sentinel besides INFO.

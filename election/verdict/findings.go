@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/topology"
 )
 
 // linkExpired is the kind of notice about an expired certificate with which components connect to each other. The
@@ -67,7 +68,7 @@ func (g *group) conditionsOf(n *node) protocol.Conditions {
 	switch isMaster := n.Addr == g.master.Addr; {
 	case isMaster && strings.HasPrefix(string(reply), "BUSY "):
 		cs.Problemf("master-busy", "a script is blocking the master: wait for it, or stop it with SCRIPT KILL or FUNCTION KILL")
-	case isMaster && (strings.HasPrefix(t.Reason, "writes wait") || n.Err == nil && n.acknowledging() < t.WriteAcks):
+	case isMaster && (t.Code() == topology.WritesWait || n.Err == nil && n.acknowledging() < t.WriteAcks):
 		cs.Problemf("writes-unconfirmed", "writes get no reply because too few replicas acknowledge them (write-acks is %d): bring the replicas back", t.WriteAcks)
 	case n.follows() == g.master.Addr && g.master.Err == nil && n.unlinked() >= reconnectGrace:
 		cs.Problemf("link-down", "has had no link to its master %s for %v: check the network between the two; its log has the reason", g.master.Addr, n.unlinked())

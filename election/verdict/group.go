@@ -136,10 +136,10 @@ func (g *group) notSealing(n *node) string {
 // diskFails reports whether a node cannot write to its disk. Nodes of earlier releases report a failed test
 // write only to the leader, which names them in the topology.
 func (g *group) diskFails(n *node) bool {
-	reason := g.Topology.Reason
+	t := g.Topology
 	return n.Info["holdfast_disk_fault"] != "" || n.Info["aof_last_write_status"] == "err" ||
-		strings.Contains(reason, "replica disks are failing") && strings.Contains(reason, " "+n.Addr+" (") ||
-		strings.HasPrefix(reason, "the disk of the master "+n.Addr+" ")
+		t.Code() == topology.ReplicaDisks && slices.Contains(strings.Fields(t.Reason), n.Addr) ||
+		t.Code().IsMasterDisk() && n.Addr == t.Master.Addr
 }
 
 // holdersAmong returns how many of the replicas for which is returns true are certain to be holders.

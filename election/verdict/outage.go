@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,8 +132,8 @@ func (g *group) consequence(v Verdicts, cutOff bool) (text string, serves, fragi
 func (g *group) downSince(machines int, hosts []string, findings []Finding) string {
 	var signs []time.Time
 	for _, f := range findings {
-		for _, m := range goneProxy.FindAllStringSubmatch(f.Text, -1) {
-			if at, err := time.Parse(time.DateTime, m[2]); err == nil && slices.Contains(hosts, hostOf(m[1])) {
+		for addr, at := range f.GoneProxies {
+			if slices.Contains(hosts, hostOf(addr)) {
 				signs = append(signs, at.In(g.Now.Location()))
 			}
 		}
@@ -154,23 +153,15 @@ func (g *group) downSince(machines int, hosts []string, findings []Finding) stri
 	return strings.TrimPrefix(slices.MaxFunc(signs, time.Time.Compare).Format("2006-01-02 15:04 MST"), g.Now.Format("2006-01-02 "))
 }
 
-var goneProxy = regexp.MustCompile(`proxy (\S+)(?: in zone "[^"]*")? \(gone since (.{19}) UTC\)`)
-
-// symptoms has the kinds of notices that a lost machine causes. A notice names its subjects only in its text, where
-// the pattern finds their addresses or hosts.
-var symptoms = map[string]*regexp.Regexp{
-	"proxy-gone":           goneProxy,
-	"floating-address":     regexp.MustCompile(`^the machine (\S+) cannot take`),
-	"sentinel-unreachable": regexp.MustCompile(`from sentinel (\S+): `),
-	"replica-unreachable":  regexp.MustCompile(`the replica (\S+), `),
-}
+// symptoms has the kinds of notices that a lost machine causes. Their subjects are addresses or hosts.
+var symptoms = []string{"proxy-gone", "floating-address", "sentinel-unreachable", "replica-unreachable"}
 
 // followsFrom reports whether f is a notice that says no more than that some of the hosts are down.
 func followsFrom(f Finding, hosts []string) bool {
-	if f.Problem || symptoms[f.Kind] == nil {
+	if f.Problem || !slices.Contains(symptoms, f.Kind) {
 		return false
 	}
-	subjects := symptoms[f.Kind].FindAllStringSubmatch(f.Text, -1)
-	elsewhere := func(m []string) bool { return !slices.Contains(hosts, m[1]) && !slices.Contains(hosts, hostOf(m[1])) }
+	subjects := f.Subjects()
+	elsewhere := func(s string) bool { return !slices.Contains(hosts, s) && !slices.Contains(hosts, hostOf(s)) }
 	return len(subjects) > 0 && !slices.ContainsFunc(subjects, elsewhere)
 }

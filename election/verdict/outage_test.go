@@ -123,7 +123,9 @@ func stopWrites(w *world) {
 
 func TestSignsOfLife(t *testing.T) {
 	fails := func(err error) func(*Facts) { return func(f *Facts) { f.Nodes[1].Err, f.Sentinels[1].Err = err, err } }
-	handshake := func(err error) func(*Facts) { return fails(fmt.Errorf("client: TLS with m1: %w", err)) }
+	handshake := func(err error) func(*Facts) {
+		return fails(fmt.Errorf("client: TLS with m1: %w", protocol.TLSError{Err: err}))
+	}
 	for name, c := range map[string]struct {
 		edit func(*Facts)
 		want string

@@ -80,7 +80,7 @@ func (g *group) refusal() string {
 		return "no sentinel renews its lease"
 	case info["holdfast_refuses_writes"] != "":
 		return info["holdfast_refuses_writes"]
-	case info["aof_last_write_status"] == "err" || strings.HasPrefix(g.Topology.Reason, "the disk of the master "):
+	case info["aof_last_write_status"] == "err" || g.Topology.Code().IsMasterDisk():
 		return "it cannot write to its disk"
 	case int(info.Int("min_slaves_good_slaves")) < g.master.minReplicas():
 		return "it has fewer replicas than min-replicas-to-write"

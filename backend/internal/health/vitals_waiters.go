@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/internal/enginelock"
+	"holdfast/backend/protocol"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 )
 
 // ErrOrderWaits is the reply to an order that clients keep from the engine lock.
-var ErrOrderWaits = errors.New("ERR slow commands are executing here, so this node cannot finish the request until they end")
+var ErrOrderWaits = errors.New("ERR slow commands are " + protocol.PhraseExecuting + ", so this node cannot finish the request until they end")
 
 // Waiters tracks whether the work of the group waits for the engine lock: the master's stream, or an order
 // of the sentinels such as SEAL. Only then do slow reads explain why a replica lags. A replica that is cut

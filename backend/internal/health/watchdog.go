@@ -45,7 +45,7 @@ type Watchdog struct {
 
 var (
 	errEndlessScript = errors.New("ERR a script that has written is still running and cannot be killed")
-	errScriptRuns    = errors.New("ERR a script is executing here, so this node cannot run the request until the script ends")
+	errScriptRuns    = errors.New("ERR a script is " + protocol.PhraseExecuting + ", so this node cannot run the request until the script ends")
 
 	// ErrRestarting is the reply to the sentinels once RestartDue reports true.
 	ErrRestarting = errors.New("ERR the node is restarting from its files to stop a runaway script")
@@ -142,7 +142,7 @@ func (w *Watchdog) BeginRestart() bool { return w.restarts.Load() && !w.ends.Swa
 // errEngineHeld rejects a sentinel's command while a slow command holds the lock on the data. If the
 // sentinel's command waited, so would the health checks queued behind it. The node would then appear
 // down long before busy-command-limit has passed.
-var errEngineHeld = errors.New("ERR a long command is executing here, so this node cannot run the request until that command ends")
+var errEngineHeld = errors.New("ERR a long command is " + protocol.PhraseExecuting + ", so this node cannot run the request until that command ends")
 
 // KillSlow kills every script that runs for more than 100 ms, until ctx is canceled.
 func (w *Watchdog) KillSlow(ctx context.Context) {

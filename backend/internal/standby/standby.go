@@ -113,9 +113,9 @@ func (c *Coordinator) report() protocol.SiteReport {
 	case r.State.IsStandby() && c.Overfull():
 		r.Obstacle = "the data exceeds maxmemory, so the master " + r.Master + " would evict keys or refuse writes: raise it"
 	case !r.Contact.Connected:
-		r.Obstacle = "the standby is not connected to its source"
+		r.Obstacle = protocol.PhraseStandbyIs + "not connected to its source"
 	case r.Contact.Lag > maxSwitchLag:
-		r.Obstacle = "the standby is " + r.Contact.Lag.Round(time.Second).String() + " behind"
+		r.Obstacle = protocol.PhraseStandbyIs + r.Contact.Lag.Round(time.Second).String() + " behind"
 	}
 	return r
 }

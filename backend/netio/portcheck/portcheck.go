@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 )
 
 // Timeout is how long a check takes if the master does not answer.
@@ -63,7 +64,7 @@ func Answer(conn net.Conn) {
 		line, err = lines.ReadSlice('\n')
 	}
 	if err == nil {
-		_, _ = io.WriteString(conn, "-ERR this port expects TLS"+Padding(line)+"\r\n")
+		_, _ = io.WriteString(conn, "-"+protocol.PhraseExpectsTLS+Padding(line)+"\r\n")
 	}
 }
 

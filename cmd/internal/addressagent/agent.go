@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/poll"
 	"holdfast/election/topology"
@@ -178,7 +179,7 @@ func (a *agent) act(req request, caller io.Writer) error {
 		a.wakeBlindly(a.tenure, req.Port, req.Clients)
 		return nil
 	}
-	return fmt.Errorf("the address agent does not know the call %q: restart holdfast serve", req.Call)
+	return fmt.Errorf("the address agent "+protocol.PhraseUnknownCall+" %q: restart holdfast serve", req.Call)
 }
 
 func (a *agent) hold(inDoubt bool) error {

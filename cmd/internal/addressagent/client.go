@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/topology"
 )
 
@@ -66,7 +67,7 @@ func (c *Client) Wake(ctx context.Context, addr netip.Addr, port uint16, clients
 // succeeded, and with errors.ErrUnsupported at an agent of 0.3.0.
 func (c *Client) WakeOnce(ctx context.Context, addr netip.Addr, clients []topology.FloatingClient, again bool) (gone, open []topology.FloatingClient, err error) {
 	r, err := c.call(ctx, request{Call: "wake-once", Addr: addr, Round: clients, Again: again})
-	if strings.Contains(r.Error, "does not know the call") {
+	if strings.Contains(r.Error, protocol.PhraseUnknownCall) {
 		err = errors.ErrUnsupported
 	}
 	return r.Gone, r.Open, err

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holdfast/backend/protocol"
 )
 
 // A proxy sends no snapshots, so the client fetches them from a node. TLS may be on at only one of the two.
@@ -23,7 +25,7 @@ import (
 // sync requests a snapshot and the replication stream from the server or, if that is a proxy, from a node.
 func (c *Client) sync(ctx context.Context, wants []string) (*master, error) {
 	m, err := c.opts.sync(ctx, wants)
-	if err != nil || !strings.Contains(m.refused, "not possible through a proxy") {
+	if err != nil || !strings.Contains(m.refused, protocol.PhraseNotByProxy) {
 		return m, err
 	}
 	m.Close()

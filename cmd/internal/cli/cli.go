@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 )
@@ -111,7 +112,7 @@ func (c *Client) once(ctx context.Context, args ...string) error {
 		if v.Kind == 0 { // no reply came
 			return c.lost(ctx, err)
 		}
-		if v.Err() != nil && strings.HasPrefix(v.Text, "ERR this port expects TLS") {
+		if v.Err() != nil && strings.HasPrefix(v.Text, protocol.PhraseExpectsTLS) {
 			return c.lost(ctx, v.Err())
 		}
 		c.print(args, v)

@@ -71,17 +71,17 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 
 // unreachable returns redis-cli's connection error, which scripts match, with the cause worded as by C's strerror.
 func (o *Options) unreachable(err error) error {
-	reason := err.Error()
 	if number := syscall.Errno(0); errors.As(err, &number) {
-		reason = number.Error()
-		reason = strings.ToUpper(reason[:1]) + reason[1:]
+		reason := number.Error()
+		err = errors.New(strings.ToUpper(reason[:1]) + reason[1:])
 	} else if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
-		reason = "Name or service not known (" + dns.Err + ")"
+		err = errors.New("Name or service not known (" + dns.Err + ")")
 	} else if errors.Is(err, context.DeadlineExceeded) {
-		reason = "Connection timed out"
+		//lint:ignore ST1005 see above
+		err = errors.New("Connection timed out")
 	}
 	//lint:ignore ST1005 see above
-	return fmt.Errorf("Could not connect to Redis at %s: %s", conf.HideURLPasswords(o.Addr), reason)
+	return fmt.Errorf("Could not connect to Redis at %s: %w", conf.HideURLPasswords(o.Addr), err)
 }
 
 // introduce performs the connection handshake. If the server requires no password, a password (for example

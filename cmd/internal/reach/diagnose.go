@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/resolver"
 )
 
 // probeTime is the time limit for each look-up or connection that precedes or follows a tool's own.
@@ -23,12 +24,10 @@ var symptom = regexp.MustCompile(`(?i)EOF|reset by peer|broken pipe|closed the c
 // silence matches a wait that was given up. Redis does not answer a handshake at its plain port.
 var silence = regexp.MustCompile(`timed out|timeout|deadline|canceled`)
 
-const notTLS = "does not use TLS: leave out the TLS flags, or name the TLS port"
+var errNotTLS = errors.New("does not use TLS: leave out the TLS flags, or name the TLS port")
 
 // advice says what to do about the errors of a connection with TLS.
 var advice = []struct{ symptom, text string }{
-	{"does not look like a TLS handshake", notTLS},
-	{"does not use TLS", notTLS},
 	{"unknown authority", "has a certificate from an unknown CA: name that CA with --cacert or --tls-group-ca"},
 	{"remote error", "requires a client certificate that it trusts: give --cert and --key, or --tls-group-ca at a node or sentinel of a group with a CA"},
 }
@@ -39,7 +38,7 @@ func (s Server) Explain(ctx context.Context, err error) error {
 		return nil
 	}
 	warnOfDenial(s.denied)
-	if strings.Contains(err.Error(), notTLS) || !symptom.MatchString(err.Error()) && (s.TLS == nil || !silence.MatchString(err.Error())) {
+	if errors.Is(err, errNotTLS) || !symptom.MatchString(err.Error()) && (s.TLS == nil || !silence.MatchString(err.Error())) {
 		return err
 	}
 	if cause := s.Diagnose(context.WithoutCancel(ctx)); cause != nil {
@@ -53,8 +52,9 @@ func (s Server) Explain(ctx context.Context, err error) error {
 func (s Server) Diagnose(ctx context.Context) error {
 	err := tryQuit(ctx, s.Addr, s.TLS)
 	switch {
-	case s.TLS != nil && errors.Is(err, context.DeadlineExceeded) && tryQuit(ctx, s.Addr, nil) == nil:
-		return errors.New(s.Addr + " " + notTLS)
+	case s.TLS != nil && errors.Is(err, context.DeadlineExceeded) && tryQuit(ctx, s.Addr, nil) == nil,
+		errors.Is(err, resolver.ErrPlain), errors.As(err, new(tls.RecordHeaderError)):
+		return fmt.Errorf("%s %w", s.Addr, errNotTLS)
 	case err == nil || !symptom.MatchString(err.Error()):
 	case s.TLS != nil:
 		for _, a := range advice {

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 )
 
 // A restore deletes no user, and locks out neither the operator nor the group's components:
@@ -118,7 +119,7 @@ func (j *job) restoreUsers(ctx context.Context) (failed error) {
 		case err != nil:
 			return err
 		case v.Err() == nil:
-		case strings.Contains(v.Text, "first set "): // rule 3
+		case strings.Contains(v.Text, protocol.PhraseFirstSet): // rule 3
 			j.say("Left out the user %s: %s", u.Name, v.Text)
 		default:
 			failed = errors.Join(failed, fmt.Errorf("cannot restore the user %s: %s", u.Name, v.Text))

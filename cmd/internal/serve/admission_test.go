@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -36,7 +37,7 @@ func TestAdmit(t *testing.T) {
 		return answer{host: host, machines: strings.Split(peers, ","), groups: []string{"mymaster"}}
 	}
 	says := func(host, end string) answer {
-		return answerOf(host, view.Sentinel{Err: resp.Error(fmt.Sprintf(waitingReply, "mymaster", end))})
+		return answerOf(host, view.Sentinel{Err: resp.Error(fmt.Sprintf(protocol.PhraseBootstrap, "mymaster", end))})
 	}
 	starts := func(host, members string) answer { a := waits(host, members); a.running = true; return a }
 	follows := func(host, members string) answer { a := starts(host, members); a.elected = true; return a }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
@@ -184,7 +185,7 @@ const restartWait = 2 * time.Second
 // needsOperator reports whether a group that has had no master for the given time waits for nodes that are
 // down. Its reason then names the command that continues without them.
 func needsOperator(t *topology.Topology, waited time.Duration) bool {
-	return waited > restartWait && strings.Contains(t.Reason, " FORCE")
+	return waited > restartWait && t.Code() == topology.NeedsOperator
 }
 
 // isAwaited reports whether the group waits for nodes that are down, and still has the machine's.
@@ -205,7 +206,7 @@ func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) 
 	began := time.Now()
 	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (bool, error) {
 		v, err := r.do(ctx, "RAFT", "REMOVE", id)
-		unheard := strings.Contains(v.Text, "raft cannot reach") && time.Since(began) < restartWait // a new leader has not heard from everyone yet
+		unheard := strings.Contains(v.Text, protocol.PhraseRaftUnreached) && time.Since(began) < restartWait // a new leader has not heard from everyone yet
 		return !strings.HasPrefix(v.Text, "TRYAGAIN") && !unheard, err
 	})
 }
@@ -216,7 +217,7 @@ func (r *removal) tryToForget(ctx context.Context, t *topology.Topology) (done b
 	if i := slices.IndexFunc(t.Replicas, func(n topology.Node) bool { return r.isHere(n.Addr) && !n.Up }); i >= 0 {
 		var v resp.Value
 		v, err = r.do(ctx, "RESET", r.group, t.Replicas[i].Addr)
-		if strings.HasPrefix(v.Text, "ERR wrong number") || strings.HasPrefix(v.Text, "ERR unknown request") {
+		if strings.HasPrefix(v.Text, "ERR wrong number") || strings.HasPrefix(v.Text, protocol.PhraseUnknownRequest) {
 			_, err = r.do(ctx, "RESET", r.group) // before 0.4.0, a sentinel or its leader can only forget all
 		}
 	}

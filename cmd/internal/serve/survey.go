@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/view"
@@ -30,11 +31,6 @@ const (
 	refusalDelay = time.Second
 	// logEvery limits how often a machine reports a new reason for waiting.
 	logEvery = 500 * time.Millisecond
-	// waitingReply is the format of the error with which a machine answers on its
-	// sentinel's port until it has entered a group.
-	waitingReply = "BOOTSTRAP this machine of group %s waits for the peers %s"
-	// signature ends a waitingReply. Machines of earlier releases neither send nor read it.
-	signature = " as %s"
 )
 
 // awaitEntrance asks the other machines until admit has decided. Meanwhile it answers their questions.
@@ -142,7 +138,7 @@ func askSentinel(ctx context.Context, addr string, args ...string) (v resp.Value
 func answerOf(host string, s view.Sentinel) answer {
 	reply, _ := errors.AsType[resp.Error](s.Err)
 	var group, peers, self string
-	if n, _ := fmt.Sscanf(string(reply), waitingReply+signature, &group, &peers, &self); n >= 2 {
+	if n, _ := fmt.Sscanf(string(reply), protocol.PhraseBootstrap+protocol.PhraseBootstrapAs, &group, &peers, &self); n >= 2 {
 		return answer{host: host, self: self, machines: strings.Split(peers, ","), groups: []string{group}}
 	}
 	if op, ok := errors.AsType[*net.OpError](s.Err); ok {
@@ -162,7 +158,7 @@ func answerOf(host string, s view.Sentinel) answer {
 // announcers is how many connections announcePeers serves at a time.
 const announcers = 16
 
-// announcePeers answers every connection to the sentinel's port with waitingReply, until stop is called.
+// announcePeers answers every connection to the sentinel's port with protocol.PhraseBootstrap, until stop is called.
 // The bootstrap thus needs no further port, and any Redis client shows what the machine waits for.
 func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	var secure *tls.Config
@@ -181,7 +177,7 @@ func (p plan) announcePeers(cfg *conf.SentinelConfig) (stop func(), err error) {
 	var workers sync.WaitGroup
 	for range announcers {
 		workers.Go(func() {
-			replyToAll(ln, secure, fmt.Sprintf("-"+waitingReply+signature+"\r\n", p.group, list(p.peers), p.self))
+			replyToAll(ln, secure, fmt.Sprintf("-"+protocol.PhraseBootstrap+protocol.PhraseBootstrapAs+"\r\n", p.group, list(p.peers), p.self))
 		})
 	}
 	return func() {

@@ -66,10 +66,9 @@ func stillHeard(ctx context.Context, g *Group) bool {
 	return err == nil
 }
 
-// isAnswer reports whether a request failed because the other side refused it. The search for a group's master keeps
-// only the texts of its errors.
+// isAnswer reports whether a request failed because the other side refused it.
 func isAnswer(err error) bool {
-	return errors.As(err, new(resp.Error)) || strings.Contains(fmt.Sprint(err), "cannot log in")
+	return errors.As(err, new(resp.Error)) || peer.IsDenial(err)
 }
 
 // isRival decides from the other side's answers whether it has writes that the group would leave behind. A source that

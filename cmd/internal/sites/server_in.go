@@ -85,7 +85,7 @@ func checkTakeOver(ctx context.Context, p *Pair, s *server, own protocol.SiteRep
 	switch {
 	case s.isFenced() && !hasPoint(s.info, own.Followed):
 		return fmt.Errorf("%s is fenced, but has restarted, so this group may lack its last writes: if the server has kept its data, as with appendonly, %s, and here holdfast follow --replace %[1]s; otherwise run holdfast promote --force", s.addr, peer.LiftFence)
-	case s.isFenced() && strings.HasPrefix(own.Obstacle, "the standby is "): // disconnected or behind: a fenced server refuses the link
+	case s.isFenced() && strings.HasPrefix(own.Obstacle, protocol.PhraseStandbyIs): // disconnected or behind: a fenced server refuses the link
 	case own.Obstacle != "":
 		return fmt.Errorf("this group cannot take over now: %s", own.Obstacle)
 	}

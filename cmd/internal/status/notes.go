@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/cmd/internal/view"
 )
 
@@ -38,7 +39,7 @@ func (all *notes) addWaits(nodes []view.Node) {
 	who := map[string][]string{}
 	var reasons []string
 	for _, n := range nodes {
-		if n.WaitsFor == "" || strings.Contains(n.WaitsFor, "holdfast status") { // printGroup has already printed the group's reason
+		if n.WaitsFor == "" || strings.Contains(n.WaitsFor, protocol.PhraseSeeStatus) { // printGroup has already printed the group's reason
 			continue
 		}
 		if who[n.WaitsFor] == nil {

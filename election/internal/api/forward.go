@@ -21,7 +21,7 @@ const (
 	applyWait  = time.Second     // for this sentinel to apply a change that the leader has committed
 )
 
-const notLeader = "NOTLEADER this sentinel does not lead"
+const notLeader = protocol.PhraseNotLeader
 
 // lead handles HOLDFAST LEAD, which wraps the requests that only the leader can execute.
 func (c *conn) lead(args [][]byte) {
@@ -53,7 +53,7 @@ func (c *conn) lead(args [][]byte) {
 	case what == "INTRODUCE" && len(args) > 2:
 		c.leadIntroduce(string(args[1]), stringsOf(args[2:]))
 	default:
-		c.fail("ERR unknown request to a leader")
+		c.fail(protocol.PhraseUnknownRequest + " to a leader")
 	}
 }
 
@@ -142,7 +142,7 @@ func (s *Server) askLeader(ctx context.Context, addr string, args []string) (v r
 	case v.Kind == '-':
 		return v, v.Text != notLeader
 	case err != nil:
-		v = resp.Value{Kind: '-', Text: "ERR lost the connection to the leader at " + addr + "; the request may have been carried out: " + err.Error()}
+		v = resp.Value{Kind: '-', Text: "ERR lost the connection to the leader at " + addr + "; the request " + protocol.PhraseMaybeDone + ": " + err.Error()}
 	}
 	return v, true
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 	"holdfast/election/internal/group"
 )
@@ -62,7 +63,7 @@ func (c *conn) leadGroups(what string, words []string, applied func(*group.State
 	at := len(c.out)
 	c.forward(append([]string{what}, words...)...)
 	switch reply := string(c.out[at:]); {
-	case strings.HasPrefix(reply, "-ERR unknown request"):
+	case strings.HasPrefix(reply, "-"+protocol.PhraseUnknownRequest):
 		c.out = c.out[:at]
 		c.fail("ERR the leading sentinel, " + c.server.Raft.Leader() + ", runs an earlier release, which does not support SENTINEL " + what + ": upgrade all sentinels first")
 	case reply == "+OK\r\n":

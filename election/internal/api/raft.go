@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
@@ -70,10 +71,10 @@ func (c *conn) changeMembers(words []string, made func(Raft) bool) {
 		return v, settled && !deposed()
 	})
 	switch reply := string(c.out[at:]); {
-	case strings.HasPrefix(reply, "-ERR unknown request"):
+	case strings.HasPrefix(reply, "-"+protocol.PhraseUnknownRequest):
 		c.out = c.out[:at]
 		c.fail(fmt.Sprintf("ERR the leading sentinel, %s, runs an earlier release, which does not support membership changes: upgrade all sentinels first", raft.Leader()))
-	case wasDue && strings.HasPrefix(reply, "-"+membership.NoSuchMember): // an earlier attempt has removed it, and then lost its leader
+	case wasDue && strings.HasPrefix(reply, "-"+protocol.PhraseNoSuchMember): // an earlier attempt has removed it, and then lost its leader
 		c.out = resp.AppendSimple(c.out[:at], "OK")
 		fallthrough
 	case reply == "+OK\r\n":
@@ -110,7 +111,7 @@ func (c *conn) leadRaft(words []string) {
 	case words[0] == "REMOVE" && len(words) == 2:
 		c.replyStatus(orTryAgain(c.server.Leader.RemoveMember(words[1])))
 	default:
-		c.fail("ERR unknown request to a leader")
+		c.fail(protocol.PhraseUnknownRequest + " to a leader")
 	}
 }
 

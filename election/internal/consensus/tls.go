@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio/resolver"
+	"holdfast/backend/protocol"
 )
 
 // TLS is how members authenticate each other at their raft ports.
@@ -107,7 +108,7 @@ func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte) (net.Conn, err
 	case t == nil, first != tlsRecord && (t.Optional || t.policy() != nil && t.policy().AdmitPlain(conn)):
 		return plain, nil
 	case first != tlsRecord:
-		_, _ = io.WriteString(conn, "-ERR this port expects TLS, and is only for sentinels\r\n")
+		_, _ = io.WriteString(conn, "-"+protocol.PhraseExpectsTLS+", and is only for sentinels\r\n")
 		return nil, errors.New("the connecting sentinel is refused because it does not use TLS and this one requires it: give all sentinels the same tls-group-ca or raft.tls setting")
 	}
 	return t.accept(plain)

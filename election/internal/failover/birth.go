@@ -73,7 +73,7 @@ func (s *step) born() {
 // otherSentinelsText explains what an operator can do about a node that obeys other sentinels.
 func otherSentinelsText(name string) string {
 	return " obeys other sentinels of this group, which are still running: stop either those or these. " +
-		"Once the others stop, these take over automatically; SENTINEL FAILOVER " + name + " FORCE takes over immediately"
+		"Once the others stop, these take over automatically; SENTINEL FAILOVER " + name + protocol.PhraseForce + " takes over immediately"
 }
 
 // unusableNode returns a message about a node that the sentinels cannot manage, because it refuses

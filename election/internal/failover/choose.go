@@ -285,7 +285,7 @@ func recoveryAdvice(g *group.Group, a *Answers, waitedFor []string) string {
 
 func forceAdvice(g *group.Group) string {
 	return ". Start them again, and the group continues by itself with the newest data. If they are permanently lost, " +
-		"run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel: the group continues without them, and writes that only they have are lost"
+		"run SENTINEL FAILOVER " + g.Name + protocol.PhraseForce + " on any sentinel: the group continues without them, and writes that only they have are lost"
 }
 
 // missing returns a message suffix that lists the nodes that have not answered SEAL, each with the

@@ -3,6 +3,7 @@ package failover
 import (
 	"slices"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -56,7 +57,7 @@ func damageAdvice(g *group.Group, present, damaged []sealedNode) (text string) {
 		text += ". First start the nodes that are down, which may be enough"
 	}
 	if slices.ContainsFunc(present, sealedNode.eligible) {
-		text += ". To continue with the data of the other nodes, run SENTINEL FAILOVER " + g.Name + " FORCE on any sentinel"
+		text += ". To continue with the data of the other nodes, run SENTINEL FAILOVER " + g.Name + protocol.PhraseForce + " on any sentinel"
 	}
 	text += ". To continue with the writes before the damage, stop that node, repair its file, and start it"
 	for _, n := range damaged {

@@ -48,11 +48,11 @@ func (s *step) disks() (remark string) {
 	case g.Next != nil: // no switchover begins while the set of acknowledging replicas is changing
 		return g.Reason
 	}
-	fault := fmt.Sprintf(diskOfMaster+"%s fails (%s)", g.Master.Addr, m.probe.Disk.Fault)
+	fault := fmt.Sprintf(protocol.PhraseMasterDisk+"%s fails (%s)", g.Master.Addr, m.probe.Disk.Fault)
 	to, obstacle := s.successor(m.faultSince)
 	switch {
 	case obstacle == "":
-		remark = fault + "; " + to + takesOver
+		remark = fault + "; " + to + protocol.PhraseTakesOver
 		if g.Reason != remark {
 			s.explain(remark) // commit the reason first, so that every sentinel logs it
 			return remark
@@ -147,7 +147,7 @@ func (s *step) faultyReplicas() string {
 	if all == nil {
 		return ""
 	}
-	return "replica disks are failing: " + strings.Join(all, ", ") + ". Free space there, or repair them; until then they cannot take part in a failover"
+	return protocol.PhraseReplicaDisks + ": " + strings.Join(all, ", ") + ". Free space there, or repair them; until then they cannot take part in a failover"
 }
 
 // reportFaultyHolders reports the replicas with failing disks that a failover cannot do without. They remain

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -34,5 +35,5 @@ func awaitsData(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode
 // priorityAdvice tells the operator what to do about n, which has data that no candidate has.
 func priorityAdvice(g *group.Group, n sealedNode) string {
 	return ". Give " + n.addr + " a replica-priority above 0, or run SENTINEL FAILOVER " + g.Name +
-		" FORCE on any sentinel: the group then loses the writes that only this node has"
+		protocol.PhraseForce + " on any sentinel: the group then loses the writes that only this node has"
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -75,7 +76,7 @@ func (f firstStart) differentData(forced sealedNode) string {
 	}
 	return fmt.Sprintf("no first master can be chosen, because the nodes have different data: %s. "+
 		"Stop each node whose data you do not want, move its snapshot and append-only files aside, and start it again. "+
-		"Or run SENTINEL FAILOVER %s FORCE on any sentinel: %s becomes the master, and the others keep their data in a directory named unused-data-…",
+		"Or run SENTINEL FAILOVER %s"+protocol.PhraseForce+" on any sentinel: %s becomes the master, and the others keep their data in a directory named unused-data-…",
 		strings.Join(all, ", "), f.g.Name, forced.addr)
 }
 

@@ -48,7 +48,7 @@ func (s *step) holders() {
 			if zoneRuleFor(g, s.a, g.Master.Addr, n).unmet(members) {
 				why = "no replica is up outside the master's zone"
 			}
-			s.explain("writes wait: " + why + cmp.Or(s.loadingText(), s.withoutReplicas()))
+			s.explain(protocol.PhraseWritesWait + ": " + why + cmp.Or(s.loadingText(), s.withoutReplicas()))
 		}
 	case !target.Same(n, members) && len(s.sharedIncarnations()) > 0:
 		s.commit(&group.See{Nodes: s.sharedIncarnations()})

@@ -75,9 +75,9 @@ func unsealedReaders(g *group.Group, a *Answers, sealed []sealedNode, waited tim
 }
 
 // refusedForCommand reports whether the node refused SEAL because of a command or script that is not known
-// to have exceeded its limit. Every release says "executing here" in that error.
+// to have exceeded its limit.
 func (n *node) refusedForCommand(epoch uint64) bool {
-	return !n.down && (n.probe == nil || !n.probe.Vitals.Stuck) && strings.Contains(n.silence(epoch), "executing here")
+	return !n.down && (n.probe == nil || !n.probe.Vitals.Stuck) && strings.Contains(n.silence(epoch), protocol.PhraseExecuting)
 }
 
 // reportReaders reports the replicas whose acknowledgements slow reads have delayed for long. That is a

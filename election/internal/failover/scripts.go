@@ -56,7 +56,7 @@ func (s *step) replaceBusy(script string) (remark string) {
 	if !fit || lowered(g) || g.Holders.N > 0 && up < needed(g.Holders) {
 		return busy + ", and too few replicas are up for another node to take over. SHUTDOWN NOSAVE on that node ends both the script and the master's process"
 	}
-	remark = busy + "; another node" + takesOver
+	remark = busy + "; another node" + protocol.PhraseTakesOver
 	if g.Reason != remark {
 		s.explain(remark) // commit the reason first, so that every sentinel logs it
 		return remark

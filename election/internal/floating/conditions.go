@@ -39,7 +39,7 @@ func (v View) Conditions(gate string, gone map[string]bool) (cs protocol.Conditi
 		cs.Problemf(protocol.KindAddressUnserved, "%s", why)
 	}
 	if unwoken := v.Machines[v.Holder].Unwoken; unwoken != "" && v.IsHeld() {
-		cs.Noticef(kind, "the machine %s %s", v.Holder, unwoken)
+		cs.Noticef(kind, "the machine %s %s", v.Holder, unwoken) // it has no subject, because the loss of that machine does not explain it
 	}
 	spares, ready := 0, 0 // the other machines with the holder's setting, and those of them that could take over
 	for _, id := range v.Members {
@@ -52,7 +52,8 @@ func (v View) Conditions(gate string, gone map[string]bool) (cs protocol.Conditi
 			why = "start its proxy, with the same floating-address"
 		}
 		if why != "" {
-			cs.Noticef(kind, "the machine %s cannot take the floating address %s: %s", id, addr, why)
+			cs.Noticef(kind, protocol.PhraseMachine+" the floating address %s: %s", id, addr, why)
+			cs.About(id)
 		}
 		if id != v.Holder && m.Address == v.Address && (!silent || gone[id]) {
 			if spares++; why == "" {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"holdfast/backend/protocol"
 )
 
 // Belong is the raft command that recovers a group's identity after the sentinels have lost their raft log. It records
@@ -240,9 +242,6 @@ type Switch struct {
 	Unserved time.Duration `json:"unserved,omitempty"` // see Group.Unserved; requires the log format LevelMachines
 }
 
-// ShutdownSuffix ends Group.Reason during a switchover that replaces a master which is shutting down.
-const ShutdownSuffix = ", because the master is shutting down"
-
 func (c *Switch) apply(t *turn) error {
 	if err := t.in("switch", c.Epoch, Stable); err != nil {
 		return err
@@ -254,7 +253,7 @@ func (c *Switch) apply(t *turn) error {
 	t.g.Candidate, t.g.Unserved = c.Candidate, c.Unserved
 	t.g.Reason = "planned switchover to " + c.Candidate.Addr
 	if c.Shutdown {
-		t.g.Reason += ShutdownSuffix
+		t.g.Reason += protocol.PhraseShutdown
 	}
 	t.enter(Switching)
 	return nil

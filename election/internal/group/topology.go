@@ -20,6 +20,8 @@ func (g *Group) Topology() *topology.Topology {
 		WriteAcks: g.Holders.N,
 		Degraded:  g.Degraded,
 		Floating:  g.Floating,
+
+		ReasonCode: topology.CodeOf(g.Reason),
 	}
 	if t.Epoch > 0 { // omit the group ID until there has been a master: it may still change, which would raise the topology's Version here but not on older sentinels
 		t.GroupID = g.ID

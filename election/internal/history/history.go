@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
+	"holdfast/election/topology"
 )
 
 // Failover records one change of a group's master, from the time the old master stopped serving until
@@ -124,14 +124,16 @@ func (l *Log) Changed(before, after *group.Group, events []group.Event) {
 // record is approximate if this sentinel missed the start of the failover.
 func begin(before, after *group.Group) *Failover {
 	f := &Failover{Group: after.Name, Began: after.Since.Add(-after.Unserved), From: before.Opened.Addr}
-	trigger := Cause(failover.Trigger(before.Reason))
+	trigger := topology.CodeOf(before.Reason)
 	switch cause := after.Attempt.Cause; {
 	case after.Stall != nil:
 		f.Cause, f.Reason = Cause(after.Stall.Kind), after.Stall.Reason
-	case strings.HasSuffix(after.Reason, group.ShutdownSuffix):
+	case topology.CodeOf(after.Reason) == topology.MasterShutdown:
 		f.Cause, f.Reason = Shutdown, f.From+" was shutting down"
-	case trigger != "":
-		f.Cause, f.Reason = trigger, before.Reason
+	case trigger == topology.DiskTakeover:
+		f.Cause, f.Reason = Disk, before.Reason
+	case trigger == topology.ScriptTakeover:
+		f.Cause, f.Reason = Script, before.Reason
 	case after.Phase == group.Switching, cause == group.ForSwitch, cause == group.ForAbort:
 		f.Cause, f.Reason = Asked, "SENTINEL FAILOVER was called"
 	case cause == group.ForAsked, cause == group.ForForce:

@@ -17,14 +17,12 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/consensus"
 )
 
 // ErrChanging rejects a membership change while another is in progress.
 var ErrChanging = errors.New("TRYAGAIN another membership change is in progress: try again in a moment")
-
-// NoSuchMember begins the error for the removal of an ID that is not a member.
-const NoSuchMember = "ERR no sentinel "
 
 // View is what the leader knows about the members when a change begins.
 type View struct {
@@ -63,11 +61,11 @@ func (v *View) mayRemove(id string) error {
 	}
 	switch {
 	case len(left) == len(v.Voters):
-		return fmt.Errorf(NoSuchMember+"%s: the sentinels are %s", id, Format(v.Voters))
+		return fmt.Errorf(protocol.PhraseNoSuchMember+"%s: the sentinels are %s", id, Format(v.Voters))
 	case len(left) == 0:
 		return fmt.Errorf("ERR %s is the only sentinel: without it there is no failover", id)
 	case len(left)-len(silent) < len(left)/2+1:
-		return fmt.Errorf("ERR without %s no majority would be left that can replace a master: %s would remain, and raft cannot reach %s. Start or remove the unreachable sentinels first",
+		return fmt.Errorf("ERR without %s no majority would be left that can replace a master: %s would remain, and "+protocol.PhraseRaftUnreached+" %s. Start or remove the unreachable sentinels first",
 			id, strings.Join(left, ", "), strings.Join(silent, ", "))
 	}
 	return nil

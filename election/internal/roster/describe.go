@@ -44,12 +44,21 @@ func (l List) InfoLines(name, goal string) (lines []string) {
 // unless all were sidecars, which end with their applications.
 func (l List) ReportGone(cs *protocol.Conditions, name string) {
 	const remedy = "; start each, or forget those that will not return with SENTINEL RESET %s"
-	switch gone := l.where(group.Proxy.Gone); {
+	gone := l.where(group.Proxy.Gone)
+	switch {
+	case len(gone) == 0:
+		return
 	case len(gone) == len(l) && slices.ContainsFunc(l, mayServe):
 		cs.Problemf("no-proxy", "all proxies are gone: %s"+remedy, gone.names(), name)
-	case len(gone) > 0:
+	default:
 		cs.Noticef("proxy-gone", "no sentinel hears %s"+remedy, gone.names(), name)
 	}
+	var addrs []string
+	var latest int64
+	for _, p := range gone {
+		addrs, latest = append(addrs, p.Addr), max(latest, p.GoneAt)
+	}
+	cs.About(addrs[:min(len(addrs), maxNamed)]...).Began(time.Unix(latest, 0))
 }
 
 // ReportPlain adds a notice that names the proxies which the switch to TLS would cut off.
@@ -62,12 +71,12 @@ func (l List) ReportPlain(cs *protocol.Conditions) {
 func (l List) names() string {
 	var names []string
 	for _, p := range l[:min(len(l), maxNamed)] {
-		name := "proxy " + p.Addr
+		name := fmt.Sprintf(protocol.PhraseProxy, p.Addr)
 		if p.Zone != "" {
-			name += fmt.Sprintf(" in zone %q", p.Zone)
+			name += fmt.Sprintf(protocol.PhraseInZone, p.Zone)
 		}
 		if p.Gone() {
-			name += " (gone since " + time.Unix(p.GoneAt, 0).UTC().Format(time.DateTime) + " UTC)"
+			name += fmt.Sprintf(protocol.PhraseGoneSince, time.Unix(p.GoneAt, 0).UTC().Format(time.DateTime))
 		}
 		names = append(names, name)
 	}

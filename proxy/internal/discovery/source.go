@@ -67,8 +67,8 @@ type Source struct {
 	unreported atomic.Pointer[[]string] // the latest list for OnSentinels, until that has returned
 
 	mu         sync.Mutex
-	failures   map[string]string // last connection error by address; "" if connected
-	leaderless map[string]string // by sentinel: why it sees no leader that could run a failover; "" if it sees one
+	failures   map[string]Failure // last connection error by address; zero if connected
+	leaderless map[string]string  // by sentinel: why it sees no leader that could run a failover; "" if it sees one
 }
 
 // New returns a Source that publishes each new topology to the given Watch. If the configuration names
@@ -78,7 +78,7 @@ func New(cfg *conf.ProxyConfig, tlsConfig *tls.Config, log *slog.Logger, watch *
 	redis := redissentinel.NewFollower(cfg.Group, cfg.Sentinels, addresses, watch, log)
 	s := &Source{
 		cfg: cfg, tls: tlsConfig, log: log, addresses: addresses, watch: watch, group: newGroupChoice(cfg.Sentinels, addresses, watch, redis),
-		failures: map[string]string{}, leaderless: map[string]string{}, roles: newRoleChecks(),
+		failures: map[string]Failure{}, leaderless: map[string]string{}, roles: newRoleChecks(),
 	}
 	s.sentinels.configure(cfg.Sentinels)
 	if len(cfg.Sentinels) > 0 {

@@ -25,27 +25,47 @@ func (s *Source) ReportSentinels(cs *protocol.Conditions) {
 	known := slices.Concat(s.cfg.Sentinels, slices.Collect(maps.Keys(s.leaderless)))
 	slices.Sort(known)
 	for _, addr := range slices.Compact(known) {
-		if s.failures[addr] != "" {
-			cs.Noticef("sentinel-unreachable", "cannot get the topology from sentinel %s: check that it is running and reachable", addr)
+		if s.failures[addr].Why != "" {
+			cs.Noticef("sentinel-unreachable", "cannot get the topology "+protocol.PhraseSentinel+"check that it is running and reachable", addr)
+			cs.About(addr)
 		}
 	}
 }
 
 // SetError records why a sentinel or node is unreachable, or "" if it is reachable. It reports whether
 // the reachability has changed, so that callers log only once.
-func (s *Source) SetError(addr, why string) bool {
+func (s *Source) SetError(addr, why string) bool { return s.SetFailure(addr, Failure{Why: why}) }
+
+// Failure says why a sentinel or node is unreachable.
+type Failure struct {
+	Why     string
+	Network bool // the connection failed, as opposed to a refusal by the server
+}
+
+// SetFailure is like SetError, for a failure that may be the network's.
+func (s *Source) SetFailure(addr string, f Failure) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old, known := s.failures[addr]
-	s.failures[addr] = why
-	return !known || (old == "") != (why == "")
+	s.failures[addr] = f
+	return !known || (old.Why == "") != (f.Why == "")
+}
+
+// ForgetNetworkFailure ends the report that addr cannot be reached, but not that it refuses the proxy. A dial
+// may fail just after a partition has ended, and an idle proxy makes no further one that would end the report.
+func (s *Source) ForgetNetworkFailure(addr string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failures[addr].Network {
+		s.failures[addr] = Failure{}
+	}
 }
 
 // LastError returns why addr is unreachable, or "".
 func (s *Source) LastError(addr string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failures[addr]
+	return s.failures[addr].Why
 }
 
 // ReportGroup adds health conditions to cs if no majority of the sentinels has confirmed which group
@@ -76,7 +96,7 @@ func (s *Source) NoFailoverReason() (text string) {
 	defer s.mu.Unlock()
 	for addr, trouble := range s.failures {
 		why, watches := s.leaderless[addr]
-		if watches && trouble == "" && why == "" {
+		if watches && trouble.Why == "" && why == "" {
 			return ""
 		}
 		if why != "" {
@@ -91,9 +111,9 @@ func (s *Source) ErrorSummary() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []string
-	for addr, why := range s.failures {
-		if why != "" {
-			all = append(all, fmt.Sprintf("%s: %s", addr, why))
+	for addr, f := range s.failures {
+		if f.Why != "" {
+			all = append(all, fmt.Sprintf("%s: %s", addr, f.Why))
 		}
 	}
 	if len(all) == 0 {

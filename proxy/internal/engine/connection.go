@@ -2,9 +2,9 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 
 	"holdfast/backend/netio"
+	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/link"
 )
 
@@ -35,7 +35,7 @@ func (qc *queueConn) Closed(_ *netio.Conn, err error) {
 		nq.login.Cut(qc.handshake.deletions)
 		nq.cutBy = qc.nodeProcess()
 	} else if !qc.handshake.answered { // a relay accepts connections while the node behind it is down
-		nq.loop.engine.logUnreachable(qc.addr, errors.New(why))
+		nq.loop.engine.logUnreachable(qc.addr, discovery.Failure{Why: why, Network: err != nil})
 	}
 	qc.node.hasClosed = qc.node.hasClosed || qc.open
 	nq.disconnect(link.CauseOf(err), why)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holdfast/backend/netio"
+	"holdfast/proxy/internal/discovery"
 )
 
 // dial begins to connect, unless the node queue is connected, dialling or pausing.
@@ -47,7 +48,7 @@ func (nq *nodeQueue) connect(addr string, ticket int, ended func()) {
 			if current {
 				nq.login.Lose(false) // do not dial again merely to check whether the user still exists
 				nq.restorer.DialFailed(err)
-				nq.loop.engine.logUnreachable(addr, err)
+				nq.loop.engine.logUnreachable(addr, discovery.Failure{Why: err.Error(), Network: true})
 				nq.connectLater(err.Error())
 			}
 			return nil

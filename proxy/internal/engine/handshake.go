@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"holdfast/backend/netio/admission"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/proxy/internal/discovery"
 	"holdfast/proxy/internal/link"
 	"holdfast/proxy/internal/login"
 	"holdfast/proxy/internal/multi"
@@ -352,7 +352,7 @@ func takeRole(qc *queueConn, v resp.Value) string {
 func takeLoading(qc *queueConn, v resp.Value) string {
 	if resp.ParseInfo(v.Text)["loading"] == "1" {
 		const why = "the master is loading its data"
-		qc.nodeQueue.loop.engine.logUnreachable(qc.addr, errors.New(why))
+		qc.nodeQueue.loop.engine.logUnreachable(qc.addr, discovery.Failure{Why: why})
 		return why
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/multi"
 )
@@ -34,7 +35,7 @@ func wrongArity(cmd *command.Command) []byte {
 
 // notThroughProxy refuses a command that a proxy cannot pass on.
 func notThroughProxy(cmd *command.Command) []byte {
-	return appendError("ERR " + upper(strings.ReplaceAll(cmd.Full, "|", " ")) + " is not possible through a proxy")
+	return appendError("ERR " + upper(strings.ReplaceAll(cmd.Full, "|", " ")) + " is " + protocol.PhraseNotByProxy)
 }
 
 // is reports whether an argument equals word, ignoring case.

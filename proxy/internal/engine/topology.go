@@ -141,9 +141,9 @@ func (qc *queueConn) checkGroup(v resp.Value, hello protocol.HelloReply) error {
 }
 
 // logUnreachable logs, once, that a node cannot be reached.
-func (eng *Engine) logUnreachable(addr string, err error) {
-	if eng.source.SetError(addr, err.Error()) {
-		eng.log.Warn("cannot connect to node", "node", addr, "err", err)
+func (eng *Engine) logUnreachable(addr string, f discovery.Failure) {
+	if eng.source.SetFailure(addr, f) {
+		eng.log.Warn("cannot connect to node", "node", addr, "err", f.Why)
 	}
 }
 

@@ -78,10 +78,13 @@ func (s Health) Report(cs *protocol.Conditions, addr string) {
 	case Slow:
 		cs.Noticef("replica-slow", "reads avoid the replica %s, which is slow: check its CPU limit, its machine and the network to it", addr)
 	case Silent:
-		cs.Noticef("replica-unreachable", "reads avoid the replica %s, which does not answer the proxy: check that it runs, and the network in both directions", addr)
+		cs.Noticef("replica-unreachable", "reads avoid "+protocol.PhraseReplica+"which does not answer the proxy: check that it runs, and the network in both directions", addr)
 	case Stale:
 		cs.Noticef("replica-stale", "reads avoid the replica %s, which lags by more than max-replica-lag: unless it is loading, check its link to the master", addr)
+	default:
+		return
 	}
+	cs.About(addr)
 }
 
 // NoteStall marks the replica as slow because it has left reads unanswered.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -96,7 +95,7 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology, be
 			r.answered = time.Now()
 		}
 		if found.Answers && t.GroupID != "" {
-			r.forgetFailedConnection(t.Master.Addr)
+			r.m.source.ForgetNetworkFailure(t.Master.Addr)
 		}
 		if found.Answers || ctx.Err() != nil {
 			return
@@ -107,14 +106,6 @@ func (r *masterReach) followOutage(ctx context.Context, t *topology.Topology, be
 				For: time.Since(began), Connects: found.Connects, DropsLarge: found.DropsLarge, Reached: m.source.Announced(found.Reached...)}
 			r.reports.Go(func() { r.report(ctx, o) })
 		}
-	}
-}
-
-// forgetFailedConnection ends the report that a master cannot be reached, but not that it refuses the proxy. A dial
-// may fail just after a partition has ended, and an idle proxy makes no further one that would end the report.
-func (r *masterReach) forgetFailedConnection(addr string) {
-	if why := r.m.source.LastError(addr); strings.HasPrefix(why, "cannot connect to ") || strings.HasPrefix(why, "the connection to ") {
-		r.m.source.SetError(addr, "")
 	}
 }
 

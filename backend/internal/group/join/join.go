@@ -134,7 +134,7 @@ func (j *Joiner) introduceOnce() {
 	case err == nil && j.taken.IsZero():
 		j.taken = time.Now()
 	case err == nil && time.Since(j.taken) > silenceLimit:
-		j.setWaitsFor("the sentinels know this node, but it has received no valid command from their leader: run `holdfast status` to see what the group is waiting for")
+		j.setWaitsFor("the sentinels know this node, but it has received no valid command from their leader: run `" + protocol.PhraseSeeStatus + "` to see what the group is waiting for")
 	case err == nil, errorCode(err) == "NOTYET":
 	case errorCode(err) == "COPY" && j.Rename("another process uses the same node ID"):
 	case j.SharedRole.Load().Kind == role.None:

@@ -107,7 +107,7 @@ var directions = []struct {
 	{"backend/netio/pace", nil},
 	{bufferPool, nil},
 	{"backend/netio/testkit", nil},
-	{"backend/netio/portcheck", []string{"backend/netio/resolver"}},
+	{"backend/netio/portcheck", []string{"backend/netio/resolver", "backend/protocol"}},
 	{"backend/netio/resolver", nil},
 	{"backend/netio/unixmsg", nil},
 	{"backend/netio/systemd", nil},
@@ -115,7 +115,7 @@ var directions = []struct {
 	{"backend/netio/redistest", nil},
 	{"backend/netio/clustertest", []string{"backend/client", "backend/netio/redistest", "backend/resp"}},
 	{"backend/internal/sock", nil},
-	{"backend/netio", []string{"backend/netio/internal/...", "backend/groupca", "backend/internal/splice", "backend/internal/sock", "backend/netio/pace", "backend/netio/portcheck", "backend/netio/resolver", "backend/resp", "conf"}},
+	{"backend/netio", []string{"backend/netio/internal/...", "backend/groupca", "backend/internal/splice", "backend/internal/sock", "backend/netio/pace", "backend/netio/portcheck", "backend/netio/resolver", "backend/protocol", "backend/resp", "conf"}},
 	// The three components never import each other. They communicate over RESP, so that each also
 	// works with Redis.
 	{"backend/...", []string{"backend/...", "conf"}},
