@@ -196,7 +196,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 func replicaOf(s *session, x *commands.Ctx) {
 	n := s.node
 	if n.Role.Managed && !n.Role.Released {
-		x.Err("ERR REPLICAOF is not allowed: the sentinel group '" + n.Role.Group + "' decides the role of this node; use SENTINEL FAILOVER there")
+		x.Err("ERR REPLICAOF is not allowed: the sentinel group '" + n.Role.Group + "' decides the role of this node; run holdfast switchover, or use SENTINEL FAILOVER there")
 		return
 	}
 	if n.failover.Active() {

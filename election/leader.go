@@ -131,13 +131,26 @@ func (ld leader) free(name string) error {
 	return nil
 }
 
-// Failover implements api.Leader. It retries while the set of replicas that acknowledge writes is
-// changing, or no node has responded yet, because these states are brief and invisible to clients.
+// Failover implements api.Leader.
 func (ld leader) Failover(name string, force bool) error {
+	return ld.begin(name, func(g *group.Group, a *failover.Answers, now time.Time) (group.Command, error) {
+		return failover.Planned(g, a, force, now)
+	})
+}
+
+// SwitchTo implements api.Leader.
+func (ld leader) SwitchTo(name string, to failover.Target) error { return ld.begin(name, to.Switch) }
+
+// planner returns the command that begins a manual failover, or the reply that refuses it.
+type planner func(*group.Group, *failover.Answers, time.Time) (group.Command, error)
+
+// begin begins a manual failover. It retries while the set of replicas that acknowledge writes is changing, or
+// a node that it needs is not ready, because these states are often brief and invisible to clients.
+func (ld leader) begin(name string, plan planner) error {
 	for began := time.Now(); ; time.Sleep(tick / 10) {
-		err := ld.await(func(l *loop, done func(error)) { l.failover(name, force, done) })
-		waited := time.Since(began)
-		if !(errors.Is(err, failover.ErrChanging) && waited < holdersWait || errors.Is(err, failover.ErrUnanswered) && waited < nodeWait) {
+		err := ld.await(func(l *loop, done func(error)) { l.failover(name, plan, done) })
+		waited, needsNode := time.Since(began), errors.Is(err, failover.ErrUnanswered) || errors.Is(err, failover.ErrNotReady)
+		if !(errors.Is(err, failover.ErrChanging) && waited < holdersWait || needsNode && waited < nodeWait) {
 			return err
 		}
 	}
@@ -157,14 +170,14 @@ func checkLed(g *group.Group, m *monitored) error {
 
 // failover proposes a manual failover of the named group. It calls done with nil once the failover has
 // begun, or with the error to return to the client.
-func (l *loop) failover(name string, force bool, done func(error)) {
+func (l *loop) failover(name string, plan planner, done func(error)) {
 	g, m := l.machine.State().Groups[name], l.groups[name]
 	if err := checkLed(g, m); err != nil {
 		done(err)
 		return
 	}
 	now := time.Now()
-	c, err := failover.Planned(g, m.answers, force, now)
+	c, err := plan(g, m.answers, now)
 	if err != nil {
 		done(err)
 		return

@@ -48,6 +48,7 @@ var walk = map[string]string{
 	"remove h --sentinel ADDR":                          "",
 	"follow ADDR --sentinel ADDR":                       "auth-user auth-pass replace master-name stop proxy",
 	"compare --sentinel ADDR":                           "auth-user auth-pass repair proxy",
+	"switchover --to h --sentinel ADDR":                 "auth-user auth-pass keep-its-data proxy",
 	"promote --sentinel ADDR":                           "auth-user auth-pass force back no-way-back writers-stopped proxy",
 	"token create t --sentinel ADDR":                    "",
 	"token list --sentinel ADDR":                        "",

@@ -161,7 +161,7 @@ func addSubcommands(root *cobra.Command) {
 	}
 	add("Run a group", upCommand(), serveCommand(), caCommand())
 	add("Inspect a group", statusCommand(), configCommand(), topCommand(), cliCommand(), healthCommand(), reportCommand())
-	add("Change a group", reloadCommand(), removeCommand(), tokenCommand(), followCommand(), promoteCommand())
+	add("Change a group", reloadCommand(), switchoverCommand(), removeCommand(), tokenCommand(), followCommand(), promoteCommand())
 	add("Back up and repair", backupCommand(), compareCommand(), confirmCommand(), checkRDBCommand(), checkAOFCommand(), resetGroupIDCommand())
 	add("Test and measure", drillCommand(), benchCommand(), checkServerCommand())
 	add("Run a single component", nodeCommand(), sentinelCommand(), proxyCommand(), addressAgentCommand())

@@ -100,7 +100,7 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 		cs.Noticef("no-backup", "the group has no continuous backup, and replicas do not protect against a wrong FLUSHALL or DEL: set backup-url on every node, and restart them one at a time")
 		cs.About(g.Group).Began(m.outline().Started)
 	case b.State == "stopped":
-		cs.Noticef("backup-stopped", "the master %s has no backup-url or runs an earlier release, so its writes are a gap in the backup: upgrade it and set backup-url, or move the master with SENTINEL FAILOVER %s", m.Addr, g.Group)
+		cs.Noticef("backup-stopped", "the master %s has no backup-url or runs an earlier release, so its writes are a gap in the backup: upgrade it and set backup-url, or move the master with holdfast switchover", m.Addr)
 		cs.Began(configuredAt(g.nodes()...))
 	case b.State == "behind":
 		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)

@@ -24,6 +24,7 @@ import (
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/discovery"
 	"holdfast/election/internal/events"
+	"holdfast/election/internal/failover"
 	"holdfast/election/internal/fsm"
 	"holdfast/election/internal/group"
 	"holdfast/election/internal/health"
@@ -102,6 +103,8 @@ type Leader interface {
 	RemoveGroup(name string) error
 	// Failover starts a manual failover, without waiting for it to finish.
 	Failover(name string, force bool) error
+	// SwitchTo starts a switchover to a named node, without waiting for it to finish.
+	SwitchTo(name string, to failover.Target) error
 	// SetFeatureLevel changes a group's feature level, if its members and its data allow that.
 	SetFeatureLevel(name string, level protocol.FeatureLevel) error
 	// Reset forgets the nodes and proxies that are down in the matching groups, and returns how many groups match.

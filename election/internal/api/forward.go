@@ -28,6 +28,8 @@ func (c *conn) lead(args [][]byte) {
 	switch what := strings.ToUpper(string(args[0])); {
 	case what == "FAILOVER" && len(args) == 3:
 		c.replyStatus(c.server.Leader.Failover(string(args[1]), string(args[2]) == "FORCE"))
+	case what == "FAILOVER" && len(args) > 3:
+		c.leadSwitch(string(args[1]), stringsOf(args[2:]))
 	case what == "TRANSFER" && len(args) == 2:
 		c.replyStatus(c.server.Leader.Transfer(string(args[1])))
 	case what == "READY" && len(args) == 1:

@@ -28,9 +28,10 @@ var subcommands = []struct {
 		"CONFIG SET <param> <value> [<param> <value> ...]", "    Change settings of this sentinel atomically and save them to its file."}},
 	{"DEBUG", 0, -1, debug, []string{"DEBUG [<param> <milliseconds> ...]", "    Show this sentinel's timing parameters, or change them until it restarts."}},
 	{"GET-MASTER-ADDR-BY-NAME", 1, 1, getMasterAddr, []string{"GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the host and port of the master."}},
-	{"FAILOVER", 1, 2, failoverCommand, []string{"FAILOVER <master-name> [FORCE]",
+	{"FAILOVER", 1, 5, failoverCommand, []string{"FAILOVER <master-name> [FORCE | TO <host:port> <epoch> [DIFFERING]]",
 		"    Switch over to a replica without loss; when the master is down, fail over at once.",
-		"    FORCE stops waiting for missing nodes; writes that only they have are lost."}},
+		"    FORCE stops waiting for missing nodes; writes that only they have are lost.",
+		"    TO names the successor of the master of that epoch, as holdfast switchover --to does."}},
 	{"FLUSHCONFIG", 0, 0, flushConfig, []string{"FLUSHCONFIG", "    Save the ACL users to the configuration file. Other changes are saved automatically."}},
 	{"INFO-CACHE", 1, -1, infoCache, []string{"INFO-CACHE <master-name>", "    Return the last INFO of the master and its replicas."}},
 	{"IS-MASTER-DOWN-BY-ADDR", 4, 4, isMasterDown, []string{"IS-MASTER-DOWN-BY-ADDR <ip> <port> <current-epoch> <runid>",
@@ -192,21 +193,6 @@ func ckquorum(c *conn, args [][]byte) {
 		}
 	}
 	c.fail(text)
-}
-
-func failoverCommand(c *conn, args [][]byte) {
-	mode := "PLANNED"
-	if len(args) == 2 {
-		if mode = strings.ToUpper(string(args[1])); mode != "FORCE" {
-			c.fail("ERR syntax error")
-			return
-		}
-	}
-	c.awaitGroup(string(args[0]), time.Now().Add(LeaderWait))
-	if c.group(args[0]) != nil {
-		c.leadIfSimulating()
-		c.forward("FAILOVER", string(args[0]), mode)
-	}
 }
 
 // startWait is the time after startup in which a request about a configured group waits for the raft

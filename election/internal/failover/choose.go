@@ -57,7 +57,8 @@ type sealedNode struct {
 // last master's (otherwise keys expire early or late), and the smallest run ID. Under rule 4, if no node
 // is preferred, priority comes before the offset. A node that has never had data comes last. A new group has
 // its own rules (firstmaster.go), and so does a raft log that the nodes contradict (stalelog.go). A node whose
-// data differs from the group's gives way to another where that is safe (differs.go).
+// data differs from the group's gives way to another where that is safe (differs.go). A switchover to a named node
+// prefers that node and the old master (named.go).
 //
 // A node can have data from the new epoch, or a later epoch, only if an operator restored a snapshot
 // on it. A group that has never had a master accepts that data. Any other group chooses that node only
@@ -406,7 +407,7 @@ func better(g *group.Group, a, b sealedNode) int {
 	offset := cmp.Compare(a.Offset, b.Offset)
 	epoch := cmp.Compare(a.DataEpoch, b.DataEpoch)
 	runID := cmp.Compare(b.RunID, a.RunID)
-	health := cmp.Or(compareBool(b.down, a.down), compareBool(a.rested, b.rested))
+	health := cmp.Or(compareBool(b.down, a.down), compareBool(a.isParty(g), b.isParty(g)), compareBool(a.rested, b.rested))
 	clock := compareBool(b.skewed, a.skewed)
 	switch x, y := a.foreign(g), b.foreign(g); {
 	case a.blank() != b.blank():

@@ -22,7 +22,7 @@ const restartGrace = 2 * time.Second
 // withoutDiffering returns the node that takes the place of best by rule 1, or best, or the reason to wait.
 func withoutDiffering(g *group.Group, a *Answers, sealed, damaged []sealedNode, best sealedNode, waited time.Duration) (sealedNode, string) {
 	named := g.Opened.Epoch > 0 && best.addr == g.Attempt.Prefer && best.addr != g.Opened.Addr
-	if !best.Differs || named {
+	if !best.Differs || named || best.isParty(g) {
 		return best, ""
 	}
 	others := slices.DeleteFunc(slices.Clone(sealed), func(n sealedNode) bool {
@@ -61,7 +61,7 @@ func (n sealedNode) hasAcknowledgedOf(g *group.Group, a *Answers, sealed []seale
 func (s *step) fallback(gone bool) (to group.Master, found bool) {
 	differs := func(addr string) bool { p := s.a.node(addr).probe; return p != nil && p.Differs }
 	late := s.a.drained.epoch == s.g.Epoch && s.inPhase() > drainLimit(s.g)/2
-	if !gone && !late || !slices.ContainsFunc(s.g.Others(), differs) {
+	if s.g.Attempt.Named || !gone && !late || !slices.ContainsFunc(s.g.Others(), differs) {
 		return to, false
 	}
 	target := func(addr string) group.Master {

@@ -544,7 +544,7 @@ func (w *world) disturb() {
 	case 6:
 		w.elect()
 	case 7:
-		w.switchover()
+		w.anySwitchover()
 	}
 }
 

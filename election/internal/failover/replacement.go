@@ -19,8 +19,8 @@ func (s *step) replacement(f *stall) (c group.Command, obstacle string) {
 	case s.a.Level < group.LevelProgress:
 		return nil, "not every sentinel has been upgraded"
 	case f.slow && left > 0:
-		return nil, fmt.Sprintf("the previous master was slow too, so the next failover for slowness waits for %v (SENTINEL FAILOVER %s does not)",
-			left.Truncate(time.Second)+time.Second, g.Name)
+		return nil, fmt.Sprintf("the previous master was slow too, so the next failover for slowness waits for %v (holdfast switchover does not)",
+			left.Truncate(time.Second)+time.Second)
 	}
 	why := &group.Stall{Kind: f.kind, Reason: f.reason}
 	if f.slow {

@@ -111,6 +111,10 @@ func (s *step) sealing() {
 		s.wake(left)
 		return
 	}
+	if left := drainDeadline - s.inPhase(); left > 0 && (s.awaitsCandidate() || s.g.Attempt.Named && s.awaitsParty()) {
+		s.wake(left)
+		return
+	}
 	if left := s.readLeaseLeft(); left > 0 {
 		s.wake(left)
 		return

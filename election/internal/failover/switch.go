@@ -129,6 +129,17 @@ func (s *step) switching() {
 	s.ask(g.Master.Addr)
 }
 
+// awaitsCandidate reports whether a candidate that has caught up may still seal, as on a slow disk. Without it the old
+// master might be chosen again. One that stalls or stops is replaced without that wait.
+func (s *step) awaitsCandidate() bool {
+	g := s.g
+	if g.Attempt.Cause != group.ForSwitch || g.Stall != nil || s.a.node(g.Opened.Addr).stopping() {
+		return false
+	}
+	n := s.a.node(g.Attempt.Prefer)
+	return n.sealedEpoch != g.Epoch && n.maySealSoon(g.Epoch)
+}
+
 // drainLimit returns how long a switchover waits for the replicas to catch up with the master. The
 // wait is shorter if the master is unreachable and replicas must acknowledge its writes. Such a master
 // often cannot reach its replicas either, and giving up early loses no acknowledged write.

@@ -63,7 +63,8 @@ func (c *Seal) apply(t *turn) error {
 	if c.Epoch > c.From+1 { // the nodes have had epochs that this log, perhaps a backup, knows nothing about
 		g.LosslessFrom = c.Epoch - 1
 	}
-	g.Attempt = Attempt{Cause: c.Cause, Prefer: c.Prefer, ODown: odown || g.Attempt.ODown, Fewer: c.Fewer}
+	named := g.Attempt.Named && slices.Contains([]Cause{ForSwitch, ForAbort, ForRetry, ForAsked}, c.Cause) // the others begin a failover of their own
+	g.Attempt = Attempt{Cause: c.Cause, Prefer: c.Prefer, ODown: odown || g.Attempt.ODown, Fewer: c.Fewer, Named: named}
 	g.Epoch, g.Next, g.Candidate, g.Reason = c.Epoch, nil, Master{}, ""
 	t.enter(Sealing)
 	t.say(g, "+new-epoch", fmt.Sprint(c.Epoch))
@@ -236,6 +237,7 @@ func (t *turn) sayOpened(old Master, synced []string) {
 type Switch struct {
 	Epoch     uint64 `json:"epoch"`
 	Candidate Master `json:"candidate"`
+	Named     bool   `json:"named,omitempty"`    // an operator wants Candidate or else the old master; 0.4.0 ignores it
 	Shutdown  bool   `json:"shutdown,omitempty"` // the master is shutting down; requires the log format LevelProgress
 	Stall     *Stall `json:"stall,omitempty"`
 
@@ -250,7 +252,7 @@ func (c *Switch) apply(t *turn) error {
 		return stale("switch", "holders version", t.g.Holders.Version, t.g.Next.Version)
 	}
 	t.noteStall(c.Stall)
-	t.g.Candidate, t.g.Unserved = c.Candidate, c.Unserved
+	t.g.Candidate, t.g.Unserved, t.g.Attempt.Named = c.Candidate, c.Unserved, c.Named
 	t.g.Reason = "planned switchover to " + c.Candidate.Addr
 	if c.Shutdown {
 		t.g.Reason += protocol.PhraseShutdown

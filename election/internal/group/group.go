@@ -124,6 +124,7 @@ type Attempt struct {
 	Prefer string `json:"prefer,omitempty"` // address of the node to promote if several are equally good
 	ODown  bool   `json:"odown"`            // +odown was published, so -odown must follow
 	Fewer  int    `json:"fewer,omitempty"`  // how much to lower write-acks, because the previous attempt had too few replicas
+	Named  bool   `json:"named,omitempty"`  // see Switch.Named
 }
 
 // Group is the state of one master and its replicas, as committed to the sentinels' raft log.

@@ -135,9 +135,9 @@ func begin(before, after *group.Group) *Failover {
 	case trigger == topology.ScriptTakeover:
 		f.Cause, f.Reason = Script, before.Reason
 	case after.Phase == group.Switching, cause == group.ForSwitch, cause == group.ForAbort:
-		f.Cause, f.Reason = Asked, "SENTINEL FAILOVER was called"
+		f.Cause, f.Reason = Asked, "holdfast switchover or SENTINEL FAILOVER was called"
 	case cause == group.ForAsked, cause == group.ForForce:
-		f.Cause, f.Reason = Asked, "SENTINEL FAILOVER was called while the master was down"
+		f.Cause, f.Reason = Asked, "holdfast switchover or SENTINEL FAILOVER was called while the master was down"
 	case cause == group.ForRetry:
 		f.Cause, f.Reason = Restart, fmt.Sprintf("%s answered, but was not master any more", f.From)
 	case cause == group.ForPromise:

@@ -84,7 +84,7 @@ func (c *Coordinator) Check(o Options) (problem string) {
 	all := c.Feeds.Replicas()
 	switch {
 	case c.Role.Managed:
-		return "FAILOVER is not allowed: the sentinel group '" + c.Role.Group + "' decides the role of this node; use SENTINEL FAILOVER there"
+		return "FAILOVER is not allowed: the sentinel group '" + c.Role.Group + "' decides the role of this node; run holdfast switchover, or use SENTINEL FAILOVER there"
 	case c.takeover != nil:
 		return "FAILOVER already in progress."
 	case c.Role.Kind != role.Master:

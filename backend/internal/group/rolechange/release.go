@@ -25,7 +25,7 @@ func (m *Manager) Release(founding string) error {
 	return nil
 }
 
-var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels monitor this node again; use SENTINEL FAILOVER there")
+var errMonitoredAgain = errors.New("ERR REPLICAOF is not allowed: sentinels monitor this node again; run holdfast switchover, or use SENTINEL FAILOVER there")
 
 var errDamaged = errors.New("ERR REPLICAOF is not allowed: this node's files are damaged; stop it, and repair them or move them away")
 

@@ -39,16 +39,11 @@ func TestDisputesAreSettledByTheManual(t *testing.T) {
 	d.plant(right, "right")
 	d.plant(wrong, "wrong")
 	d.run(1, "cannot tell which is right", "compare")
-	steps := docpage.Procedure(t, "recovery.md", "Keep a replica's data").With("-p 6379", "-h "+wrong.Addr, "-p 26379", "-h "+c.Leader().Addr)
-	harness.Await(t, time.Minute, "the chosen replica is the master", func() error {
-		c.AwaitHealthy()
-		epoch := c.Epoch()
-		d.follow(steps[0])
-		if c.AwaitEpochPast(epoch); c.Master().Addr != right.Addr {
-			return fmt.Errorf("it is %s", c.Master().Addr)
-		}
-		return nil
-	})
+	steps := docpage.Procedure(t, "recovery.md", "Keep a replica's data").With("10.0.0.2", right.Addr)
+	c.AwaitHealthy()
+	if d.follow(steps[0]); c.Master().Addr != right.Addr {
+		t.Fatalf("the master is %s, want %s", c.Master().Addr, right.Addr)
+	}
 	c.AwaitHealthy()
 	d.run(1, "copies: different", "status")
 	d.follow(steps[1])
