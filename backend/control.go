@@ -50,6 +50,7 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 	defer n.logins.forget(&s)
 	defer s.declare(false)
 	defer n.roles.SoleSentinel.Closed(&s)
+	defer n.shutdown.farewell.remove(conn)
 	buf := make([]byte, 0, 4096)
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(controlIdle))
@@ -65,6 +66,9 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 		}
 		buf = buf[:len(buf)+got]
 		took, out, err := s.answer(buf)
+		if s.knowsDamage && s.downAfter > 0 { // a sentinel of 0.5.0 or later
+			n.shutdown.farewell.add(conn)
+		}
 		_ = conn.SetWriteDeadline(time.Now().Add(controlWrite))
 		_, werr := conn.Write(out)
 		n.restartIfDue()

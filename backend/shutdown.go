@@ -42,6 +42,7 @@ type shutdownState struct {
 	signalled  atomic.Bool                     // a signal has begun a shutdown that has not been aborted
 	waitsUntil atomic.Int64                    // Unix milliseconds until which the shutdown waits for replicas, or 0
 	departure  departure
+	farewell   farewell
 
 	// The engine lock guards abort.
 	abort func() // cancels the wait for a switchover or replicas, for SHUTDOWN ABORT; nil while there is nothing to abort
@@ -267,6 +268,7 @@ func (n *Node) disconnect() error {
 	for began := time.Now(); n.hasLaggingReplica() && time.Since(began) < lastAckTimeout; {
 		time.Sleep(time.Millisecond)
 	}
+	n.shutdown.farewell.send()
 	err := n.ports.close()
 	n.Feeds.DropAll("this node is shutting down")
 	n.roles.Changing.Lock()

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"net"
 	"path/filepath"
 	"time"
 
@@ -52,24 +53,28 @@ func (c *chronicle) update(l *loop, g *group.Group, now time.Time) {
 	}
 	h.Outlined(g.Name, conf.Sentinel, "self", l.s.announced(), l.s.settings.Outline())
 	note := func(s subject, text string, at time.Time) {
-		if c.last[s] != text && (text != "back" || c.last[s] == "down") {
+		if c.last[s] != text && (text != "back" || c.last[s] == "down" || c.last[s] == "stopped") {
 			c.last[s] = text
 			h.Add(g.Name, history.Event{At: at, Kind: s.kind, Subject: s.addr, Text: text, Seen: true})
 		}
 	}
 	// The time is that of the last reply, so that a failure precedes the failover that it causes.
-	judge := func(s subject, down bool, n *health.Node) {
-		if at := now.Add(-n.Silence(now)); down {
+	judge := func(s subject, down bool, stoppedAt time.Time, n *health.Node) {
+		switch at := now.Add(-n.Silence(now)); {
+		case !stoppedAt.IsZero():
+			note(s, "stopped", stoppedAt)
+		case c.last[s] == "stopped" && !n.HasReplied(): // since before this sentinel's start
+		case down:
 			note(s, "down", at)
-		} else if n.HasReplied() {
+		case n.HasReplied():
 			note(s, "back", at)
 		}
 	}
 	for addr, w := range l.groups[g.Name].nodes {
-		judge(subject{"node", addr}, w.down, &w.health)
+		judge(subject{"node", addr}, w.down, w.stoppedAt, &w.health)
 	}
 	for _, p := range l.peers {
-		judge(subject{"sentinel", p.addr}, p.down, &p.health)
+		judge(subject{"sentinel", p.addr}, p.down, p.stoppedAt, &p.health)
 	}
 	c.updateProxies(l.proxiesOf(g, now), l.groups[g.Name].proxies.Confirmed(now), note)
 	c.updateOutage(h, g, l.groups[g.Name].nodes[g.Master.Addr])
@@ -93,10 +98,10 @@ func (c *chronicle) updateOutage(h *history.Log, g *group.Group, master *node) {
 }
 
 func (c *chronicle) updateProxies(list []group.Proxy, confirmed bool, note func(subject, string, time.Time)) {
-	settled, live := c.at.Sub(c.began) > proxiesReturn, map[subject]bool{}
+	settled, live, machines := c.at.Sub(c.began) > proxiesReturn, map[subject]bool{}, map[subject]string{}
 	for _, p := range list {
 		s := subject{"proxy", p.Addr}
-		live[s] = live[s] || !p.Gone()
+		live[s], machines[s] = live[s] || !p.Gone(), p.Machine
 	}
 	for s, is := range live {
 		switch {
@@ -104,6 +109,9 @@ func (c *chronicle) updateProxies(list []group.Proxy, confirmed bool, note func(
 			note(s, "joined", c.at)
 		case is:
 			note(s, "back", c.at)
+		case c.last[s] == "stopped":
+		case c.last[s] != "down" && c.hasStoppedAt(machines[s]):
+			note(s, "stopped", c.at)
 		case settled:
 			note(s, "down", c.at)
 		}
@@ -114,4 +122,29 @@ func (c *chronicle) updateProxies(list []group.Proxy, confirmed bool, note func(
 			delete(c.last, s)
 		}
 	}
+}
+
+// hasStoppedAt reports whether the node or the sentinel of a machine has stopped cleanly. Its proxy stops before them.
+func (c *chronicle) hasStoppedAt(machine string) bool {
+	for s, text := range c.last {
+		if host, _, _ := net.SplitHostPort(s.addr); text == "stopped" && s.kind != "proxy" && host == machine {
+			return true
+		}
+	}
+	return false
+}
+
+// stopped returns the value of api.Group.Stopped.
+func (c *chronicle) stopped(state *group.State, g *group.Group) (all []string) {
+	for _, addr := range g.Addrs() {
+		if c.last[subject{"node", addr}] == "stopped" {
+			all = append(all, addr)
+		}
+	}
+	for _, id := range state.SentinelIDs() {
+		if addr := state.Sentinels[id].Addr; c.last[subject{"sentinel", addr}] == "stopped" {
+			all = append(all, addr, id)
+		}
+	}
+	return all
 }

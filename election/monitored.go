@@ -44,6 +44,7 @@ type node struct {
 	health       health.Node
 	down         bool      // subjectively down (SDOWN)
 	since        time.Time // when the down field last changed
+	stoppedAt    time.Time // when its latest process said that it stops on purpose, or zero
 
 	connected    bool
 	lost         bool // a connection was lost, or could not be made
@@ -301,6 +302,8 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 		if g != nil {
 			l.readJournal(g, w)
 		}
+	case probe.Stopped:
+		w.stoppedAt = r.At
 	case probe.Answered:
 		l.answered(m, r)
 	}
@@ -346,6 +349,9 @@ func lossOf(r probe.Report) health.Loss {
 }
 
 func (w *node) replied(runID string, at time.Time) {
+	if runID != w.health.RunID() {
+		w.stoppedAt = time.Time{}
+	}
 	w.pongAt = at
 	w.health.Replied(runID, at)
 }

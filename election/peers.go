@@ -47,6 +47,8 @@ type peer struct {
 	down     bool
 	refuses  bool // the peer rejected this sentinel's login at the last request
 	late     int  // consecutive replies that took too long for raft; see ask
+
+	stoppedAt time.Time // when its latest process said that it has stopped on purpose, or zero
 }
 
 type peerCall struct {
@@ -250,6 +252,9 @@ func (p *peer) heard(v resp.Value, err error) {
 	p.refuses = errors.As(err, &reply) && (strings.HasPrefix(string(reply), "NOAUTH") || strings.HasPrefix(string(reply), "WRONGPASS"))
 	if err == nil || v.Kind == '-' {
 		p.health.Replied("", time.Now())
+	}
+	if (err == nil || reply != "") && p.pingAt.After(p.stoppedAt) {
+		p.stoppedAt = time.Time{}
 	}
 }
 

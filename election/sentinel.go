@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/netio"
 	"holdfast/backend/netio/admin"
+	"holdfast/backend/netio/process"
 	"holdfast/conf"
 	"holdfast/election/internal/api"
 	"holdfast/election/internal/consensus"
@@ -220,6 +221,9 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	}
 	s.resign()
 	s.Close()
+	if s.why == nil && !process.Orphaned() {
+		s.sendFarewell()
+	}
 	return s.why
 }
 

@@ -20,7 +20,8 @@ type group struct {
 	reported bool // Topology comes from a sentinel, and is no placeholder
 	master   node
 	replicas []node
-	outside  []node // nodes that the caller expects in the group, and that the sentinels do not know
+	outside  []node   // nodes that the caller expects in the group, and that the sentinels do not know
+	stopped  []string // see readStopped
 
 	site           Site
 	siteConditions protocol.Conditions
@@ -35,7 +36,7 @@ type node struct {
 var errNotAsked = errors.New("it was not asked")
 
 func readGroup(f Facts) *group {
-	g := &group{Facts: f, council: readCouncil(f), reported: f.Topology != nil}
+	g := &group{Facts: f, council: readCouncil(f), reported: f.Topology != nil, stopped: readStopped(f)}
 	if f.Topology == nil {
 		g.Topology = &topology.Topology{Group: f.Group, Phase: topology.Failover, Reason: "no sentinel reports the group's topology"}
 	}

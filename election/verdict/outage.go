@@ -17,6 +17,7 @@ type Outage struct {
 	Summary string   `json:"summary"`           // what is down, and what that means for the group
 	Advice  string   `json:"advice"`            // what to do
 	Notices []string `json:"notices,omitempty"` // the texts of the notices that Summary replaces
+	Stopped []string `json:"stopped,omitempty"` // the addresses of the nodes and sentinels that have stopped cleanly
 }
 
 func (g *group) outage(v *Verdicts) (o Outage) {
@@ -35,8 +36,18 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	}
 	consequence, serves, fragile := g.consequence(*v, cutOff)
 	if len(hosts) == 0 {
-		subject, o.Advice = "T"+subject[1:], o.Advice+"Look for the cause in the log, and restart "+it+"."
-	} else {
+		subject = "T" + subject[1:]
+	}
+	stopped := g.stoppedAmong(names)
+	o.Stopped = slices.DeleteFunc(slices.Clone(g.stopped), func(name string) bool { return hostOf(name) == "" })
+	switch {
+	case len(stopped) == len(names) && cutOff:
+		state, o.Advice = "stopped", "Start "+it+" again. If you already have, check the status there: the group may serve without this machine."
+	case len(stopped) == len(names):
+		state, o.Advice = "stopped", "Start "+it+" again; if that fails, see the log there."
+	case len(hosts) == 0:
+		o.Advice += "Look for the cause in the log, and restart " + it + "."
+	default:
 		o.Advice += "Start " + it + ", or repair the network. If the loss is permanent, see " + g.remedy(len(hosts), serves) + "."
 	}
 	if fragile {
@@ -48,7 +59,11 @@ func (g *group) outage(v *Verdicts) (o Outage) {
 	if since := g.downSince(len(names), hosts, v.Findings); since != "" && len(others) == 0 {
 		is, state = has, state+" since "+since
 	}
+	if len(stopped) > 0 && len(stopped) < len(names) {
+		state += " (stopped cleanly: " + strings.Join(stopped, ", ") + ")"
+	}
 	o.Summary = subject + is + state + ". " + consequence
+	hosts = append(hosts, o.Stopped...)
 	for _, f := range v.Findings {
 		if followsFrom(f, hosts) && !slices.Contains(o.Notices, f.Text) {
 			o.Notices = append(o.Notices, f.Text)
@@ -76,12 +91,12 @@ func (g *group) down() (hosts, others []string) {
 		if g.isMissed(v) && g.placementKnown() && !g.showsLife(machine{host: v.hosts[0]}) {
 			hosts = append(hosts, v.hosts[0])
 		} else if g.isMissed(v) {
-			others = append(others, "the sentinel "+v.id)
+			others = append(others, v.name())
 		}
 	}
 	for _, n := range g.nodes() {
 		if g.isDown(&n) && !slices.Contains(hosts, hostOf(n.Addr)) {
-			others = append(others, "the node "+n.Addr)
+			others = append(others, n.name())
 		}
 	}
 	slices.Sort(hosts)
@@ -89,12 +104,13 @@ func (g *group) down() (hosts, others []string) {
 }
 
 func (g *group) isDown(n *node) bool {
-	return n.Err != nil && !IsRejection(n.Err) && slices.Contains(strings.Fields(g.state["unreached"]), n.Addr) &&
+	return g.isStopped(n.Addr, n.Err) || n.Err != nil && !IsRejection(n.Err) && slices.Contains(strings.Fields(g.state["unreached"]), n.Addr) &&
 		!slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedNodes, n.Addr) })
 }
 
 func (g *group) isMissed(v voter) bool {
-	return v.down && !slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedVoters, v.id) })
+	return !v.watches && len(v.hosts) > 0 && slices.Contains(g.stopped, v.id) ||
+		v.down && !slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedVoters, v.id) })
 }
 
 // showsLife reports whether any component on a machine may be running.

@@ -172,3 +172,35 @@ func TestOutageAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedMachines(t *testing.T) {
+	const both = "m1:7001 s1"
+	for _, c := range []struct {
+		lost         []int
+		first, other string // what the first sentinel, and each other, calls stopped
+		want         string
+	}{
+		{[]int{1}, both, both, "m1 is stopped."},
+		{[]int{1}, both, "", "m1 is down."},
+		{[]int{1}, "", both, "m1 is down."},
+		{[]int{1}, "s1", "s1", "m1 is down."},
+		{[]int{1}, "m1:7001", "m1:7001", "m1 is down."},
+		{[]int{1, 2}, both, both, "m1 and m2 are down (stopped cleanly: m1)."},
+		{[]int{2}, both, both, "m2 is down."},
+	} {
+		w := machines(5)
+		for _, i := range c.lost {
+			w.lose(i)
+		}
+		f, says := w.missedFor(0), c.first
+		for _, s := range f.Sentinels {
+			if s.Err == nil {
+				s.Info["holdfast_group0"] += ",stopped=" + says
+			}
+			says = c.other
+		}
+		if o := Judge(f).Outage; !strings.HasPrefix(o.Summary, c.want) || strings.Contains(o.Advice, "network") != strings.Contains(c.want, "down") {
+			t.Errorf("%+v: got %+v", c, o)
+		}
+	}
+}

@@ -50,6 +50,8 @@ func (g *group) absent() error {
 	for _, n := range g.nodes() {
 		switch why := g.notReplicating(&n); {
 		case n.Err == errNotAsked:
+		case g.isStopped(n.Addr, n.Err):
+			return fmt.Errorf("node %s is stopped", n.Addr)
 		case n.Err != nil:
 			return fmt.Errorf("node %s: %w", n.Addr, n.Err)
 		case n.Addr == g.master.Addr && n.Info["role"] != "master":
@@ -59,6 +61,9 @@ func (g *group) absent() error {
 		}
 	}
 	for _, s := range g.Sentinels {
+		if g.isStopped(s.Addr, s.Err) {
+			return fmt.Errorf("sentinel %s is stopped", s.Addr)
+		}
 		if s.Err != nil {
 			return fmt.Errorf("sentinel %s: %w", s.Addr, s.Err)
 		}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/backend/netio/process"
 )
 
 // Process is a child process. A goroutine collects its exit status, so that it never stays a
@@ -54,17 +56,14 @@ func (s *Spawner) Start(cmd *exec.Cmd) (*Process, error) { return s.start(cmd, s
 // the kernel wake them less often, above all the Go runtime's monitor thread, which sleeps for 20 µs
 // at a time.
 func (s *Spawner) StartService(cmd *exec.Cmd, slack time.Duration) (*Process, error) {
-	cmd.Env = append(cmd.Environ(), serviceMark+"=1")
+	cmd.Env = append(cmd.Environ(), process.ServiceMark+"=1")
 	return s.start(cmd, syscall.SIGTERM, slack)
 }
-
-// serviceMark is set in the environment of a child of StartService.
-const serviceMark = "HOLDFAST_CHILD"
 
 // IsService reports whether StartService started this process. Such a process must not treat a second
 // SIGTERM as a request to exit immediately, because the kernel may send the signal once for each
 // thread of the dying parent.
-func IsService() bool { return os.Getenv(serviceMark) != "" }
+func IsService() bool { return os.Getenv(process.ServiceMark) != "" }
 
 func (s *Spawner) start(cmd *exec.Cmd, onParentDeath syscall.Signal, slack time.Duration) (*Process, error) {
 	if cmd.SysProcAttr == nil {

@@ -72,6 +72,8 @@ func TestRestartOfAMachineIsOneEvent(t *testing.T) {
 		{"slow", "1 sentinel a down,2 node a down,8 proxy a down,99 sentinel a started,99 node a restarted,99 node a back,99 proxy a back,101 sentinel a back", "machine restarted, away for 1m40s from this time"},
 		{"all were off", "900 sentinel a started 5,900 sentinel b down,920 proxy b removed,950 sentinel b started 6,950 proxy b joined,951 node a restarted,951 node b restarted", "machine restarted since 5;machine restarted since 6"},
 		{"crash that others saw", "50 sentinel a down,60 sentinel a started 5,60 node a restarted", "machine restarted, away for 10s from this time"},
+		{"clean stop", "5 node a stopped,6 sentinel a stopped,60 sentinel a started 6,60 node a restarted,60 node a back", "machine restarted, away for 55s from this time, after a clean stop"},
+		{"stop after a crash", "5 node a down,6 sentinel a stopped,60 sentinel a started 6,60 node a restarted", "machine restarted, away for 55s from this time"},
 		{"witness", "5 sentinel w down,60 sentinel w started 5,61 sentinel w back", "machine restarted, away for 56s from this time"},
 		{"new witness", "1 sentinel w started", "sentinel started"},
 		{"two nodes", "1 node a:2 joined,60 sentinel a started 5,60 node a restarted", "node joined;sentinel started since 5;node restarted"},

@@ -25,10 +25,13 @@ func foldRestarts(all []Event) []Event {
 			late := func(o Event) bool {
 				return o.Text == "started" && o.At.After(start.After) && o.At.Sub(e.At).Abs() < startSkew
 			}
-			if !start.After.IsZero() && (all[first].Text != "down" || slices.ContainsFunc(told, late)) {
+			if !start.After.IsZero() && (!all[first].isAbsence() || slices.ContainsFunc(told, late)) {
 				first, e.At, e.After = i, start.At, start.After
-			} else if all[first].Text == "down" {
+			} else if all[first].isAbsence() {
 				e.Text += fmt.Sprint(", away for ", all[slices.Max(steps)].At.Sub(e.At).Round(time.Second), " from this time")
+			}
+			if isCleanStop(all, steps) {
+				e.Text += ", after a clean stop"
 			}
 			for _, step := range steps {
 				all[step].Kind = ""
@@ -58,9 +61,9 @@ func restartAround(all []Event, at, nodes int) (steps []int) {
 		near := start.At.Sub(e.At) < startSkew && (e.At.Sub(start.At) < sameMoment || e.Text == "restarted" && e.At.Sub(lastStart) < sameMoment)
 		switch down := downs[e.Subject]; {
 		case e.Kind == "":
-		case e.Text == "down" && returned["node restarted"] && e.At.Sub(start.At) > startSkew: // a new failure
+		case e.isAbsence() && returned["node restarted"] && e.At.Sub(start.At) > startSkew: // a new failure
 			returned[e.Kind+" back"] = true
-		case e.Text == "down", e.Kind == "proxy" && e.Text == "removed": // a new leader does not know an absent proxy
+		case e.isAbsence(), e.Kind == "proxy" && e.Text == "removed": // a new leader does not know an absent proxy
 			downs[e.Subject] = append(down, i)
 			continue
 		case i == at && down != nil:
@@ -75,6 +78,16 @@ func restartAround(all []Event, at, nodes int) (steps []int) {
 		return nil
 	}
 	return slices.DeleteFunc(steps, func(i int) bool { return began.Sub(all[i].At) > sameMoment })
+}
+
+func (e Event) isAbsence() bool { return e.Text == "down" || e.Text == "stopped" }
+
+// isCleanStop reports whether the steps of a restart show a stop of its sentinel, and of its node if that has restarted.
+func isCleanStop(all []Event, steps []int) bool {
+	has := func(kind, text string) bool {
+		return slices.ContainsFunc(steps, func(i int) bool { return all[i].Kind == kind && all[i].Text == text })
+	}
+	return has("sentinel", "stopped") && (has("node", "stopped") || !has("node", "restarted"))
 }
 
 // nodesAt counts the nodes that the history knows at the host of an event.

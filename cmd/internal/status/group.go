@@ -107,6 +107,7 @@ func (p *groupStatus) report(state *up.State) *report {
 	}
 	r.addNodes(state.Nodes, &p.Group)
 	r.addSentinels(state.Sentinels, p.Sentinels)
+	r.markStopped()
 	r.addProxies(state.Proxies, p.Proxies)
 	r.Notes.addVersions(p)
 	r.Notes.addDisks(p)

@@ -15,6 +15,7 @@ import (
 const (
 	stateUp      = "up"
 	stateDown    = "down"
+	stateStopped = "stopped"
 	stateRefused = "refused" // it has rejected the login
 )
 
@@ -67,6 +68,21 @@ func newComponent(known []up.Process, addr string, err error) component {
 		c.State, c.Advice = stateRefused, refused.Advice()
 	}
 	return c
+}
+
+// markStopped gives the nodes and sentinels that have stopped cleanly their own state.
+func (r *report) markStopped() {
+	mark := func(c *component) {
+		if c.State == stateDown && slices.Contains(r.Outage.Stopped, c.Addr) {
+			c.State, c.Error = stateStopped, "clean shutdown"
+		}
+	}
+	for i := range r.Nodes {
+		mark(&r.Nodes[i].component)
+	}
+	for i := range r.Sentinels {
+		mark(&r.Sentinels[i].component)
+	}
 }
 
 func (r *report) addNodes(known []up.Process, g *view.Group) {

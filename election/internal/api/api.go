@@ -80,6 +80,8 @@ type Local interface {
 	Float(name string, r topology.FloatingReport) (topology.FloatingReply, error)
 	// Pinged records a PING whose argument may be the raft ID of the sentinel that has sent it.
 	Pinged(by string)
+	// PeerStopped records that the sentinel with this raft ID has stopped on purpose.
+	PeerStopped(id string)
 	// ReadyToLead returns nil if this sentinel could take over from a leader that hears no majority.
 	ReadyToLead() error
 	// TellLeader sends HOLDFAST LEAD with args on the connection for reports, unless that is busy. It waits for no reply.

@@ -34,6 +34,9 @@ func (c *conn) lead(args [][]byte) {
 		c.replyStatus(c.server.Leader.Transfer(string(args[1])))
 	case what == "READY" && len(args) == 1:
 		c.replyStatus(c.server.Local.ReadyToLead())
+	case what == "STOPPED" && len(args) == 2:
+		c.server.Local.PeerStopped(string(args[1]))
+		c.ok()
 	case what == "RESET" && len(args) == 2:
 		c.leadReset(string(args[1]), "")
 	case what == "RESET" && len(args) == 3:

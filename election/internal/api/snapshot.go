@@ -52,6 +52,7 @@ type Group struct {
 	Nodes    map[string]Node // by address
 	WaitsFor string          // why the group has had no master for some time, or ""
 	Refused  []string        // one message for each node whose request to join was refused
+	Stopped  []string        // the addresses and raft IDs of the nodes and sentinels that have stopped cleanly
 
 	AddressHeld bool // the committed holder of the floating address reports that it has it
 

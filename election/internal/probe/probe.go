@@ -24,6 +24,7 @@ const (
 	Probed                // the node answered PROBE; sets Probe or Err
 	Informed              // the node answered INFO; sets Text
 	Answered              // a request queued with Send has completed; sets Token, Value and Err
+	Stopped               // the node has said that it stops on purpose
 )
 
 // Report is one thing that a probe has seen of a node.
@@ -125,6 +126,11 @@ type request struct {
 func New(opt Options) *Probe {
 	p := &Probe{opt: opt, control: opt.Control, requests: make(chan request, maxRequests), probeNow: make(chan struct{}, 1), tuningChanged: make(chan struct{}, 1)}
 	p.tuning.Store(&opt.Tuning)
+	p.opt.Client.OnPush = func(v resp.Value) {
+		if len(v.Elems) > 0 && v.Elems[0].Text == "stopped" {
+			p.report(Report{Kind: Stopped})
+		}
+	}
 	return p
 }
 
@@ -236,6 +242,9 @@ func (p *Probe) watch(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-ended:
+			rest, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
+			_, _ = p.conn.Receive(rest) // a push frame may precede the end
+			cancel()
 			return errEnded
 		case q := <-p.requests:
 			err = p.request(ctx, q)

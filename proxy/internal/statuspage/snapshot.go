@@ -70,6 +70,7 @@ type Node struct {
 	Version     string `json:"version,omitempty"` // such as "0.2.0" or "redis 7.0.15"
 
 	ReadShare *float64 `json:"readShare,omitempty"` // from Verdicts.Reads
+	Stopped   bool     `json:"stopped,omitempty"`   // from Verdicts.Outage
 }
 
 // Usage is the amount of data on one node or several.
@@ -114,6 +115,7 @@ func (s *Snapshot) mayBeHoldfast() bool { return s.BackEnd == "holdfast" || s.Ba
 func (s *Snapshot) judge(facts verdict.Facts) {
 	s.Verdicts = new(verdict.Judge(facts))
 	for _, n := range s.allNodes() {
+		n.Stopped = slices.Contains(s.Verdicts.Outage.Stopped, cmp.Or(n.Announced, n.Addr))
 		if share, known := s.Verdicts.Reads.Shares[cmp.Or(n.Announced, n.Addr)]; known {
 			n.ReadShare = &share
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,4 +50,36 @@ func TestSwitchoversReachTheNamedNode(t *testing.T) {
 		t.Error("a refused switchover has begun an epoch")
 	}
 	s.OnlyErrors(s.Verify(), nil)
+}
+
+func TestOnlyACleanStopIsShownAsStopped(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	s := &scene{t: t}
+	s.serve(3)
+	own, other := s.master(), s.replicas()[0]
+	isStopped := func() {
+		t.Helper()
+		own.awaitStatus(other.host+` (is|has been) stopped.*The group serves`, other.addr("node")+` +– +stopped`)
+	}
+	other.process.Stop(t.Context(), time.Minute)
+	isStopped()
+	if out, status := own.tool("switchover", "--to", other.host); status != 1 || !strings.Contains(out, "nothing was changed") {
+		t.Errorf("a switchover to it exits %d: %s", status, out)
+	}
+	if out, _ := own.tool("status", "--history"); !strings.Contains(out, other.addr("node")+": stopped") {
+		t.Errorf("the history lacks the stop:\n%s", out)
+	}
+
+	pid := own.pid("sentinel")
+	own.signal("sentinel", syscall.SIGTERM)
+	s.await("the sentinel has restarted", func() bool { now := own.pid("sentinel"); return now != pid && now != 0 })
+	own.awaitStatus("quorum: yes")
+	isStopped()
+
+	other.start()
+	s.awaitWhole()
+	s.detectFailures()
+	s.must(other.process.Signal(syscall.SIGKILL)) // its components then get SIGTERM
+	own.awaitStatus(other.host + ` (is|has been) down`)
 }

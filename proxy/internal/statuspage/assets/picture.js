@@ -13,6 +13,7 @@ export function picture(s) {
 // stateOf returns the tone and the word for a node's state.
 export function stateOf(node) {
   if (node.syncing) return ["warn", "Syncing"];
+  if (node.silent && node.stopped) return ["warn", "Stopped"];
   if (node.silent) return ["bad", node.up ? "No answer" : "Down"];
   if (!node.up) return ["warn", node.role === "master" ? "Not serving" : "Not replicating"];
   return ["good", "Up"];
@@ -59,11 +60,12 @@ function card(kind, label, state, title, note, more) {
     html("div", html("span.label", label), word && html(`span.state.${tone}`, word)), html("b", title), html("p.note", note), more);
 }
 
-function sentinels({ sentinels: all, backend }) {
+function sentinels({ sentinels: all, backend, verdicts }) {
   const raft = backend === "holdfast", led = all.some(s => s.leader);
   const summary = dotted(`${all.filter(s => s.up).length} of ${all.length} up`, raft && !led && "no leader");
   return html("div.sentinels", html("p", html("b", "Sentinels"), html("span.note", summary)), ...all.map(s => {
-    const state = s.up ? html("span.state.good", s.leader ? "Leader" : led ? "Follower" : "Up") : html("span.state.bad", "No answer");
+    const absent = verdicts?.outage?.stopped?.includes(s.addr) ? html("span.state.warn", "Stopped") : html("span.state.bad", "No answer");
+    const state = s.up ? html("span.state.good", s.leader ? "Leader" : led ? "Follower" : "Up") : absent;
     return html(s.leader ? "div.sentinel.leader" : "div.sentinel", html("span", s.addr), s.version && html("span.note", s.version), state);
   }));
 }
