@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/resp"
 )
 
 // Each way of running out of memory has a notice with its own remedy.
@@ -42,4 +43,17 @@ func TestFullMemoryIsReported(t *testing.T) {
 	} {
 		testkit.Eventually(t, "a notice says "+c.notice, func() bool { return c.provoke() && p.mentions(c.notice) })
 	}
+}
+
+func TestFullMemoryIsReportedUntilThereIsRoom(t *testing.T) {
+	t.Parallel()
+	p := begin(t, t.TempDir())
+	p.must(fmt.Sprintf("SETRANGE key %d x", 20*mb))
+	limit := resp.ParseInfo(p.must("INFO memory").Text).Int("used_memory") * 102 / 100
+	p.must("CONFIG SET maxmemory 1")
+	testkit.Eventually(t, "the notice begins", func() bool { return p.mentions("memory-full") })
+	p.must(fmt.Sprint("CONFIG SET maxmemory ", limit))
+	testkit.Eventually(t, "it has the new limit", func() bool { return !p.mentions("maxmemory is 1B") && p.mentions("memory-full") })
+	p.must(fmt.Sprint("CONFIG SET maxmemory ", 2*limit))
+	testkit.Eventually(t, "it ends", func() bool { return !p.mentions("memory-full") })
 }

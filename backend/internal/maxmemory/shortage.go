@@ -52,9 +52,15 @@ func (g *Governor) noteLimits(now time.Time) {
 	if g.Short {
 		g.noteShortage(atMachineLimit, now)
 	}
-	if g.Full && g.Role.Kind == role.Master && g.overMaxMemory() > 0 {
+	if g.Role.Kind == role.Master && (g.Full && g.overMaxMemory() > 0 || g.staysAtMaxMemory()) {
 		g.noteShortage(atMaxMemory, now)
 	}
+}
+
+// staysAtMaxMemory reports whether a node that was full has less than 5% of room. The buffers of the refused requests
+// are often all that exceeded the limit, and the next ones will do so again.
+func (g *Governor) staysAtMaxMemory() bool {
+	return !g.shortages[atMaxMemory].began.IsZero() && g.overMaxMemory() > -g.limit/20 && !(g.evicts && g.Store.Evictable())
 }
 
 func (g *Governor) noteShortage(c cause, now time.Time) {
@@ -90,7 +96,7 @@ func (g *Governor) Shortages(now time.Time) (cs protocol.Conditions) {
 func (g *Governor) describe(c cause) string {
 	const refuses = "the memory is full, and commands that need more are refused with -OOM"
 	limits := g.Guard.Limits()
-	use := fmt.Sprintf("the node uses %s (data %s, clients %s)", info.Human(g.Used()), info.Human(g.Store.UsedMemory()), info.Human(g.ClientMemory.Load()))
+	use := fmt.Sprintf("the node uses %s (data %s, clients %s)", info.Human(g.Used()-g.Uncounted()), info.Human(g.Store.UsedMemory()), info.Human(g.ClientMemory.Load()))
 	machine := fmt.Sprintf("its limit is %s (%s), of which other processes leave %s, and it keeps %s in reserve",
 		info.Human(limits.Most), limits.Source, info.Human(limits.Budget), info.Human(limits.Reserved()+limits.Everyday()))
 	switch c {
