@@ -15,10 +15,10 @@ jobs:
       run:
         shell: bash # sets pipefail
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: "1.26" # with its latest fixes, as in the Dockerfile
           check-latest: true
@@ -39,7 +39,7 @@ jobs:
           docker save "holdfast:$VERSION" | gzip >"dist/holdfast-image_${VERSION}_amd64.tar.gz"
       - name: Build the packages, and the checksums of all files
         run: make packages
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: holdfast-${{ env.VERSION }}
           path: dist
