@@ -14,10 +14,12 @@ import (
 	"holdfast/conf"
 )
 
-// checkServe runs holdfast serve --check. Root leaves the check to the unit's sandbox, if a unit has this file.
+// checkServe runs holdfast serve --check. Root leaves the check to the unit's sandbox, if a unit has this file. If that
+// is impossible, only invalid lines and flags fail, because the unit may supply files, flags and variables.
 func checkServe(ctx context.Context, args []string) error {
 	file, flags := conf.SplitFlags(args)
-	if unit := sandbox.UnitOf(ctx, file); unit != nil {
+	unit := sandbox.UnitOf(ctx, file)
+	if unit != nil {
 		switch status, err := unit.Run(ctx, append(flags, "--check")...); {
 		case errors.Is(err, sandbox.ErrSetup):
 			return err
@@ -36,7 +38,10 @@ func checkServe(ctx context.Context, args []string) error {
 	for _, w := range warnings {
 		warn(w)
 	}
-	if err != nil {
+	if err != nil && unit != nil && !serve.IsMalformed(args) {
+		warn("the check ended at this finding, which may not apply within the unit: " + err.Error())
+		return nil
+	} else if err != nil {
 		return err
 	}
 	// The owner is only a guess at the service's user, so these findings do not fail the check.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,27 +28,51 @@ var ErrSetup = errors.New("systemd cannot set up the sandbox of " + unitName)
 type Unit struct {
 	command    []string // the words of ExecStart
 	properties []string // the lines that decide what the command can access
-	obstacle   string   // a setting whose effect depends on the unit's name
+	obstacles  []string // the settings that a transient unit cannot reproduce
 }
 
 // managedRoots has the parents of the directories that systemd creates for a unit.
 var managedRoots = map[string]string{"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "RuntimeDirectory": "/run/", "CacheDirectory": "/var/cache/"}
 
-var accessProperty = regexp.MustCompile(`^(User|Group|SupplementaryGroups|Environment(File)?|\w+Directory(Mode)?|\w+Paths|` +
-	`TemporaryFileSystem|(Protect|Private|Restrict)\w*|AmbientCapabilities|CapabilityBoundingSet|NoNewPrivileges)$`)
+var accessProperty = regexp.MustCompile(`^(User|Group|SupplementaryGroups|(Pass|Unset)?Environment(File)?|\w+Directory(Mode)?|\w+Paths|` +
+	`TemporaryFileSystem|(Protect|Private|Restrict|SocketBind|SystemCall)\w*|AmbientCapabilities|CapabilityBoundingSet|NoNewPrivileges)$`)
 
-// UnitOf returns holdfast.service if systemd runs, and that unit starts this program with the given file. Otherwise it returns nil.
+// neutralProperty matches the settings of a service on which no finding of the check depends. A setting that neither
+// pattern knows is an obstacle, because it may give the service something that root lacks.
+var neutralProperty = regexp.MustCompile(`^(Type|Exec(Reload|StartPost|Stop|StopPost)|Standard(Output|Error)|Nice|Slice|UMask|PIDFile|` +
+	`NotifyAccess|SuccessExitStatus|LockPersonality|RemoveIPC|ProcSubset|KeyringMode|RuntimeDirectoryPreserve|` +
+	`(Restart|Kill|Send|Limit|StartLimit|(Managed)?OOM|Memory|CPU|Allowed|NUMA|IO|IP|Tasks|Device|Syslog|Log|X-)\w*|\w+Sec)$`)
+
+// providerProperty matches the settings of [Unit] by which another unit may prepare files for the service.
+var providerProperty = regexp.MustCompile(`^(Wants|Requires|BindsTo|JoinsNamespaceOf)$`)
+
+// UnitOf returns holdfast.service if systemd runs, and that unit may start with the given file. Otherwise it returns nil.
 func UnitOf(ctx context.Context, file string) *Unit {
-	if _, err := os.Stat("/run/systemd/system"); err != nil || !needed() {
+	if _, err := os.Stat("/run/systemd/system"); err != nil || !needed() || file == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	text, _ := exec.CommandContext(ctx, "systemctl", "cat", unitName).Output() // it fails if there is no such unit
-	if u := parseUnit(string(text)); len(u.command) > 2 && sameFile(u.command[0], "/proc/self/exe") && sameFile(u.command[2], file) {
+	u := parseUnit(string(text))
+	if len(u.command) > 2 && sameFile(u.command[0], "/proc/self/exe") && sameFile(u.command[2], file) {
 		return u
 	}
-	return nil
+	if !u.mayRead(file) {
+		return nil
+	}
+	u.obstacles = append(u.obstacles, "ExecStart")
+	return u
+}
+
+// mayRead reports whether the unit's command may use the file. A script, a variable or a specifier can hide its name.
+func (u *Unit) mayRead(file string) bool {
+	i := slices.Index(u.command, "serve") + 1
+	if i == 0 || i == len(u.command) {
+		return len(u.command) > 0
+	}
+	own := u.command[i]
+	return own == file || sameFile(own, file) || strings.ContainsAny(own, "$%") || !filepath.IsAbs(own) && filepath.Base(own) == filepath.Base(file)
 }
 
 func sameFile(a, b string) bool {
@@ -65,18 +90,34 @@ func parseUnit(text string) *Unit {
 			section = key
 		case strings.HasPrefix(key, "# /") && strings.HasSuffix(key, ".conf"): // systemctl cat begins the next file
 			section = ""
-		case section != "[Service]":
-		case key == "ExecStart":
-			u.command, _ = conf.SplitArgs(value)
-		case strings.Contains(key, "Credential") || key == "DynamicUser":
-			u.obstacle = key
-		case managedRoots[key] != "" && value != "":
-			u.addManaged(key, value)
-		case accessProperty.MatchString(key):
-			u.properties = append(u.properties, "--property="+key+"="+value)
+		case key == "" || key[0] == '#' || key[0] == ';':
+		case section == "[Unit]" && providerProperty.MatchString(key) && strings.Contains(value, ".service"):
+			u.obstacles = append(u.obstacles, key)
+		case section == "[Service]":
+			u.set(key, value)
 		}
 	}
 	return u
+}
+
+// set applies a line of [Service].
+func (u *Unit) set(key, value string) {
+	reproduced := !strings.Contains(value, "%") // systemd-run does not expand specifiers as the unit does
+	switch {
+	case key == "ExecStart":
+		u.command, _ = conf.SplitArgs(value)
+	case managedRoots[key] != "" && value != "":
+		u.addManaged(key, value)
+	case accessProperty.MatchString(key):
+		u.properties = append(u.properties, "--property="+key+"="+value)
+	default: // the packaged ExecStartPre is this check
+		reproduced = neutralProperty.MatchString(key) || key == "ExecStartPre" && strings.Contains(value, " --check --help")
+	}
+	if slices.Contains([]string{"", "no", "false", "off"}, value) { // it cancels the lines before it
+		u.obstacles = slices.DeleteFunc(u.obstacles, func(k string) bool { return k == key })
+	} else if !reproduced {
+		u.obstacles = append(u.obstacles, key)
+	}
 }
 
 // addManaged leaves only missing directories to systemd. After a change of User, it would take the others from the
@@ -95,8 +136,9 @@ func (u *Unit) addManaged(key, names string) {
 // Run runs the unit's command with more arguments in a transient unit, and returns its exit status. The command writes
 // to this process's standard error.
 func (u *Unit) Run(ctx context.Context, more ...string) (status int, _ error) {
-	if u.obstacle != "" {
-		return 0, fmt.Errorf("cannot check in the sandbox of %s, because it has %s", unitName, u.obstacle)
+	if len(u.obstacles) > 0 {
+		keys := slices.Compact(slices.Sorted(slices.Values(u.obstacles)))
+		return 0, fmt.Errorf("cannot check in the sandbox of %s, because the check cannot reproduce its %s", unitName, strings.Join(keys, ", "))
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

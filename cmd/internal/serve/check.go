@@ -115,6 +115,12 @@ func (p plan) tooLate() (warnings []string) {
 	return warnings
 }
 
+// IsMalformed reports whether a line or a flag is invalid in itself, whatever else the start is given.
+func IsMalformed(args []string) bool {
+	_, err := parse(args)
+	return errors.As(err, new(*conf.Error))
+}
+
 // Dir returns the data directory that the arguments name, or "" if they are invalid.
 func Dir(args []string) string {
 	if o, err := parse(args); err == nil {

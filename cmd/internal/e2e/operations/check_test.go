@@ -49,3 +49,39 @@ func TestCheckWithTheRightsOfTheService(t *testing.T) {
 		}
 	}
 }
+
+// The file names a password file that root does not have. That fails the check only if it can reproduce the unit.
+func TestCheckWarnsOfWhatItCannotReproduce(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	testkit.Require(t, "mount", exec.Command("unshare", "-mn", "true").Run())
+	const script = `set -e; exec 3<"$0" 4<"$1/conf/systemd/holdfast.service"; ip link set lo up
+		mount -t tmpfs none /run; mkdir -p /run/systemd/system; cd /run; ln -s /proc/$$/fd/3 holdfast
+		{ cat <&4; printf '%s\n' [Service] ExecStart= 'ExecStart=/run/holdfast serve /run/file' "$2"; } >unit
+		printf '%s\n' 'peers = ["127.0.0.1"]' 'password-file = "/run/missing"' "$3" >file
+		printf '%s\n' '#!/bin/sh' 'cat /run/unit' >systemctl
+		printf '%s\n' '#!/bin/sh' 'until [ "$1" = -- ]; do case $1 in *=ProtectNewer*) exit 1; esac; shift; done; shift; HOLDFAST_SANDBOXED=1 exec "$@"' >systemd-run
+		chmod +x systemctl systemd-run; PATH=/run:$PATH ./holdfast serve /run/file --check`
+	check := func(lines, setting, says string, fails bool) {
+		out, err := exec.Command("unshare", "-mn", "sh", "-c", script, harness.Program(), harness.Repository(t), lines, setting).CombinedOutput()
+		if (err != nil) != fails || !strings.Contains(string(out), says) {
+			t.Errorf("%s, %s: %v: %s", lines, setting, err, out)
+		}
+	}
+	for _, line := range []string{
+		"LoadCredential=a:/b", "SetCredentialEncrypted=a:b", "DynamicUser=yes", "MountImages=/a:/b", "Unheard=of",
+		"Environment=A=%d/b", "StateDirectory=%N", "ExecStartPre=/bin/fetch", "[Unit]\nRequires=secrets.service",
+		"ExecStart=/run/holdfast serve /run/file --dir %S/a", "ExecStart=/run/holdfast serve %t/file", "ExecStart=/run/holdfast serve $FILE",
+		"ExecStart=+/run/holdfast serve /run/file", "ExecStart=/bin/env A=b /run/holdfast serve file", "ExecStart=/bin/wrapper",
+	} {
+		key, _, _ := strings.Cut(strings.TrimPrefix(line, "[Unit]\n"), "=")
+		check(line, "", "cannot reproduce its "+key+"\n", false)
+	}
+	check("ProtectNewer=yes", "", "/run/missing", false)
+	for _, lines := range []string{"", "MemoryMax=80%", "DynamicUser=no", "LoadCredential=a:/b\nLoadCredential=", "DynamicUser=yes\nExecStart=/run/holdfast serve /other"} {
+		check(lines, "", "/run/missing", true)
+	}
+	for _, setting := range []string{"maxmemroy = 1", `maxmemory = "much"`, "= broken"} {
+		check("LoadCredential=a:/b", setting, "/run/file:3", true)
+	}
+}
