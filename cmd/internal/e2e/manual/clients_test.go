@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"flag"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
 )
+
+var recipesOutage = flag.Duration("recipes.outage", time.Second, "length of each outage in TestClientRecipes; 45s outlasts the libraries' own retries")
 
 // The programs of clients.md run side by side, and are never restarted.
 func TestClientRecipes(t *testing.T) {
@@ -21,6 +24,7 @@ func TestClientRecipes(t *testing.T) {
 		host := s.newMachine(9)
 		// A machine has its own /etc, and Node's import statement ignores NODE_PATH.
 		s.script(`cp -a /etc/alternatives /etc/php "$1/etc"; ln -s /usr/share/nodejs "$1/home/node_modules"`, host.dir)
+		host.run("echo 10 >/proc/sys/net/ipv4/tcp_keepalive_time") // as the page advises for PHP
 		for _, r := range recipes {
 			r.install(host)
 		}
@@ -49,10 +53,25 @@ func TestClientRecipes(t *testing.T) {
 		master.run("kill -CONT $(</run/holdfast.pid)")
 		master.await("holdfast cli -p 6379 role", "slave")
 
+		for _, outage := range outages {
+			s.whole()
+			s.each(outage.begin)
+			time.Sleep(*recipesOutage)
+			s.each(outage.end)
+			s.machines[1].await("holdfast status", "whole: yes", heldBy)
+			exercise(s.machines[1], apps, "after "+outage.name)
+		}
+
 		holder := s.holder()
 		holder.lose()
 		exercise(s.machines[holder.number%3+1], apps, "after the holder's loss")
 	})
+}
+
+// outages has the commands with which each machine begins and ends an outage.
+var outages = []struct{ name, begin, end string }{
+	{"a time without nodes", "kill -STOP $(</run/holdfast.pid); kill -KILL $(holdfast cli -p 6379 info | sed -n 's/^process_id:\\([0-9]*\\).*/\\1/p')", "kill -CONT $(</run/holdfast.pid)"},
+	{"a stop of all machines", "systemctl stop holdfast", "systemctl start holdfast"},
 }
 
 // startWithFloatingAddress starts three machines with TLS and the address. The manual's procedure would restart each.
@@ -112,7 +131,7 @@ func exercise(m *machine, apps []application, text string) {
 	for _, app := range apps {
 		app.worker.await(text)
 		// A subscriber misses messages while it connects.
-		harness.Await(t, 10*time.Second, app.subscriber.name+" handles "+text, func() error {
+		harness.Await(t, programWait, app.subscriber.name+" handles "+text, func() error {
 			missing := app.subscriber.handled(text)
 			if missing != nil {
 				if err := proxy.Publish(ctx, "news", text).Err(); err != nil {

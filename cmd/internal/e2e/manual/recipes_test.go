@@ -109,6 +109,9 @@ func (r recipe) install(m *machine) {
 	}
 }
 
+// programWait allows for 15 interpreters that start at once on a busy machine, and for their keepalive times.
+const programWait = 30 * time.Second
+
 // program is a running client, worker or subscriber.
 type program struct {
 	t       *testing.T
@@ -151,5 +154,5 @@ func (p *program) handled(text string) error {
 
 func (p *program) await(text string) {
 	p.t.Helper()
-	harness.Await(p.t, 10*time.Second, p.name+" handles "+text, func() error { return p.handled(text) })
+	harness.Await(p.t, programWait, p.name+" handles "+text, func() error { return p.handled(text) })
 }

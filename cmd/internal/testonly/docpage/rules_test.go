@@ -29,7 +29,7 @@ func TestEveryCommandIsTypedOrAnExample(t *testing.T) {
 }
 
 // Commands in a block of any other language would escape the test above.
-var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "js", "go", "ruby", "php", "lua", "json"}
+var languages = []string{"sh", "text", "toml", "yaml", "ini", "conf", "python", "js", "java", "go", "ruby", "php", "lua", "json"}
 
 // commandLine matches a prompt or a common program, with its arguments.
 const commandLine = `(?:[A-Z_]+=\S* +)*(?:\./)?(?:\$|sudo|holdfast|systemctl|journalctl|redis-cli|kubectl|helm|docker|apt|dnf|go|` +
