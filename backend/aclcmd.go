@@ -114,13 +114,17 @@ func aclLoad(s *session, x *commands.Ctx) {
 		x.Err(userconf.NoFile)
 		return
 	}
+	if s.native && n.InExec && n.Role.Managed && len(n.Feeds.Replicas()) > 0 {
+		x.Err("ERR send ACL LOAD outside a transaction, so that the proxy can check the other nodes' files for edits")
+		return
+	}
 	if err := n.setup.CatchUpACLFile(); err != nil {
 		x.Err("ERR " + err.Error())
 		return
 	}
 	err := n.locksOut(true, func(next *acl.Users) error { _, err := groupsetup.UsersIn(n.Config()).Load(next); return err })
 	if err == nil {
-		err = n.allowACLFile()
+		err = cmp.Or(n.allowACLFile(), n.setup.CheckLoad(s.native))
 	}
 	if err != nil {
 		x.Err("ERR " + err.Error())
@@ -137,7 +141,10 @@ func aclLoad(s *session, x *commands.Ctx) {
 	n.rulesChanged(n.users.Default())
 	n.clients.kill(s, (*session).hasForbiddenSubscription)
 	n.Settings.NoteACLFile(nil)
-	n.setup.Loaded()
+	if err := n.setup.Loaded(); err != nil {
+		x.Err("ERR " + err.Error())
+		return
+	}
 	x.OK()
 }
 

@@ -40,11 +40,11 @@ func (g *filedGroup) add(users ...string) {
 	g.start(n)
 }
 
-// write replaces a node's users, each of which is given as name:password.
+// write replaces a node's users, each of which is given as name:password, and further rules after commas.
 func (g *filedGroup) write(n *savingNode, users []string) {
 	var text string
 	for _, u := range users {
-		text += "user " + strings.Replace(u, ":", " on +@all >", 1) + "\n"
+		text += "user " + strings.ReplaceAll(strings.Replace(u, ":", " on +@all >", 1), ",", " ") + "\n"
 	}
 	n.edit(g.file, text)
 }
@@ -183,21 +183,29 @@ func TestUsersFollowTheFiles(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	for name, story := range map[string]string{
-		"restarts":               "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
-		"a machine is down":      "2 stop; 01 reload a:2; 1 lead; = a:1 a:2 users-differ; 01 reload; = a:1 users-differ; 2 remove; =",
-		"a missing file":         "2 lose-file; 01 reload; = a:1 users-differ; 2 reload; =; 1 reload a:2; = a:2 users-differ",
-		"a command overrides":    "ACL SETUSER a resetpass >2; 012 reload a:1 b:1; = a:2 b:1 not-in-force; HOLDFAST CONFIG RESET user:a; = a:1 b:1",
-		"a deletion lasts":       "2 stop; ACL DELUSER a; 01 reload; 2 start; 2 lead; = not-in-force; 2 reload; =; 012 reload a:2; 0 stop; 0 start; = a:2",
-		"a save keeps origins":   "ACL SETUSER b on +@all >1; SAVE; = a:1 b:1; 012 reload; = b:1 user-kept; ACL SETUSER b; = b:1",
-		"a late save":            "2 stop; SAVE; 01 reload; 2 edit; 2 start; =",
-		"a save during a change": "2 stop; 01 reload a:2; 2 edit a:2; SAVE; 2 start; = a:2",
-		"an edit after a save":   "2 stop; SAVE; 2 edit; 2 start; 01 reload; =",
-		"a replica's own user":   "1 send ACL SETUSER b on >1; 1 send SAVE; ACL DELUSER b; = a:1",
-		"a save beside edits":    "12 reload a:2 b:1; SAVE; = a:1 a:2 b:1 users-differ users-differ; 0 reload a:2 b:1; = a:2 b:1",
-		"a late deletion":        "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
-		"a new machine":          "SAVE; 012 reload; =; + a:1; = not-in-force",
-		"a component's login":    "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
-		"ACL LOAD":               "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 0 reload a:3; = users-differ; 2 start; 012 reload a:2; = a:2; 012 reload; =",
+		"restarts":                "012 reload a:1 b:1; 012 stop; 012 edit a:2; 0 start; 0 lead; 12 start; = a:2",
+		"a machine is down":       "2 stop; 01 reload a:2; 1 lead; = a:1 a:2 users-differ; 01 reload; = a:1 users-differ; 2 remove; =",
+		"a missing file":          "2 lose-file; 01 reload; = a:1 users-differ; 2 reload; =; 1 reload a:2; = a:2 users-differ",
+		"a command overrides":     "ACL SETUSER a resetpass >2; 012 reload a:1 b:1; = a:2 b:1 not-in-force; HOLDFAST CONFIG RESET user:a; = a:1 b:1",
+		"a deletion lasts":        "2 stop; ACL DELUSER a; 01 reload; 2 start; 2 lead; = not-in-force; 2 reload; =; 012 reload a:2; 0 stop; 0 start; = a:2",
+		"a save keeps origins":    "ACL SETUSER b on +@all >1; SAVE; = a:1 b:1; 012 reload; = b:1 user-kept; ACL SETUSER b; = b:1",
+		"a late save":             "2 stop; SAVE; 01 reload; 2 edit; 2 start; =",
+		"a save during a change":  "2 stop; 01 reload a:2; 2 edit a:2; SAVE; 2 start; = a:2",
+		"an edit after a save":    "2 stop; SAVE; 2 edit; 2 start; 01 reload; =",
+		"a replica's own user":    "1 send ACL SETUSER b on >1; 1 send SAVE; ACL DELUSER b; = a:1",
+		"a save beside edits":     "12 reload a:2 b:1; SAVE; = a:1 a:2 b:1 users-differ users-differ; 0 reload a:2 b:1; = a:2 b:1",
+		"a late deletion":         "2 stop; ACL SETUSER b on +@all >1; SAVE; ACL DELUSER b; SAVE; 2 start; = a:1",
+		"a new machine":           "SAVE; 012 reload; =; + a:1; = not-in-force",
+		"a component's login":     "0 log-in; 012 stop; 012 edit; 0 start; 0 lead; 12 start; = a:1 user-kept; 1 lead; ACL DELUSER a; =",
+		"a missed edit":           "2 stop; 1 reload a:1,off; = users-differ; 2 start; 2 lead; 2 reload a:2; 012 stop; 2 start; 2 lead; 01 start; = users-differ; 1 reload a:1; = a:1 a:2 users-differ",
+		"an edit counts once":     "1 reload a:1,off; = users-differ; 0 reload a:1,off; 0 reload a:1; = a:1 users-differ; 1 stop; 1 start; 1 lead; = a:1 users-differ",
+		"an edit without master":  "0 stop; 2 reload a:1,off; 1 lead; = users-differ; 0 start; = users-differ",
+		"an edit and a late save": "2 stop; ACL SETUSER b on +@all >1; SAVE; 2 edit a:1,off; 2 start; = b:1 users-differ",
+		"the editor is replaced":  "2 reload a:1,off; = users-differ; 2 stop; 2 remove; + a:1; 2 lead; = not-in-force; HOLDFAST CONFIG RESET user:a; = a:1",
+		"a stale nopass":          "012 reload a:1,nopass; = a:1 a:2; 1 reload a:1; = a:1 users-differ; 2 lead; = a:1 users-differ",
+		"a command is undone":     "ACL SETUSER a off; ACL SETUSER a on; 012 reload a:2; = a:2; ACL SETUSER a off; SAVE; 012 reload a:2; = not-in-force",
+		"an absent line differs":  "2 stop; 01 reload a:2; ACL SETUSER a resetpass >2; = a:2 not-in-force",
+		"ACL LOAD":                "2 stop; 0 edit a:2; ACL LOAD; = a:2 users-differ; 0 reload a:3; = a:2 users-differ; 1 reload a:3; = users-differ; 2 start; 012 reload a:2; = a:2; 012 reload; =",
 	} {
 		for file, save := range map[string]string{"users.acl": "ACL SAVE", "redis.conf": "CONFIG REWRITE"} {
 			if name == "ACL LOAD" && file != "users.acl" {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"holdfast/backend/command"
@@ -20,6 +21,9 @@ func nativeConfig(s *session, x *commands.Ctx) {
 	case len(args) == 0:
 		text, _ := json.Marshal(append(n.Settings.Explain(), n.setup.ExplainUsers()...)) // no field can fail to marshal
 		x.Bulk(text)
+	case asksForACLFile(s, x.Args):
+		file, digest, unread := n.setup.ACLFileState()
+		x.Strings([]string{file, digest, strconv.FormatBool(unread)})
 	case len(args) < 2 || !strings.EqualFold(args[0], "reset") || slices.Contains(args, "requirepass"):
 		x.Err(errSyntax)
 	case !s.user.Check(configSetCommand, [][]byte{[]byte("config"), []byte("set"), x.Args[3], nil}).OK():
@@ -44,6 +48,13 @@ func nativeConfig(s *session, x *commands.Ctx) {
 }
 
 var configSetCommand = command.Named("config|set")
+
+// asksForACLFile reports whether a request is HOLDFAST CONFIG ACLFILE, from a user who may run ACL LOAD. A proxy sends it
+// for that command, so it needs no permission of its own.
+func asksForACLFile(s *session, args [][]byte) bool {
+	return slices.EqualFunc(args, []string{"holdfast", "config", "aclfile"}, func(arg []byte, word string) bool { return strings.EqualFold(string(arg), word) }) &&
+		s.user.Check(command.Named("acl|load"), [][]byte{[]byte("acl"), []byte("load")}).OK()
+}
 
 // resetUsers gives the users among the names of HOLDFAST CONFIG RESET back to the files.
 func resetUsers(s *session, names []string) error {

@@ -51,6 +51,14 @@ func Unapplied(n *Node) (restart, notes []string) {
 	return restart, notes
 }
 
+// Overridden names the edits of users that the last Reload has read, but that a command overrides, each with the command
+// that applies it. The text may have hashes of passwords. It is "" if there are no such edits.
+func Overridden(n *Node) string {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	return strings.Join(n.setup.Overridden(), "\n")
+}
+
 // userSources lists the directives that define users and passwords. Reloading the configuration file
 // can change them, but CONFIG SET cannot.
 var userSources = []string{"user", "aclfile", "password", "password-file", "password-optional"}

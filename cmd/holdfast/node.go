@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/backend/netio"
+	"holdfast/cmd/internal/reload"
 	"holdfast/conf"
 )
 
@@ -83,8 +84,14 @@ func (p *nodeComponent) OnReady(f func()) { p.current.Load().OnReady(f) }
 // Letter returns the current node's role letter for log lines.
 func (p *nodeComponent) Letter() byte { return p.current.Load().Letter() }
 
-// Reload makes the current node read its files again.
-func (p *nodeComponent) Reload() error { return backend.Reload(p.current.Load()) }
+// Reload makes the current node read its files again, and returns the outcome.
+func (p *nodeComponent) Reload() error {
+	n := p.current.Load()
+	if err := backend.Reload(n); err != nil {
+		return err
+	}
+	return reload.Overridden(backend.Overridden(n)).After(reload.Succeeded(backend.Unapplied(n)))
+}
 
 // Unapplied returns what the last Reload has left.
 func (p *nodeComponent) Unapplied() (restart, notes []string) {

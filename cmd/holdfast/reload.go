@@ -22,7 +22,8 @@ func reloadCommand() *cobra.Command {
 proxy hands its clients to a new process. If that fails, the component continues as
 before, and this command prints the reason and exits with status 1. Otherwise it
 prints the changes that are not applied, such as those that need a restart, and exits
-with status 0.
+with status 0. If a command overrides the edit of a user, all else is applied, and it
+prints the command that applies that edit and exits with status 1.
 
 Run it on the component's machine or in its container, as root or as its user.`,
 		Args: oneArgument("process id"),
@@ -36,6 +37,9 @@ Run it on the component's machine or in its container, as root or as its user.`,
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
 		confirmed, err := reload.Ask(ctx, pid)
+		if _, is := errors.AsType[reload.Overridden](err); is {
+			return fmt.Errorf("process %d has reloaded, but an edit is not in force:\n%w", pid, err)
+		}
 		if note, is := errors.AsType[reload.Note](err); is {
 			fmt.Fprintln(cmd.ErrOrStderr(), note)
 			return nil

@@ -44,9 +44,9 @@ func awaitOutcome(ctx context.Context, conn net.Conn) error {
 	case a.Error != "":
 		return errors.New(a.Error)
 	case a.Note != "":
-		return a.Note
+		return a.Overridden.After(a.Note)
 	}
-	return nil
+	return a.Overridden.After(nil)
 }
 
 // dial connects to the reload socket of the first process in pids that has one. It returns nil if none

@@ -33,6 +33,20 @@ type Note string
 
 func (n Note) Error() string { return string(n) }
 
+// Overridden is the outcome of a reload that has applied all but the edits that a command overrides. Nothing is rolled
+// back, but the operator must act. It may have hashes of passwords, so it is not for a log.
+type Overridden string
+
+func (o Overridden) Error() string { return string(o) }
+
+// After adds o, unless it is empty, to a Note or to nil.
+func (o Overridden) After(note error) error {
+	if o == "" {
+		return note
+	}
+	return errors.Join(note, o)
+}
+
 // Succeeded returns the outcome of a component's reload that has left the named directives for a restart, and
 // has further notes. It is nil if there is nothing to say.
 func Succeeded(restart, notes []string) error {
@@ -50,6 +64,8 @@ func Succeeded(restart, notes []string) error {
 type answer struct {
 	Error string // why the reload failed; empty on success
 	Note  Note   `json:",omitempty"` // earlier releases ignore it
+
+	Overridden Overridden `json:",omitempty"` // 0.4.0 ignores it
 }
 
 const (
@@ -116,7 +132,7 @@ func accept(ln *net.UnixListener, deliver func(Request)) {
 func respond(conn net.Conn, outcome error) {
 	defer conn.Close()
 	var a answer
-	if outcome != nil && !errors.As(outcome, &a.Note) {
+	if overridden := errors.As(outcome, &a.Overridden); outcome != nil && !errors.As(outcome, &a.Note) && !overridden {
 		a.Error = outcome.Error()
 	}
 	_ = conn.SetWriteDeadline(time.Now().Add(answerTimeout))

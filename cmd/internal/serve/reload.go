@@ -51,10 +51,10 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 	}
 }
 
-// logReload logs and returns the outcome of a reload, which may be a reload.Note.
+// logReload logs and returns the outcome of a reload, which may be a reload.Note or reload.Overridden.
 func (m *machine) logReload(err error) error {
-	notes := m.notes
-	m.notes = nil
+	notes, overridden := m.notes, m.overridden
+	m.notes, m.overridden = nil, ""
 	if err != nil {
 		m.log.Warn("The reload failed: " + err.Error())
 		return err
@@ -65,9 +65,9 @@ func (m *machine) logReload(err error) error {
 		m.log.Warn(note)
 	}
 	if len(notes) > 0 {
-		return reload.Note(strings.Join(notes, "\n"))
+		return overridden.After(reload.Note(strings.Join(notes, "\n")))
 	}
-	return nil
+	return overridden.After(nil)
 }
 
 // unapplied returns what the supervisor itself has to say about the change from p to now.
@@ -164,11 +164,12 @@ func (m *machine) reloadComponent(ctx context.Context, kind conf.Part) error {
 		return nil
 	}
 	err := reload.AskChild(ctx, pid)
+	overridden := errors.As(err, &m.overridden)
 	if note, is := errors.AsType[reload.Note](err); is {
 		for line := range strings.SplitSeq(string(note), "\n") {
 			m.notes = append(m.notes, kind.String()+": "+line)
 		}
-	} else if err != nil && m.services[kind].PID() == pid {
+	} else if err != nil && !overridden && m.services[kind].PID() == pid {
 		return fmt.Errorf("%s: %w", kind, err)
 	}
 	if kind == conf.Proxy { // a node or sentinel keeps its admin address

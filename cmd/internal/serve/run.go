@@ -19,6 +19,7 @@ import (
 	"holdfast/cmd/internal/addressagent"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/exporter"
+	"holdfast/cmd/internal/reload"
 	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -50,10 +51,11 @@ type machine struct {
 	agent    *agent // nil without floating-address
 
 	// Once started is set, only reloads use these fields.
-	applied plan             // the plan that the components' files follow
-	logins  supervise.Logins // as the components last read them; the files may have changed since
-	ports   []string         // the ports of every configuration so far; a component may hold one until it restarts
-	notes   []string         // what the components have not applied in the current reload
+	applied    plan              // the plan that the components' files follow
+	logins     supervise.Logins  // as the components last read them; the files may have changed since
+	ports      []string          // the ports of every configuration so far; a component may hold one until it restarts
+	notes      []string          // what the components have not applied in the current reload
+	overridden reload.Overridden // what the node has reported in the current reload
 }
 
 // ExitForGood is the exit status of a machine or sentinel that a restart cannot help: see ErrRemoved,

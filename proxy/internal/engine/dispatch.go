@@ -35,7 +35,7 @@ func buildSpecs() []commandSpec {
 			k := route.ClassOf(c)
 			all[c.ID] = commandSpec{
 				cmd: c, class: k, scope: freshness.ScopeOf(c), isNewerRead: route.NewerReadTest(c),
-				screened: k == route.Block || groupAnswers[c.ID] != nil || killsScript(c) || route.SendsMessage(c),
+				screened: k == route.Block || groupAnswers[c.ID] != nil || c == aclLoadCommand || killsScript(c) || route.SendsMessage(c),
 				observed: k == route.Users || slices.Contains(observedCommands, c) || scriptUseOf(c) != noScripts,
 				late:     c.Full == "flushall" || c.Full == "migrate", slow: mayBeSlow(c),
 			}
@@ -166,6 +166,8 @@ func (c *client) screen(pool *queuePool, cmd *command.Command, k route.Class, ar
 	case c.tx.inMulti:
 	case pool.shard.aggregates(cmd) && cmd.ArityOK(len(args)):
 		return false, c.askGroup(pool, cmd, args, frame)
+	case cmd == aclLoadCommand && pool.shard.isGroup() && pool.shard.topology != nil && len(pool.shard.topology.Replicas) > 0:
+		return false, loadACL(c, pool, args, frame)
 	case k == route.Block: // a demoted master would let XREAD block, and so keep the refused write from being resent
 		return lookUpStreams(c, pool, cmd, args) && !(cmd == xreadCommand && c.current.mayRefuseWriteOf(c)), false
 	case route.SendsMessage(cmd) && c.current.mayRefuseWriteOf(c):

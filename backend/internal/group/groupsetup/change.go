@@ -36,6 +36,7 @@ const (
 const (
 	Listed   Kind = "listed"   // the users in the files of the node whose ID is the Name
 	Exported Kind = "exported" // the users in the files of all nodes, for a standby
+	Edited   Kind = "edited"   // a part of the outcome of the edits (edits.go); nodes of 0.4.0 skip it too
 )
 
 // Key names a user or a setting.

@@ -112,6 +112,7 @@ func (g *Setup) IgnoreDeletedUsers() {
 		}
 	}
 	if len(users) < len(g.files.own.Users) {
+		g.files.reported.Saved = true // an outdated file has no edit
 		g.setOwnUsers(users, true)
 	}
 }

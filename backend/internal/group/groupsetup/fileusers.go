@@ -25,28 +25,48 @@ type fileUsers struct {
 	id     string                     // this node's ID when merged was computed
 	stored map[string]listing.Listing // the replicated listings, by node ID; none while the group never had a user
 	merged listing.Users              // what follows from own and stored
-	report repl.Report                // own, for the master
+
+	outcome  outcome         // of the edits in stored
+	master   string          // the address of the last master that this node has followed
+	reported listing.Listing // own, but without a save that would hide an edit from the master
+	report   repl.Report     // reported, encoded
+	reloaded []listing.Edit  // what the last reload has found
 
 	requirePass string                     // as the node's file has it
 	parsed      map[string]listing.Listing // the replicas' latest reports, by their texts
 }
 
 // nodes returns the listings of the nodes, this one's first.
-func (f *fileUsers) nodes() listing.Files {
+func (f *fileUsers) nodes() listing.Files { return f.nodesIn(f.stored) }
+
+func (f *fileUsers) nodesIn(listings map[string]listing.Listing) listing.Files {
 	all := listing.Files{f.own}
-	all[0].Addr = cmp.Or(f.own.Addr, f.stored[f.id].Addr)
-	for _, id := range slices.Sorted(maps.Keys(f.stored)) {
-		if id != f.id && id != ofComponents && id != ofSource {
-			all = append(all, f.stored[id])
+	all[0].Addr = cmp.Or(f.own.Addr, listings[f.id].Addr)
+	for _, id := range nodeIDs(listings) {
+		if id != f.id {
+			all = append(all, listings[id])
 		}
 	}
 	return all
+}
+
+func nodeIDs(listings map[string]listing.Listing) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(listings)), func(id string) bool { return id == ofComponents || id == ofSource })
 }
 
 func (f *fileUsers) store(c Change) {
 	if f.stored[c.Name] = listing.Parse(c.Text); c.Text == "" {
 		delete(f.stored, c.Name)
 	}
+	if c.Name != ofSource {
+		f.outcome = outcome{} // a master that knows outcomes sends the next one after the listings
+	}
+}
+
+// forget drops all that the group has replicated.
+func (f *fileUsers) forget() {
+	clear(f.stored)
+	f.outcome = outcome{}
 }
 
 // listings returns all listings for the replicas.
@@ -58,12 +78,12 @@ func (g *Setup) listings() (all []Change) {
 	if all == nil {
 		return nil
 	}
-	return append(all, g.export())
+	return append(append(all, f.outcome.changesFrom(outcome{})...), g.export())
 }
 
 // export returns the users for a standby, which has its own default user and its own components.
 func (g *Setup) export() Change {
-	users := g.files.nodes().Merge()
+	users := g.files.nodes().Merge(nil)
 	for name := range users {
 		if users[name] = g.dueRules(name); users[name] == "" || name == acl.DefaultName || g.files.stored[ofComponents].Has(name) {
 			delete(users, name)
@@ -76,7 +96,18 @@ func (g *Setup) export() Change {
 func (g *Setup) mergeFiles() {
 	f, before := &g.files, g.files.merged
 	f.id, f.merged = g.NodeID(), listing.Users{}
-	for _, users := range []listing.Users{f.stored[ofSource].Users, f.stored[ofComponents].Users, f.nodes().Merge()} {
+	if !f.reported.Equal(f.own) && (!f.own.Saved || f.unlearned() == nil) {
+		f.reported = f.own
+		f.report.Set(f.own.Encode())
+	}
+	rights := f.rights()
+	for _, e := range f.unlearned() {
+		rights[e.Name] = e.ApplyRights(rights[e.Name])
+	}
+	if !g.Role.Managed {
+		rights = nil
+	}
+	for _, users := range []listing.Users{f.stored[ofSource].Users, f.stored[ofComponents].Users, f.nodes().Merge(rights)} {
 		maps.Copy(f.merged, users)
 	}
 	for _, users := range []listing.Users{before, f.merged} {
@@ -91,9 +122,11 @@ func (g *Setup) mergeFiles() {
 
 // setOwnUsers records what the node's files define after it has read or saved them.
 func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
-	file, _, _ := g.Settings.FileOf("user")
+	file, generated, set := g.Settings.FileOf("user")
+	if generated && !set && len(g.Config().Users) > 0 {
+		file = listing.Generated
+	}
 	g.files.own = listing.Listing{Addr: g.files.own.Addr, File: cmp.Or(g.Config().ACLFile, file), Saved: saved, Users: users}
-	g.files.report.Set(g.files.own.Encode())
 	g.mergeFiles()
 }
 
@@ -103,7 +136,7 @@ func (g *Setup) reportRestart() {
 	if files[0] = g.files.stored[g.files.id]; files[0].Users == nil {
 		return
 	}
-	before := files.Merge()
+	before := files.Merge(g.files.rights())
 	for _, users := range []listing.Users{before, g.files.own.Users} {
 		for name := range users {
 			if after := g.files.merged[name]; after != before[name] && g.userValue(name) == nil {
@@ -124,9 +157,10 @@ func (g *Setup) Connected(m repl.Master) {
 	g.saves.current, g.kept.recovered = m.SavesFrom, nil
 	if !m.KnowsFiles() && len(g.files.stored) > 0 {
 		g.diverged, g.kept.outdated = true, true
-		clear(g.files.stored)
-		g.mergeFiles()
+		g.files.forget()
 	}
+	g.files.master = m.Addr
+	g.mergeFiles()
 }
 
 // AwaitListing waits briefly until the master has replicated this node's listing, so that a reload is in force at the

@@ -4,7 +4,7 @@
 //
 //  1. A change that a client makes on the group's master applies to the whole group. The settings in a
 //     node's files, and changes made on a replica, are local to that node. The users in the files of all nodes
-//     count at every node (fileusers.go).
+//     count at every node (fileusers.go, edits.go).
 //  2. A change travels in the replication stream, in order with the data. As for a write, the reply
 //     waits until enough replicas have acknowledged the change.
 //  3. Group values override local ones. On a replica, a later local change overrides the group's value
@@ -21,6 +21,7 @@ package groupsetup
 
 import (
 	"math"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,6 +86,10 @@ func New(deps Deps) *Setup {
 	g := &Setup{Deps: deps, values: make(valueTable), localUsers: map[string]bool{}}
 	g.files.stored, g.files.merged = map[string]listing.Listing{}, listing.Of(deps.Users)
 	g.files.requirePass, g.saves.current = g.Config().RequirePass, math.MaxInt64
+	if text, _ := g.Settings.Value("replicaof"); text != "" {
+		host, port, _ := strings.Cut(text, " ")
+		g.files.master = net.JoinHostPort(host, port)
+	}
 	g.setOwnUsers(g.files.merged, false)
 	return g
 }
@@ -260,6 +265,10 @@ func (g *Setup) Lead() {
 	g.due = g.due || g.ownScripts || g.diverged || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
 	g.whole, g.ownScripts, g.diverged = true, false, false
 	g.leadRecovered()
+	if len(g.files.stored) > 0 { // the replicas must not take this node's lines for the rights that 0.4.0 has left
+		g.notices.outdated = true
+		g.CheckSoon()
+	}
 }
 
 // Adopt applies the shared scripts, users and settings from the header of a snapshot that replaces the
@@ -276,7 +285,7 @@ func (g *Setup) Adopt(content string) {
 func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
-	clear(g.files.stored)
+	g.files.forget()
 	g.mergeFiles()
 	g.restoreLocal(false)
 	g.whole, g.last, g.deletions.kept, g.kept.outdated = false, 0, nil, true
@@ -314,7 +323,7 @@ func (g *Setup) apply(content []byte) {
 			g.Site.Version = 0
 		}
 	}
-	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Kind == Listed }) {
+	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Kind == Listed || c.Kind == Edited }) {
 		g.mergeFiles()
 	}
 	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Key == siteKey }) {
@@ -350,10 +359,12 @@ func (g *Setup) applyChange(c Change) {
 		g.applyPause("")
 		g.forgetSite()
 		g.values.Void()
-		clear(g.files.stored)
+		g.files.forget()
 		g.Scripts.Forget()
 	case Listed:
 		g.files.store(c)
+	case Edited:
+		g.files.outcome.store(c)
 	case Flush:
 		g.Scripts.Forget()
 	case Loaded, Evaluated:

@@ -115,6 +115,7 @@ func (g *Setup) findNotices() (all protocol.Conditions) {
 	const shown = 10
 	for i, c := range all {
 		names := users[c]
+		all[:i+1].About(names[:min(len(names), shown)]...)
 		if len(names) > shown {
 			names = append(names[:shown], "and "+strconv.Itoa(len(names)-shown)+" more")
 		}
@@ -123,6 +124,7 @@ func (g *Setup) findNotices() (all protocol.Conditions) {
 	if unknown := g.unknownNodes(); unknown != nil && slices.ContainsFunc(files, func(l listing.Listing) bool { return !l.Empty() }) {
 		all.Noticef("users-unknown", "the users in the files of %s are unknown, so a failover can change who logs in: start these nodes with 0.4.0 or later",
 			strings.Join(slices.Sorted(slices.Values(unknown)), ", "))
+		all.About(slices.Sorted(slices.Values(unknown))...)
 	}
 	return all
 }
@@ -131,20 +133,23 @@ func (g *Setup) findNotices() (all protocol.Conditions) {
 func (g *Setup) finding(name string, files listing.Files) (kind, text string) {
 	const notInForce, kept = "not-in-force", "user-kept"
 	v, rules := g.userValue(name), g.dueRules(name)
-	overridden := places(files, func(l listing.Listing) bool { return l.Has(name) && l.Users[name] != rules })
+	differs := func(l listing.Listing) bool { return l.Has(name) && !listing.Same(l.Users[name], rules) }
+	overridden := places(files, differs)
 	switch {
 	case g.localUsers[name]:
 		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: set or delete the user at the endpoint"
-	case v != nil && strings.Contains(overridden, "CONFIG REWRITE"):
+	case v != nil && slices.ContainsFunc(files, func(l listing.Listing) bool { return l.File == listing.Generated && differs(l) }):
 		return notInForce, "has an outdated line in " + overridden + ": repeat CONFIG REWRITE"
 	case files.Have(name) && rules == "":
 		return notInForce, "was deleted, but still has a line in " + overridden + ", by which a sentinel may admit it: delete the line, and reload"
 	case files.Have(name) && (v == nil || v.origin.IsFile()) && files.Count(name, files[0].Users[name]) < len(files):
-		return "users-differ", "differs between the files (" + versions(name, files) + "). Each of its passwords logs in, with the permissions of a node's own line, until no file has it: " +
+		return "users-differ", "differs between the files (" + versions(name, files) + "). It has the rights of the latest edits, and each of its passwords until no file has it: " +
 			"make the files agree and reload them, or remove a machine that will not return"
 	case v != nil && !v.origin.IsFile() && overridden != "":
 		return notInForce, "in the file is overridden (" + overridden + "; origin: " + g.originOf(name, files) + "), though a sentinel or proxy with that line still accepts its password: " +
 			"correct the line, and reload. Only if the line and its password are to count again, run holdfast config reset user:NAME"
+	case (v == nil || v.origin.IsFile()) && !files.Grant(name, rules):
+		return notInForce, "has other rights than its lines, because no edit has changed them: correct the lines and reload, or apply them with holdfast config reset user:NAME"
 	case files.Have(name) || rules == "":
 	case g.files.stored[ofSource].Has(name) && v == nil:
 		return kept, "is in no file here, but stays (origin: file of the source): add its line here, or delete it at the source"
@@ -177,7 +182,7 @@ func versions(name string, files listing.Files) string {
 	label := "defined in "
 	for i, first := range files {
 		if rules := first.Users[name]; first.Has(name) && files[:i].Count(name, rules) == 0 {
-			all = append(all, label+places(files, func(l listing.Listing) bool { return l.Users[name] == rules }))
+			all = append(all, label+places(files, func(l listing.Listing) bool { return listing.Same(l.Users[name], rules) }))
 			label = "differently in "
 		}
 	}

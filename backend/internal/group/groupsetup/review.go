@@ -22,6 +22,13 @@ func (g *Setup) ReviewFiles() {
 	g.adoptSourceUsers()
 	before, next := maps.Clone(f.stored), g.currentListings()
 	changes := slices.Concat(g.keepDeleted(next), differences(before, next))
+	if known := f.outcome; changes != nil || g.notices.outdated && len(next) > 0 {
+		if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Listed }) {
+			known = outcome{} // see fileUsers.store
+		}
+		changes = append(changes, g.applyEdits(next)...)
+		changes = append(changes, f.outcome.changesFrom(known)...)
+	}
 	if changes != nil {
 		f.stored = next
 		g.mergeFiles()
@@ -37,7 +44,8 @@ func (g *Setup) ReviewFiles() {
 func (g *Setup) currentListings() map[string]listing.Listing {
 	f := &g.files
 	_, members := g.Addrs()
-	own := f.nodes()[0]
+	own := f.reported
+	own.Addr = f.nodes()[0].Addr
 	next, replaced := map[string]listing.Listing{f.id: own}, map[string]bool{own.Addr: true}
 	parsed := f.parsed
 	f.parsed = map[string]listing.Listing{}
@@ -112,7 +120,7 @@ func (g *Setup) keepDeleted(next map[string]listing.Listing) (changes []Change) 
 
 // noteUnlisted handles the users whose last line has gone. Such a user is deleted, or stays and is marked for a notice.
 func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Change) {
-	for name := range listing.Files(slices.Collect(maps.Values(before))).Merge() {
+	for name := range listing.Files(slices.Collect(maps.Values(before))).Merge(nil) {
 		switch v := g.userValue(name); {
 		case g.files.merged[name] != "":
 		case v == nil:
@@ -140,7 +148,7 @@ func (g *Setup) dropValues() (ended []Change, dropped bool) {
 			continue
 		}
 		agreeing, listed := files.Count(k.Name, v.text), g.files.merged[k.Name] != ""
-		if v.text == "" && (listed || !allKnown) || agreeing > 0 && (agreeing < len(files) && v.origin == FromFile || !allKnown) {
+		if v.text == "" && (listed || !allKnown) || files.Support(k.Name, v.text) && (agreeing < len(files) && v.origin == FromFile || !allKnown) {
 			continue
 		}
 		if v.text != "" && !listed {

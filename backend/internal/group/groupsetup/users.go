@@ -1,7 +1,6 @@
 package groupsetup
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -21,9 +20,9 @@ type Origin string
 // The origins of a user's value.
 const (
 	FromUnknown Origin = ""        // 0.3.0 has replicated it, after a command or a reload
-	FromCommand Origin = "command" // it lasts until another command
+	FromCommand Origin = "command" // it lasts until a command gives the user back to the files
 	FromSource  Origin = "source"  // a standby has it from its source
-	FromFile    Origin = "file"    // after ACL LOAD, the master's file overrides the others, until all agree or none has these rules
+	FromFile    Origin = "file"    // after ACL LOAD, the master's file overrides the others, until all agree or none supports it
 
 	fromReload Origin = "file, for 0.3.0" // takes a reload of the master to nodes that know no listings
 	unlisted   Origin = ", in no file"    // is appended when the files cease to define a user that stays
@@ -83,29 +82,12 @@ func (g *Setup) ShareUsers(names ...string) {
 		}
 	}
 	g.announceAny(changes)
+	for _, name := range names {
+		g.endOverride(name)
+	}
 	if len(g.files.stored) == 0 && len(g.deletions.kept) > 0 { // the first deletion begins the listings
 		g.ReviewFiles()
 	}
-}
-
-// Loaded is called after ACL LOAD. At the master, the file takes effect at once, whatever the other files say.
-func (g *Setup) Loaded() {
-	loaded := listing.Of(g.Users)
-	names := slices.AppendSeq(g.userNames(), maps.Keys(loaded))
-	files, allKnown := g.files.nodes(), g.unknownNodes() == nil
-	var changes []Change
-	for _, name := range names {
-		v, agreed := g.userValue(name), allKnown && files.Count(name, loaded[name]) == len(files)
-		if g.Leads() && (v == nil && !agreed || v != nil && (v.text != loaded[name] || v.origin == FromUnknown || v.origin == fromReload)) {
-			changes = append(changes, g.setUser(name, loaded[name], FromFile)...)
-		}
-	}
-	g.setOwnUsers(loaded, false)
-	for _, name := range names { // at a replica, the command has also dropped the users of the group
-		g.settleUser(name)
-	}
-	g.announceAny(changes)
-	g.ShareSave(SavedUsers, loaded.File())
 }
 
 // Reloaded applies the changes that a reload has found in the node's files, which now have this requirepass.
@@ -128,16 +110,15 @@ func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 	}
 	g.Users.SetFileText(own.FileText())
 	g.Users.SetPeerUser(g.Config().MasterUser)
+	g.files.reloaded = slices.DeleteFunc(listing.Edits(g.files.own.Users, listing.Of(own)), func(e listing.Edit) bool {
+		return g.files.own.File == listing.Generated && !(listing.Listing{Users: listing.Users{e.Name: e.After}}).Has(e.Name) // the operator never had that line
+	})
 	g.setOwnUsers(listing.Of(own), false)
 	g.ReviewFiles()
 	for _, name := range names {
 		g.saves.unwritten = nil
 		if rules := g.files.own.Users[name]; g.Leads() && rules != "" && g.needsValue(name) {
-			from := fromReload
-			if v := g.userValue(name); v != nil && v.origin == FromFile { // what ACL LOAD has ended must not return
-				from = FromFile
-			}
-			g.announceAny(g.setUser(name, rules, from))
+			g.announceAny(g.setUser(name, listing.WithRights(rules, g.files.merged[name]), fromReload))
 		}
 		g.settleUser(name)
 	}
@@ -160,34 +141,9 @@ func (g *Setup) hasDefaultLine() bool {
 // to replace a value that may have come from a file, or to reach nodes of 0.3.0.
 func (g *Setup) needsValue(name string) bool {
 	if v := g.userValue(name); v != nil {
-		return v.text != "" && (v.origin == FromUnknown || v.origin.IsFile())
+		return v.text != "" && (v.origin == FromUnknown || v.origin == fromReload)
 	}
 	return g.unknownNodes() != nil
-}
-
-// ResetUser undoes the commands that have changed a user, so that the files count again.
-func (g *Setup) ResetUser(name string) error {
-	if !g.Leads() || g.userValue(name) == nil {
-		g.settleUser(name)
-		return nil
-	}
-	defer g.AnnounceIfDue()
-	return g.dropValue(name)
-}
-
-// dropValue gives a user back to the files. The replicas learn that from the next whole setup.
-func (g *Setup) dropValue(name string) error {
-	rules := g.files.merged[name]
-	if rules == "" {
-		return errors.New("no file defines the user " + name + ": add its line and reload, or remove it with ACL DELUSER")
-	}
-	if err := g.LocksOut(replacing(name, rules)); err != nil {
-		return err
-	}
-	delete(g.values, Key{User, name})
-	g.due = true
-	g.settleUser(name)
-	return nil
 }
 
 // usersToSave returns the node's own lines with the changes of commands. It leaves out what only other files define,

@@ -28,6 +28,8 @@ const (
 	AddressFence  Feature = 5 // a master refuses a former holder of the floating address
 	UserOrigins   Feature = 5 // a user remembers whether a file or a command made it
 	SiteRoles     Feature = 5 // a new pair of sites raises feature level 3
+
+	OneSetOfRights Feature = 6 // a user has the same rights at all nodes, whatever their files say
 )
 
 // versions are those of the releases that .ci/programs.sh lists, oldest first.

@@ -23,7 +23,7 @@ func (l drawnLogin) hash() string { return fmt.Sprintf("%x", sha256.Sum256([]byt
 // change may take a moment to arrive.
 func (g *userGroup) check() {
 	harness.Await(g.t, 10*time.Second, "the users follow the rule", func() error {
-		for _, check := range []func() error{g.checkLogins, g.checkFiles, g.checkNotices, g.checkOrigins, g.checkLogins} {
+		for _, check := range []func() error{g.checkLogins, g.checkRights, g.checkFiles, g.checkNotices, g.checkOrigins, g.checkLogins} {
 			if err := check(); err != nil {
 				harness.Sleep(100)
 				return fmt.Errorf("%w\n%s", err, g.describe())
@@ -54,7 +54,7 @@ func (g *userGroup) checkLogins() error {
 			if err != nil && !strings.HasPrefix(v.Text, "WRONGPASS") {
 				return fmt.Errorf("%s does not answer a login: %w", m.host, err)
 			}
-			if (err == nil) == hasPassword(inForce[l.name], l.password) {
+			if (err == nil) == logsIn(inForce[l.name], l.password) {
 				continue
 			}
 			if h := g.rule.held[l.name]; h != nil && h.doubtful && hasPassword(g.rule.inFiles(l.name), l.password) {
@@ -170,7 +170,7 @@ func (g *userGroup) checkFiles() error {
 	return nil
 }
 
-var userLine = regexp.MustCompile(`\w+ on [^"'\n]*`)
+var userLine = regexp.MustCompile(`\w+ (on|off) [^"'\n]*`)
 
 // onDisk returns the users of an ACL file or a configuration file.
 func (g *userGroup) onDisk(path string) accounts {
@@ -187,6 +187,9 @@ func (g *userGroup) onDisk(path string) accounts {
 			if slices.Contains(words, ">"+l.password) || slices.Contains(words, "#"+l.hash()) {
 				all[words[0]] = joinPasswords(all[words[0]], l.password)
 			}
+		}
+		for rule, word := range map[string]string{"off": isOff, "-@write": isReadOnly, "~own:*": isConfined} {
+			all[words[0]] = withWord(all[words[0]], word, slices.Contains(words, rule))
 		}
 	}
 	return all

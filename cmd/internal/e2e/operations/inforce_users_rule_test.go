@@ -13,7 +13,7 @@ var (
 	ruledUsers = append([]string{"default"}, drawnUsers...)
 )
 
-// accounts has the passwords of each user, sorted and separated by spaces. The default user is absent while it has
+// accounts has the passwords and restrictions of each user, sorted and separated by spaces. The default user is absent while it has
 // its initial rules, and the group's password is never listed.
 type accounts map[string]string
 
@@ -49,20 +49,32 @@ type heldUser struct {
 type userRule struct {
 	files []*userFiles
 	held  map[string]*heldUser
+
+	rights accounts        // the restrictions that the edits have led to
+	unsure map[string]bool // the rights of these users may be those of any of their lines
 }
 
 func (r *userRule) mixed() bool {
 	return slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.released })
 }
 
-func (r *userRule) inFiles(name string) (passwords string) {
+func (r *userRule) inFiles(name string) string {
+	var all, enabled string
 	for _, f := range r.files {
-		passwords = joinPasswords(passwords, f.read[name])
+		if all = joinPasswords(all, passwordsOf(f.read[name])); !hasPassword(f.read[name], isOff) {
+			enabled = joinPasswords(enabled, passwordsOf(f.read[name]))
+		}
 	}
-	return passwords
+	switch {
+	case all == "":
+		return ""
+	case enabled == "" || hasPassword(r.rights[name], isOff):
+		return joinPasswords(all, r.rights[name])
+	}
+	return joinPasswords(enabled, r.rights[name])
 }
 
-// inForce is sentences 1 to 3.
+// inForce is sentences 1 to 4.
 func (r *userRule) inForce() accounts {
 	all := accounts{}
 	for _, name := range ruledUsers {
@@ -106,6 +118,9 @@ func (r *userRule) command(master *userFiles, name, passwords string) {
 	if r.held[name] = (&heldUser{passwords: passwords, origin: "command"}); master.released {
 		r.held[name].origin = "unknown"
 	}
+	if passwords != "" && !r.mixed() && !slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != passwords }) {
+		r.release(name)
+	}
 	r.review()
 }
 
@@ -122,8 +137,11 @@ func (r *userRule) review() {
 
 // read is a start, or the reload of a replica.
 func (r *userRule) read(f *userFiles) {
-	if f.read = f.generated; len(f.file) > 0 {
-		f.read, f.generated = maps.Clone(f.file), nil
+	if len(f.file) > 0 {
+		r.list(f, f.file)
+		f.generated = nil
+	} else {
+		r.list(f, f.generated)
 	}
 	r.review()
 }
@@ -151,6 +169,9 @@ func (r *userRule) load(master *userFiles) {
 		case h != nil && (h.origin != "command" || h.passwords != line):
 			delete(r.held, name)
 		}
+		if r.held[name] == nil {
+			r.rights[name] = rightsOf(master.file[name])
+		}
 	}
 }
 
@@ -161,9 +182,10 @@ func (r *userRule) overrides(f *userFiles, name string) bool {
 // notices says for each kind of notice whether it has to name the user.
 func (r *userRule) notices(name string) map[string]bool {
 	h := r.held[name]
+	differ := slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != r.files[0].read[name] })
 	return map[string]bool{
-		"users-differ": h == nil && slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != r.files[0].read[name] }),
-		"not-in-force": slices.ContainsFunc(r.files, func(f *userFiles) bool { return r.overrides(f, name) }),
+		"users-differ": h == nil && differ,
+		"not-in-force": h == nil && !differ && r.inFiles(name) != r.files[0].read[name] || slices.ContainsFunc(r.files, func(f *userFiles) bool { return r.overrides(f, name) }),
 		"user-kept":    name != "default" && h != nil && h.passwords != "" && r.inFiles(name) == "" && (h.hadLine || h.origin == "unknown"),
 	}
 }

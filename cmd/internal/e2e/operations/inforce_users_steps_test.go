@@ -21,8 +21,9 @@ const ruledPassword = "secret-of-the-group"
 type userMachine struct {
 	*servedMachine
 	*userFiles
-	spoiled bool // its file is missing or unreadable
-	edited  bool // since the last ACL SAVE or ACL LOAD
+	spoiled bool   // its file is missing or unreadable
+	edited  bool   // since the last ACL SAVE or ACL LOAD
+	text    string // of the ACL file, when the node last read or wrote it
 
 	missedSave    accounts // of ACL SAVE or ACL LOAD while it was down
 	missedRewrite bool
@@ -46,11 +47,11 @@ type userGroup struct {
 }
 
 func startUserGroup(t *testing.T, program string, aclFile bool) *userGroup {
-	g := &userGroup{scene: &scene{t: t, store: t.TempDir()}, aclFile: aclFile, rule: userRule{held: map[string]*heldUser{}},
+	g := &userGroup{scene: &scene{t: t, store: t.TempDir()}, aclFile: aclFile, rule: userRule{held: map[string]*heldUser{}, rights: accounts{}, unsure: map[string]bool{}},
 		logins: []drawnLogin{{"default", ruledPassword}}, open: map[string]bool{}}
 	first := accounts{"alice": g.newPassword("alice"), "bruno": g.newPassword("bruno")}
 	for _, served := range g.machinesWithFiles(program) {
-		m := &userMachine{servedMachine: served, userFiles: &userFiles{file: maps.Clone(first), released: program != ""}}
+		m := &userMachine{servedMachine: served, userFiles: &userFiles{file: maps.Clone(first), released: harness.Lacks(program, harness.UserOrigins)}}
 		g.all, g.rule.files = append(g.all, m), append(g.rule.files, m.userFiles)
 		g.write(m)
 	}
@@ -120,7 +121,15 @@ func userRules(name, passwords string) string {
 		rules += " -@admin"
 	}
 	for password := range strings.FieldsSeq(passwords) {
-		if password != noPassword {
+		switch password {
+		case noPassword:
+		case isOff:
+			rules = "off" + strings.TrimPrefix(rules, "on")
+		case isReadOnly:
+			rules += " -@write"
+		case isConfined:
+			rules = strings.Replace(rules, "~*", "~own:*", 1)
+		default:
 			rules += " >" + password
 		}
 	}
@@ -188,15 +197,19 @@ func (g *userGroup) reload(m *userMachine) {
 	}
 	g.noteMixedEdit(m)
 	_, said, status := harness.Execute(g.t, time.Minute, "reload", strconv.Itoa(m.process.PID))
+	before := *m.userFiles
 	switch {
-	case (status != 0) != m.spoiled:
-		g.t.Fatalf("the reload of %s exits with %d; its file is spoiled: %v\n%s", m.host, status, m.spoiled, said)
+	case m.spoiled && status == 0:
+		g.t.Fatalf("the reload of %s succeeds with a spoiled file\n%s", m.host, said)
 	case m.spoiled:
+		return
 	case m == g.leader():
 		g.rule.reloadMaster(m.userFiles)
 	default:
 		g.rule.read(m.userFiles)
 	}
+	m.text = g.textOf(m)
+	g.checkOverrides(m, before, said, status)
 }
 
 // noteMixedEdit leaves a deleted user open who gets a new line, because 0.3.0 remembers only some deletions.
@@ -239,6 +252,19 @@ func (g *userGroup) takeDown(m *userMachine, kill bool) {
 
 // begin starts machines, which are all that are down. One with a spoiled file must first refuse to start.
 func (g *userGroup) begin(at ...*userMachine) {
+	for _, name := range drawnUsers { // the order of the reports also decides between opposite edits
+		outcomes := map[string]bool{}
+		for first := range at {
+			rights := g.rule.rights[name]
+			for _, m := range slices.Concat(at[first:], at[:first]) {
+				rights = editedRights(rights, m.read[name], m.file[name])
+			}
+			outcomes[rights] = true
+		}
+		if len(outcomes) > 1 {
+			g.open[name] = true
+		}
+	}
 	for name, h := range g.rule.held {
 		adds := slices.ContainsFunc(at, func(m *userMachine) bool { return m.read[name] == "" && m.file[name] != "" })
 		drops := slices.ContainsFunc(at, func(m *userMachine) bool { return m.read[name] != "" && m.file[name] == "" })
@@ -257,7 +283,7 @@ func (g *userGroup) begin(at ...*userMachine) {
 			g.mend(m)
 		}
 		g.noteMixedEdit(m)
-		m.released = m.program != ""
+		m.released = harness.Lacks(m.program, harness.UserOrigins)
 		m.start()
 		g.machines = append(g.machines, m.servedMachine)
 	}
@@ -279,7 +305,7 @@ func (g *userGroup) noteReturn(m *userMachine) {
 	if g.rule.read(m.userFiles); m.missedRewrite {
 		g.noteRewrite(m)
 	}
-	m.missedSave, m.missedRewrite = nil, false
+	m.missedSave, m.missedRewrite, m.text = nil, false, g.textOf(m)
 }
 
 func (g *userGroup) failOver() {
@@ -305,7 +331,8 @@ func (g *userGroup) change(name, passwords, request string) {
 
 func (g *userGroup) setUser(name, passwords string) {
 	g.change(name, passwords, "ACL SETUSER "+name+" reset "+userRules(name, passwords))
-	if g.down() == nil {
+	if g.down() == nil && g.open[name] {
+		g.rule.unsure[name] = true
 		delete(g.open, name)
 	}
 }
@@ -322,13 +349,18 @@ func (g *userGroup) handBack(name string) {
 		g.t.Fatalf("config reset exits with %d: %s\n%s", status, said, g.describe())
 	}
 	if status == 0 {
-		delete(g.rule.held, name)
+		if g.rule.release(name); g.rule.unsure[name] {
+			g.open[name] = true
+		}
 	}
 }
 
 // saveOrLoad sends ACL SAVE or ACL LOAD.
-func (g *userGroup) saveOrLoad(verb string) {
+func (g *userGroup) saveOrLoad(verb string, at *userMachine) {
 	master := g.leader()
+	if !at.runs() {
+		at = g.asked()
+	}
 	if !g.aclFile || verb == "load" && master.spoiled {
 		if _, err := g.try(g.asked(), "proxy", "ACL", verb); err == nil {
 			g.t.Fatalf("ACL %s succeeds without a file", verb)
@@ -336,13 +368,27 @@ func (g *userGroup) saveOrLoad(verb string) {
 		return
 	}
 	g.mend(g.all...)
-	g.send(g.asked(), "proxy", "ACL", verb)
+	changed := map[*userMachine]bool{}
+	for _, m := range g.running() {
+		changed[m] = g.textOf(m) != m.text
+	}
+	switch {
+	case verb == "load" && !g.loads(at):
+		return
+	case verb == "save" && changed[master]:
+		if _, err := g.try(at, "proxy", "ACL", verb); err == nil {
+			g.t.Fatal("ACL SAVE overwrites an edit")
+		}
+		return
+	case verb == "save":
+		g.send(at, "proxy", "ACL", verb)
+	}
 	g.catchUp()
 	written := func(m *userMachine) accounts {
 		switch {
 		case verb == "load":
 			return maps.Clone(master.file)
-		case len(g.open) > 0 && m.runs():
+		case len(g.open) > 0 && m.runs() && !changed[m]:
 			return g.onDisk(g.usersPath(m))
 		}
 		return g.rule.saved(m.userFiles)
@@ -351,7 +397,17 @@ func (g *userGroup) saveOrLoad(verb string) {
 		g.rule.load(master.userFiles)
 	}
 	for _, m := range g.running() {
-		m.file, m.read, m.edited = written(m), written(m), false
+		next := written(m)
+		if changed[m] && !maps.Equal(m.file, next) { // the node keeps its file
+			for _, name := range ruledUsers {
+				if verb == "load" && m.read[name] != next[name] {
+					g.open[name] = true
+				}
+			}
+			continue
+		}
+		g.rule.list(m.userFiles, next)
+		m.file, m.edited, m.text = next, false, g.textOf(m)
 	}
 	if m := g.down(); m != nil {
 		before, saved := m.read, written(m)
@@ -391,6 +447,7 @@ func (g *userGroup) noteRewrite(m *userMachine) {
 			}
 		}
 	}
-	m.generated, m.read = saved, saved
+	m.generated = saved
+	g.rule.list(m.userFiles, saved)
 	g.rule.review()
 }

@@ -37,7 +37,23 @@ func (g *userGroup) step(what, name string, at ...*userMachine) {
 func (g *userGroup) actOnFiles(action, name string, at []*userMachine) (known bool) {
 	switch action {
 	case "edit":
-		g.edit(name, g.newPassword(name), at...)
+		password := g.newPassword(name)
+		for _, m := range at {
+			g.edit(name, joinPasswords(password, rightsOf(m.file[name])), m)
+		}
+	case "off", "read-only", "confined":
+		g.toggle(name, "~"+action, at)
+	case "copy": // the remedy for a refused ACL LOAD
+		for _, name := range ruledUsers {
+			g.edit(name, at[0].file[name], g.all...)
+		}
+	case "save", "load":
+		g.saveOrLoad(action, at[0])
+	case "load-at-node":
+		for _, m := range at {
+			g.loadAtNode(m)
+			g.check()
+		}
 	case "delete":
 		g.edit(name, "", at...)
 	case "empty":
@@ -97,7 +113,7 @@ func (g *userGroup) actAtEndpoint(action, name string) {
 			g.settle(name)
 		}
 		password := g.newPassword(name)
-		g.change(name, joinPasswords(g.rule.inForce()[name], password), "ACL SETUSER "+name+" "+userRules(name, password))
+		g.change(name, joinPasswords(passwordsOf(g.rule.inForce()[name]), password), "ACL SETUSER "+name+" "+userRules(name, password))
 	case "deluser":
 		g.change(name, "", "ACL DELUSER "+name)
 	case "requirepass":
@@ -110,8 +126,14 @@ func (g *userGroup) actAtEndpoint(action, name string) {
 		g.change("default", noPassword, "ACL SETUSER default resetpass")
 	case "reset":
 		g.handBack(name)
-	case "save", "load":
-		g.saveOrLoad(action)
+	case "switch": // twice, it makes the user what it was
+		if g.open[name] {
+			g.settle(name)
+		}
+		if user := g.rule.inForce()[name]; user != "" {
+			off := !hasPassword(user, isOff)
+			g.change(name, withWord(user, isOff, off), "ACL SETUSER "+name+map[bool]string{true: " off", false: " on"}[off])
+		}
 	case "rewrite":
 		g.rewrite()
 	case "backup":
@@ -131,8 +153,11 @@ var (
 	otherUserSteps    = []string{"edit", "delete", "reload", "agree", "edit reload, delete reload", "spoil reload", "addpass", "deluser, delete reload, edit reload", "reset", "reset",
 		"edit kill", "delete kill-all", "edit restart-all", "down, delete reload", "lose, edit reload", "up", "newpass", "requirepass rewrite, resetpass", "rewrite",
 		"setuser backup, deluser", "backup, edit reload", "restore-url", "restore-url+users", "restore-directory", "restore-directory+users",
-		"restore-snapshot", "restore-snapshot+users", "up restore-large", "up restore-large+users"}
-	aclFileSteps  = []string{"save", "setuser save", "load", "edit load", "delete load", "down, setuser save, up", "down, delete load, up"}
+		"restore-snapshot", "restore-snapshot+users", "up restore-large", "up restore-large+users",
+		"off reload", "read-only reload, failover", "confined restart", "reset, off reload, failover, edit reload", "down, read-only reload, up, failover", "lose, off reload, edit up",
+		"confined kill-all", "read-only", "switch", "agree, switch, switch, edit reload", "switch, confined edit reload"}
+	aclFileSteps = []string{"save", "setuser save", "load", "edit load", "delete load", "down, setuser save, up", "down, delete load, up",
+		"off load, copy load", "edit load, copy load", "read-only reload, load", "off load-at-node", "edit load-at-node", "delete load-at-node", "switch save, read-only reload"}
 	userLineSteps = []string{"save load", "empty reload, setuser rewrite"}
 )
 
@@ -181,6 +206,9 @@ func TestUsersFollowTheRule(t *testing.T) {
 		t.Parallel()
 		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 1)), startUserGroup(t, "", *settingsSeed%2 == 1), "bruno"}
 		d.group.step("edit reload delete restart", "alice", d.machines()...) // 0.3.0 keeps this user
+		order := d.machines()
+		d.group.step("read-only reload", "bruno", order[:2]...)
+		d.group.step("edit reload", "bruno", order[2]) // in the line that has missed the edit
 		d.walkAll(*settingsSteps)
 	})
 	t.Run("upgraded", func(t *testing.T) {
@@ -196,4 +224,21 @@ func TestUsersFollowTheRule(t *testing.T) {
 		d.group.step("edit reload", "alice", d.group.leader())
 		d.walkAll(*settingsSteps / 2)
 	})
+}
+
+// Under 0.4.0 each node has the rights of its own line. After the upgrade, all have those that the master had.
+func TestUpgradeKeepsTheMastersRights(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	released := harness.NewestWithout(t, harness.OneSetOfRights)
+	g := startUserGroup(t, released, true)
+	master := g.leader()
+	replicas := slices.DeleteFunc(slices.Clone(g.all), func(m *userMachine) bool { return m == master })
+	g.toggle("alice", isOff, []*userMachine{master})
+	g.toggle("bruno", isReadOnly, []*userMachine{master})
+	g.reload(master)
+	g.step("upgrade", "alice", replicas...)
+	g.step("upgrade", "alice", master)
+	master.program = released // the way back, with data that has the outcome of the edits
+	g.step("restart", "alice", master)
 }

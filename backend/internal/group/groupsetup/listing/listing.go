@@ -42,6 +42,9 @@ type Listing struct {
 	Users Users  // includes the default user, even if no line defines that
 }
 
+// Generated is the File of users that only CONFIG REWRITE has written, under `holdfast serve`. Nodes of 0.4.0 send it too.
+const Generated = "the file of CONFIG REWRITE"
+
 var plainDefault = acl.NewUsers().Default().Rules()
 
 // Has reports whether a line defines the user.
@@ -96,39 +99,80 @@ func (all Files) Have(name string) bool {
 // Count returns the number of files that give the user exactly these rules.
 func (all Files) Count(name, rules string) (n int) {
 	for _, l := range all {
-		if l.Users[name] == rules {
+		if Same(l.Users[name], rules) {
 			n++
 		}
 	}
 	return n
 }
 
-// Merge returns every user of any file. The first file that has a user decides its permissions. The others add their
-// passwords, so that a password can be changed one machine at a time.
-func (all Files) Merge() Users {
+// First returns the first line that defines the user, or "".
+func (all Files) First(name string) string {
+	if i := slices.IndexFunc(all, func(l Listing) bool { return l.Has(name) }); i >= 0 {
+		return all[i].Users[name]
+	}
+	return ""
+}
+
+// Grant reports whether every line of the user has the rights of these rules.
+func (all Files) Grant(name, rules string) bool {
+	return !slices.ContainsFunc(all.lines(name), func(text string) bool { return !SameRights(text, rules) })
+}
+
+// Support reports whether a line of the user has these rules, or one of their passwords.
+func (all Files) Support(name, rules string) bool {
+	passwords := parse(rules).passwords
+	return all.Count(name, rules) > 0 || len(without(passwords, all.passwords(name, false))) < len(passwords)
+}
+
+// Merge returns the result of User for every user of any file.
+func (all Files) Merge(rights Users) Users {
 	merged := Users{}
 	for _, l := range all {
-		for name, rules := range l.Users {
-			if first := merged[name]; first != "" && first != rules {
-				rules = withPasswords(first, rules)
+		for name := range l.Users {
+			if merged[name] == "" {
+				merged[name] = all.User(name, rights[name])
 			}
-			merged[name] = rules
 		}
 	}
 	return merged
 }
 
-// withPasswords adds to rules the passwords that log in by other. It keeps the order of ACL LIST, in which the
-// passwords follow the two flags.
-func withPasswords(rules, other string) string {
-	words, others := strings.Split(rules, " "), strings.Split(other, " ")
-	if others[0] != "on" || len(words) < 2 || words[1] == "nopass" {
-		return rules
+// User returns the rules of a user with the given rights, or with those of its first line if they are "". It has the
+// passwords of all lines, so that a password can be changed one machine at a time.
+func (all Files) User(name, rights string) string {
+	lines := all.lines(name)
+	if len(lines) == 0 || len(lines) == 1 && (rights == "" || rights == lines[0]) {
+		return cmp.Or(lines...)
 	}
-	for _, word := range others {
-		if strings.HasPrefix(word, "#") && !slices.Contains(words, word) {
-			words = slices.Insert(words, 2, word)
+	user := parse(cmp.Or(rights, lines[0]))
+	if name == acl.DefaultName { // the components may log in to this node without a password, or to no other
+		user.rights[noPass] = parse(lines[0]).rights[noPass]
+	} else if !slices.ContainsFunc(lines, func(text string) bool { return parse(text).rights[noPass] != "" }) {
+		user.rights[noPass] = ""
+	}
+	user.passwords = all.passwords(name, isOn(user.String()) && slices.ContainsFunc(lines, isOn))
+	return user.String()
+}
+
+func isOn(rules string) bool { return strings.HasPrefix(rules, "on ") }
+
+// lines returns the different lines of a user.
+func (all Files) lines(name string) (lines []string) {
+	for _, l := range all {
+		if text := l.Users[name]; text != "" && !slices.Contains(lines, text) {
+			lines = append(lines, text)
 		}
 	}
-	return strings.Join(words, " ")
+	return lines
+}
+
+// passwords returns those of a user's lines. With onlyOn, it omits the lines by which nobody logs in.
+func (all Files) passwords(name string, onlyOn bool) (hashes []string) {
+	for _, text := range all.lines(name) {
+		if !onlyOn || isOn(text) {
+			hashes = append(hashes, parse(text).passwords...)
+		}
+	}
+	return hashes
 }
