@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/netio/testkit"
 )
 
 // These words follow the passwords in accounts. Each restricts another part of a user's rights.
@@ -221,4 +222,28 @@ func (g *userGroup) loadAtNode(m *userMachine) {
 	if (err != nil) != waits && len(g.open) == 0 {
 		g.t.Fatalf("ACL LOAD at the node of %s answers %v\n%s", m.host, err, g.describe())
 	}
+}
+
+// loadAsLimitedUser requires that ACL LOAD names a replica's edit, on a shared and on a dedicated connection of a user
+// who may do little else.
+func (g *userGroup) loadAsLimitedUser(replica *userMachine) {
+	g.send(replica, "proxy", strings.Fields("ACL SETUSER loader on >p ~* +acl|load +@transaction")...)
+	g.catchUp()
+	g.edit("carla", g.newPassword("carla"), replica)
+	c := testkit.DialRaw(g.t, replica.addr("proxy"))
+	expect := func(request, want string) {
+		var reply string
+		g.await(request+" is answered", func() bool { reply = c.Do(strings.Fields(request)...); return !strings.Contains(reply, "TRYAGAIN") })
+		if !strings.Contains(reply, want) {
+			g.t.Fatalf("%s answers %q, want %q", request, reply, want)
+		}
+	}
+	expect("AUTH loader p", "OK")
+	expect("ACL LOAD", replica.addr("node")+" has an edit")
+	expect("WATCH k", "OK")
+	g.edit("carla", "", replica)
+	expect("ACL LOAD", "has missed an edit of user alice")
+	expect("MULTI", "OK")
+	expect("ACL LOAD", "QUEUED")
+	expect("EXEC", "outside a transaction")
 }

@@ -239,6 +239,10 @@ func TestUpgradeKeepsTheMastersRights(t *testing.T) {
 	g.reload(master)
 	g.step("upgrade", "alice", replicas...)
 	g.step("upgrade", "alice", master)
+	if g.leader() == master {
+		g.failOver()
+	}
+	g.loadAsLimitedUser(master)
 	master.program = released // the way back, with data that has the outcome of the edits
 	g.step("restart", "alice", master)
 }

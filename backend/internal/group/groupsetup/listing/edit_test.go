@@ -53,3 +53,13 @@ func TestAnEditChangesOnlyItsParts(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDefaultUsersOwnNopassGainsNoRights(t *testing.T) {
+	edited := rulesOf(t, "on >p ~* +@all")
+	for own, stays := range map[string]bool{plainDefault: true, "on nopass ~* +@all": true, "off nopass ~* +@all": false, "on nopass +ping": false} {
+		files := Files{{Users: Users{"default": rulesOf(t, own)}}, {Users: Users{"default": edited}}}
+		if got := files.User("default", edited); strings.Contains(got, "nopass") != stays {
+			t.Errorf("with the line %q, the user has %q", own, got)
+		}
+	}
+}

@@ -146,9 +146,14 @@ func (all Files) User(name, rights string) string {
 		return cmp.Or(lines...)
 	}
 	user := parse(cmp.Or(rights, lines[0]))
-	if name == acl.DefaultName { // the components may log in to this node without a password, or to no other
-		user.rights[noPass] = parse(lines[0]).rights[noPass]
-	} else if !slices.ContainsFunc(lines, func(text string) bool { return parse(text).rights[noPass] != "" }) {
+	open := slices.DeleteFunc(slices.Clone(lines), func(text string) bool { return parse(text).rights[noPass] == "" })
+	if name == acl.DefaultName {
+		// The components may need this node's own nopass. But it must not give away what another line has put behind a password.
+		first := parse(lines[0])
+		if user.rights[noPass] = first.rights[noPass]; user.rights != first.rights && lines[0] != plainDefault && len(open) < len(lines) {
+			user.rights[noPass] = ""
+		}
+	} else if len(open) == 0 {
 		user.rights[noPass] = ""
 	}
 	user.passwords = all.passwords(name, isOn(user.String()) && slices.ContainsFunc(lines, isOn))
