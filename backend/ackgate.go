@@ -89,6 +89,7 @@ func (s *session) expirePending(before time.Time, text string) {
 			return
 		}
 		s.node.gate.stats.TimedOut(replies)
+		s.node.gate.stats.Recent.AddSince(since)
 		s.failFirst(text)
 	}
 }

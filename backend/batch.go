@@ -7,6 +7,7 @@ import (
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/portcheck"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -157,6 +158,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		switch {
 		case len(args) == 0:
+			s.checks = s.checks || s.last == nil && string(in[took-size:took]) == protocol.CheckMark
 		case size > largeRequest && s.argumentRefusal(longest(args)) != "":
 			n.refuseRequest(s, x, s.argumentRefusal(longest(args)))
 		case size > largeRequest && !s.reserve(n.commands.requestCost(s, args, size)):

@@ -35,6 +35,7 @@ type handler struct {
 	fast     bool // the command has Redis's "fast" flag; used by the latency monitor
 	unlogged bool // the slow log leaves the command out
 	observes bool // the command only monitors (such as INFO), so it does not keep the node from counting as idle
+	mayCheck bool // see protocol.MayCheck
 
 	calls    int64
 	rejected int64         // calls that were refused

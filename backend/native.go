@@ -69,6 +69,7 @@ func nativeHello(s *session, x *commands.Ctx) {
 		s.batch.framesFrom = len(x.Out) // the proxy expects status messages only after the reply to HELLO
 	}
 	s.slot.Identify(class)
+	s.checks = true
 }
 
 func (n *Node) helloReply() protocol.HelloReply {

@@ -51,6 +51,16 @@ func withSender(line string, from protocol.Sender, cmd string) string {
 	return strings.Join(fields, " ")
 }
 
+// isCheck reports whether the current request is one of Holdfast's own checks, which SLOWLOG and the timings leave out.
+func (s *session) isCheck(c *command.Command, args [][]byte) bool {
+	if !protocol.IsCheck(c.Full, args) {
+		return false
+	}
+	_, internal := s.sender()
+	return internal || s.checks && s.linkID == "" || strings.HasPrefix(c.Full, "holdfast|") ||
+		c.Has(command.NoAuth) && s.user != nil && s.user.Name() == protocol.GroupUser // a component logs in before it says what it is
+}
+
 // isHousekeeping reports whether a monitor at an endpoint is spared a command: one with which components and tools
 // log in to a node and check on it.
 func (s *session) isHousekeeping(c *command.Command) bool {

@@ -46,6 +46,7 @@ type session struct {
 	login        acl.Login // user name and password hash with which the client authenticated
 	ownCert      bool      // the client is logged in by the certificate of this connection
 	native       bool      // the client is a Holdfast proxy, and receives status messages between replies
+	checks       bool      // the client has sent HOLDFAST HELLO or protocol.CheckMark
 	strongReads  bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
 	refusedWith  string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
 	linkID       string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none

@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -23,6 +24,9 @@ type timing struct {
 	tracks  bool  // the latency-tracking setting is enabled
 	turns   latency.Turns
 	slowlog latency.Log
+
+	fresh  protocol.Timing // the commands that are not in recent yet
+	recent protocol.TimingWindow
 
 	batchTime time.Duration // the constant batchTime, except in tests
 
@@ -45,7 +49,7 @@ func (t *timing) configure(cfg *conf.NodeConfig) {
 func (h *handler) setFacts(c *command.Command) {
 	h.shows = scopeOf(c)
 	h.cmd, h.fast, h.unlogged = c, c.Has(command.Fast), c.Has(command.SkipSlowlog)
-	h.observes = observers[c.Full]
+	h.observes, h.mayCheck = observers[c.Full], protocol.MayCheck(c.Full)
 }
 
 // elapsed updates t.clock and returns the nanoseconds since the given earlier value of t.clock.
@@ -63,9 +67,19 @@ func (t *timing) countCall(s *session, h *handler, args [][]byte, ns int64) {
 	if t.tracks {
 		h.times.Add(time.Duration(ns))
 	}
+	if h.mayCheck && s.isCheck(h.cmd, args) {
+		return
+	}
+	t.fresh.Add(time.Duration(ns), h.cmd.Full)
 	if ns >= t.notable {
 		t.logSlowCall(s, h, args, ns)
 	}
+}
+
+// commands returns the times of the recent commands. The node calls it at least once a second.
+func (t *timing) commands(now time.Time) protocol.Timing {
+	t.recent.Take(&t.fresh, now)
+	return t.recent.Sum(protocol.StageCommand, now)
 }
 
 // logSlowCall passes a slow command to the slow log and the latency monitor.

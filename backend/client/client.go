@@ -39,6 +39,7 @@ type Options struct {
 	OnPush   func(v resp.Value) // called for each push message during Do and Receive; if nil, pushes are dropped
 
 	SmallPackets bool // the connection must also work where large packets are dropped
+	Check        bool // the connection is one of Holdfast's own checks, and begins with protocol.CheckMark
 }
 
 // Conn is one connection. It is not safe for concurrent use, except for Close and Interject.
@@ -89,7 +90,11 @@ func New(nc net.Conn, opt Options) *Conn {
 	if opt.MaxReply <= 0 {
 		opt.MaxReply = DefaultMaxReply
 	}
-	return &Conn{nc: nc, opt: opt}
+	c := &Conn{nc: nc, opt: opt}
+	if opt.Check {
+		c.unsent = []byte(protocol.CheckMark)
+	}
+	return c
 }
 
 // LogIn sends AUTH, unless the password is empty. If the server refuses protocol.GroupUser, it tries the default user.

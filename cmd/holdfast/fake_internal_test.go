@@ -69,7 +69,7 @@ func (f *fake) serve(conn net.Conn, round int) {
 	in := bufio.NewReader(conn)
 	for last := ""; last != "REPLCONF ACK 0"; {
 		var count, size int
-		if line, _ := in.ReadString('\n'); line == "\r\n" {
+		if line, _ := in.ReadString('\n'); line == "\r\n" || line == "*0\r\n" {
 			continue
 		} else if _, err := fmt.Sscanf(line, "*%d", &count); err != nil {
 			if f.silent.Load() {

@@ -70,7 +70,7 @@ whether a rolling update may continue with the next process.`,
 			case onlyAlive || connected:
 				return s.Explain(ctx, alive(ctx, s.Addr, s.TLS, connected))
 			}
-			return s.Explain(ctx, health(ctx, cmd.OutOrStdout(), s.Addr, client.Options{User: s.User, Password: s.Password, TLS: s.TLS}))
+			return s.Explain(ctx, health(ctx, cmd.OutOrStdout(), s.Addr, client.Options{User: s.User, Password: s.Password, TLS: s.TLS, Check: true}))
 		},
 	}
 	server.Register(cmd.Flags())
@@ -110,7 +110,7 @@ func ready(ctx context.Context, addr string) error {
 // password nor a master and is not delayed by CLIENT PAUSE. With connected, it also returns the error of a proxy
 // that is cut off.
 func alive(ctx context.Context, addr string, cfg *tls.Config, connected bool) error {
-	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg})
+	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg, Check: true})
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
 	}

@@ -42,7 +42,9 @@ The user needs the right to run SLOWLOG GET.`,
 				ctx, stop = untilQuit(ctx)
 				defer stop()
 			}
-			c := cli.New(clientOptions(server), os.Stdout, os.Stderr)
+			login := clientOptions(server)
+			login.Check = true
+			c := cli.New(login, os.Stdout, os.Stderr)
 			defer c.Close()
 			return server.Explain(ctx, c.Top(ctx, o))
 		},

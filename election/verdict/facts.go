@@ -20,6 +20,8 @@ type Facts struct {
 	Sentinels []Sentinel         // one may be listed under several addresses
 	Proxies   []Proxy
 	IPs       map[string][]string // of the host names that the caller has resolved
+
+	OtherTimings map[string]protocol.Timings // of the proxies outside Proxies, by name; nil for one that has not told them
 }
 
 // Node is the reply of a node to INFO.
@@ -77,6 +79,7 @@ type Proxy struct {
 	Master     string // where it sends writes; "" if unknown
 	Refusal    string // why a write through the proxy failed; "" if it succeeded or none was sent
 	Conditions protocol.Conditions
+	Timings    protocol.Timings
 }
 
 func (p *Proxy) name() string {

@@ -41,6 +41,7 @@ type Verdicts struct {
 	Upgrade  Upgrade  `json:"upgrade"`
 	Site     Site     `json:"site,omitzero"`
 	Reads    Reads    `json:"reads"`
+	Latency  Latency  `json:"latency"`
 	Floating Floating `json:"floating,omitzero"`
 	Outage   Outage   `json:"outage,omitzero"`
 
@@ -75,6 +76,7 @@ func Judge(f Facts) Verdicts {
 		v.Findings = append(v.Findings, Finding{"the nodes", c})
 	}
 	v.Upgrade, v.Reads, v.Copies = g.upgrade(), g.reads(), g.copies()
+	v.Latency = JudgeLatency(f)
 	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
 	v.Floating, v.Outage = g.floating(), g.outage(&v)
 	return v

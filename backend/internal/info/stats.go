@@ -10,6 +10,7 @@ import (
 	"holdfast/backend/internal/latency"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
+	"holdfast/backend/protocol"
 )
 
 // Counters holds totals since startup or CONFIG RESETSTAT. The node updates them under the engine lock.
@@ -32,6 +33,7 @@ type Stats struct {
 	Turns                      latency.Turns // event loop iterations
 	Rates                      Rates
 	RecentReads                uint64 // read-only commands of the last seconds
+	Timings                    protocol.Timings
 	Store                      store.Stats
 	Syncs                      repl.FeedStats
 	Channels, Patterns, Shards int     // numbers of Pub/Sub channels, patterns and shard channels with subscribers
@@ -130,6 +132,7 @@ func (s *Stats) print(b *text) {
 	b.field("acl_access_denied_channel", s.Denied[acl.DeniedChannel])
 	b.field("acl_access_denied_tls_cert", s.Denied[acl.DeniedCertificate])
 	b.field("holdfast_recent_reads", s.RecentReads)
+	b.WriteString(s.Timings.InfoLines())
 }
 
 func (s *Stats) printDebug(b *text) {

@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 )
@@ -50,6 +51,8 @@ type AOF struct {
 	exiting atomic.Bool // a shutdown waits for the base file
 
 	failingSince time.Time // when the current write error began
+
+	DiskTimes protocol.TimingWindow // needs no lock
 }
 
 // LagLimit is the number of bytes of the replication stream that may wait to be written to the
@@ -131,7 +134,7 @@ func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte
 		Lazy:       a.skipsSync,
 		Delay:      func() time.Duration { return time.Duration(a.delay.Load()) },
 		Moved:      a.Synced, Changed: a.writerChanged,
-		After: a.ended, Log: a.Log,
+		After: a.ended, Log: a.Log, Waited: a.DiskTimes.AddSince,
 	})
 	a.ended = a.log.Done()
 	if a.failed != nil { // the error of the previous writer, which the new one would never clear

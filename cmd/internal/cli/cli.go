@@ -37,6 +37,8 @@ type Options struct {
 	Between, Behind string
 	Repeat          int           // times a command is sent; 0: once; negative: forever
 	Interval        time.Duration // delay between repetitions
+
+	Check bool // as in client.Options
 }
 
 // Output is how replies are printed.

@@ -61,7 +61,7 @@ func (o *Options) dial(ctx context.Context, errs io.Writer, onPush func(resp.Val
 	if silent.Stop(); err != nil {
 		return nil, nil, o.unreachable(cmp.Or(context.Cause(ctx), err))
 	}
-	conn = client.New(raw, client.Options{Timeout: replyTimeout, MaxReply: maxReply, OnPush: onPush})
+	conn = client.New(raw, client.Options{Timeout: replyTimeout, MaxReply: maxReply, OnPush: onPush, Check: o.Check})
 	if err := o.introduce(ctx, conn, errs); err != nil {
 		conn.Close()
 		return nil, nil, err

@@ -73,7 +73,7 @@ func (s Server) Diagnose(ctx context.Context) error {
 func tryQuit(ctx context.Context, addr string, cfg *tls.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg})
+	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg, Check: true})
 	if err != nil {
 		return err
 	}

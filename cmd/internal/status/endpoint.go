@@ -88,6 +88,7 @@ func (e endpointStatus) missing() error {
 func (e endpointStatus) report() *report {
 	r := newReport(e.findings())
 	r.addProxies(nil, e)
+	r.Latency = e.latency()
 	r.Notes.addRefusals(&view.Group{Proxies: e})
 	first := slices.IndexFunc(e, func(p view.Proxy) bool { return p.Err == nil })
 	if first < 0 {
@@ -109,11 +110,13 @@ func printEndpoint(w io.Writer, r *report) {
 		fmt.Fprintln(w, r.Error)
 	} else {
 		fmt.Fprintf(w, "%s behind %s: %s, %s\n", r.BackEnd, r.Proxies[first].Addr, r.State, count(int64(len(r.Shards)), "shard"))
+		fmt.Fprintf(w, "  latency: %s\n", r.Latency.Summary)
 	}
 	printDigest(w, r.Digest)
 	fmt.Fprint(w, r.Notes.lines("login"))
 	printShards(w, r.Shards)
 	printProxies(w, r.Proxies)
+	printStages(w, r.Latency)
 }
 
 func printShards(w io.Writer, shards []view.Shard) {

@@ -28,7 +28,7 @@ func TestSummaryOfAGroup(t *testing.T) {
 	}
 	p.verdicts.Upgrade = verdict.Upgrade{State: "unknown", Reason: "who"}
 	p.verdicts.Copies = verdict.Copies{State: "equal", Reason: "when"}
-	p.verdicts.Reads.Summary = "none"
+	p.verdicts.Reads.Summary, p.verdicts.Latency.Summary = "none", "low"
 	const want = `group g: stable but impaired, epoch 0, master a, write-acks 0
   serving: yes (good)
   quorum: yes (good)
@@ -38,6 +38,7 @@ func TestSummaryOfAGroup(t *testing.T) {
   copies: equal (when)
   upgrade: unknown (who)
   reads: none
+  latency: low
   problem (kind) from sentinel s1, sentinel s2: what
   notice (other) from node b: why
   notice (other-group) from sentinel s3: `

@@ -98,6 +98,7 @@ func (p *groupStatus) summary() (state, waits string) {
 // report describes the group. The state has the process IDs.
 func (p *groupStatus) report(state *up.State) *report {
 	r := newReport(p.findings())
+	r.Latency = p.verdicts.Latency
 	r.Verdicts, r.Healthy, r.BackEnd, r.Group, r.LastFailover = &p.verdicts, p.verdicts.Healthy, "holdfast", p.Name, p.lastFailover
 	if t := p.Topology; p.Err == nil {
 		r.Group, r.Epoch, r.Master, r.WriteAcks, r.Degraded = t.Group, t.Epoch, t.Master.Addr, t.WriteAcks, t.Degraded && !r.Healthy
@@ -186,6 +187,7 @@ func printVerdicts(w io.Writer, r *report, printed *paragraphs, terminal bool) v
 	fmt.Fprintf(w, "  copies: %s (%s)\n", v.Copies.State, v.Copies.Reason)
 	fmt.Fprintf(w, "  upgrade: %s (%s)\n", v.Upgrade.State, v.Upgrade.Reason)
 	fmt.Fprintf(w, "  reads: %s\n", v.Reads.Summary)
+	fmt.Fprintf(w, "  latency: %s\n", r.Latency.Summary)
 	return found
 }
 

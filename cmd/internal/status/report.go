@@ -15,6 +15,7 @@ import (
 type report struct {
 	*verdict.Verdicts // nil without Holdfast's sentinels
 	verdict.Digest
+	Latency verdict.Latency `json:"latency"` // as in Verdicts, but for every back end
 
 	At      time.Time `json:"at"`
 	Healthy bool      `json:"healthy"`

@@ -73,7 +73,9 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	}
 	p.lastFailover = view.LastFailover(view.WithAccess(ctx, t.access), p.Answering(), t.group)
 	if p.verdicts.Serving.Holds() {
+		latency := askLatency(t.loggedIn(ctx), p.Group)
 		p.proxySettings = inforce.Proxies(t.loggedIn(ctx), &p.Group)
+		p.verdicts.Latency = <-latency
 	}
 	if err := p.report(t.state).write(w, o); err != nil {
 		return err
@@ -141,6 +143,7 @@ func printComponents(w io.Writer, r *report, printed *paragraphs) {
 		printProxies(w, r.Proxies)
 	}
 	printListedProxies(w, r.Upgrade.Proxies)
+	printStages(w, r.Latency)
 }
 
 // processes converts addresses to processes with an unknown PID.

@@ -76,6 +76,10 @@ func answer(c net.Conn) {
 		if err != nil || n == 0 {
 			return
 		}
+		if len(args) == 0 {
+			buf.Discard(n)
+			continue
+		}
 		reply := "+OK\r\n"
 		switch string(args[0]) {
 		case "SET":

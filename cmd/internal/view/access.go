@@ -68,19 +68,19 @@ func accessOf(ctx context.Context) Access {
 // Dial connects to a node or a proxy, within ctx's deadline, and logs in.
 func Dial(ctx context.Context, addr string) (*client.Conn, error) {
 	a := accessOf(ctx).For(addr)
-	return a.dial(ctx, addr, a.Nodes)
+	return a.dial(ctx, addr, a.Nodes, true)
 }
 
 // DialSentinel connects to a sentinel, within ctx's deadline, and logs in.
 func DialSentinel(ctx context.Context, addr string) (*client.Conn, error) {
 	a := accessOf(ctx)
-	return a.dial(ctx, addr, a.Sentinels)
+	return a.dial(ctx, addr, a.Sentinels, false)
 }
 
 // dial connects, and authenticates if there is a password. It tolerates a component that requires none,
-// because a group's nodes may have a password while its sentinels do not.
-func (a *Access) dial(ctx context.Context, addr string, as Login) (*client.Conn, error) {
-	c, err := client.Dial(ctx, addr, client.Options{TLS: a.TLS})
+// because a group's nodes may have a password while its sentinels do not. check is as in client.Options.
+func (a *Access) dial(ctx context.Context, addr string, as Login, check bool) (*client.Conn, error) {
+	c, err := client.Dial(ctx, addr, client.Options{TLS: a.TLS, Check: check})
 	if err != nil || as.Password == "" {
 		return c, err
 	}

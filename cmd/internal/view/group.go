@@ -22,6 +22,8 @@ type Group struct {
 	Nodes     []Node
 	Sentinels []Sentinel
 	Proxies   []Proxy
+
+	otherTimings map[string]protocol.Timings // see AskTimings
 }
 
 // AskGroup queries the given nodes and sentinels, and the others that the topology lists. The caller adds the proxies.
@@ -109,7 +111,7 @@ func (g *Group) isStranger(addr string) bool {
 
 // Judge returns the verdicts on the group.
 func (g *Group) Judge() verdict.Verdicts {
-	f := verdict.Facts{Group: g.Name, Now: time.Now(), Version: conf.Version, Topology: g.Topology, IPs: resolver.Default.Known()}
+	f := verdict.Facts{Group: g.Name, Now: time.Now(), Version: conf.Version, Topology: g.Topology, IPs: resolver.Default.Known(), OtherTimings: g.otherTimings}
 	for _, n := range g.Nodes {
 		f.Nodes = append(f.Nodes, verdict.Node{Addr: n.Addr, Err: n.Err, Info: n.info})
 	}
@@ -119,7 +121,7 @@ func (g *Group) Judge() verdict.Verdicts {
 		}
 	}
 	for _, p := range g.Proxies {
-		judged := verdict.Proxy{Addr: p.Addr, Err: p.Err, Version: p.Version, Refusal: p.Refusal, Conditions: p.Conditions}
+		judged := verdict.Proxy{Addr: p.Addr, Err: p.Err, Version: p.Version, Refusal: p.Refusal, Conditions: p.Conditions, Timings: p.Timings}
 		if len(p.Shards) == 1 {
 			judged.Master = p.Shards[0].Master
 		}

@@ -30,6 +30,7 @@ func InspectProxy(ctx context.Context, addr string) Proxy {
 		p = reported
 	}
 	p.Conditions, p.BackEnd, p.Shards, p.Version = reported.Conditions, reported.BackEnd, reported.Shards, reported.Version
+	p.Timings = reported.Timings
 	if p.Err == nil && !served && p.Conditions.Err() == nil {
 		p.Conditions.Problemf("no-master", "the master did not answer a request through this proxy within %v: check the master, and the network between the two", Patience)
 	}
@@ -44,6 +45,7 @@ func DescribeProxy(ctx context.Context, addr string) Proxy {
 		info, err := InfoOf(ctx, c, "INFO", protocol.ProxySection)
 		p.Took, p.Conditions = time.Since(start), protocol.ParseConditions(info)
 		p.BackEnd, p.Shards = info["backend"], parseShards(info)
+		p.Timings = protocol.ParseTimings(info)
 		if err == nil {
 			p.Version = cmp.Or(info["proxy_version"], protocol.SilentVersion)
 		}

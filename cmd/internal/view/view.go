@@ -83,6 +83,7 @@ type Proxy struct {
 	BackEnd    string              // such as "cluster"; earlier releases do not report it
 	Version    string
 	Shards     []Shard
+	Timings    protocol.Timings
 	Refusal    string // why a write through the proxy failed; only TryWrite sets it
 }
 

@@ -33,9 +33,10 @@ type client struct {
 	wait      replicaWait
 	access    access
 	session
-	share   route.Share
-	rate    rateLimit
-	metered metered
+	share     route.Share
+	rate      rateLimit
+	metered   metered
+	stopwatch stopwatch
 
 	delayed     *delayedMessages // pub/sub messages held back until the replicas have the writes that preceded them; usually nil
 	completion  *execCompletion  // the EXEC reply that the proxy is assembling; usually nil
@@ -61,6 +62,7 @@ type client struct {
 	moving           moveState // how far this client's transfer to the new proxy process has progressed during a reload
 	isRedirectTarget bool      // named by another client's CLIENT TRACKING REDIRECT
 	monitors         bool      // the client has run MONITOR
+	isCheck          bool      // the client is one of Holdfast's own checks, which no statistic of the applications counts
 	kind             clientKind
 }
 
@@ -84,6 +86,10 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 		c.loop.engine.lastActivity.note(c.lastActive)
 	}
 	c.loop.memory.spend(min(len(in), readSize))
+	if c.totals.NetIn == 0 {
+		c.isCheck = beginsCheck(in)
+	}
+	c.stopwatch.begin(c, len(in))
 	if nq := c.current; nq != nil && nq.fifo.bytes() > maxBacklog && nq.ready() {
 		c.stall(len(in))
 		return 0
@@ -120,6 +126,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 			c.totals.Commands++
 			if c.kind == undecidedClient {
 				c.kind = kindOfClient(c, args)
+				c.isCheck = c.isCheck && continuesCheck(args)
 			}
 			c.access.queryUnanswered = false
 			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
@@ -148,6 +155,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 	}
 	c.requests.Release(in)
 	c.input.consumed += uint64(off)
+	c.stopwatch.dispatched(c, off > 0)
 	c.loop.memory.credit -= off // count the consumed request bytes against the event loop's memory budget; the budget is checked later, once the input buffer is freed
 	if c.loop.engine.settings.Current().LimitsOutput {
 		c.checkOutputLimit()
@@ -184,7 +192,9 @@ func (c *client) countAnswered(n int) {
 	if c.share.Answered(n) {
 		c.share.Adjust(time.Since(c.loop.engine.clock.start))
 	}
-	if c.pending -= n; c.pending == 0 {
+	c.pending -= n
+	c.stopwatch.answered(c, n)
+	if c.pending == 0 {
 		if c.reads.waitsForMove {
 			c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 		}
@@ -299,6 +309,7 @@ func (c *client) stall(waiting int) {
 // Closed implements netio.Session: the client has disconnected. Its unsent requests are dropped.
 func (c *client) Closed(*netio.Conn, error) {
 	c.closed = true
+	c.stopwatch.finish(c, nil) // a client that gives up has waited too
 	c.loop.meter.collect(c)
 	delete(c.loop.clients, c.id)
 	delete(c.loop.halfClosed, c)

@@ -78,6 +78,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 		if is(args[0], "holdfast.config") {
 			return gatherAs("CONFIG", c, args, mergeInForce)
 		}
+		if is(args[0], timingsCommand) {
+			return gatherAs("SLOWLOG", c, args, mergeInForce)
+		}
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {
 			return done
@@ -103,6 +106,9 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 		return false
 	}
 	c.lastCommand = cmd
+	if cmd != nil && route.ClassOf(cmd) == route.Block {
+		c.stopwatch.screen(c, cmd, args)
+	}
 	if c.router != nil {
 		return c.router.dispatch(cmd, args, frame)
 	}

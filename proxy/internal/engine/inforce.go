@@ -9,7 +9,7 @@ import (
 )
 
 // mergeInForce answers HOLDFAST.CONFIG with the name and the settings of each proxy, this one first. A proxy that
-// does not answer has a reason instead.
+// does not answer has a reason instead. It answers timingsCommand likewise.
 func mergeInForce(g *gathering) []byte {
 	var pairs []string
 	r := g.ask("", needAll)

@@ -51,6 +51,7 @@ type loop struct {
 
 	memory        memoryAudit
 	meter         meter
+	timings       timings
 	stats         stats
 	scratch       []byte              // reusable buffer for requests that the proxy encodes
 	pipelines     []protocol.Pipeline // reused for each HOLDFAST PIPELINES, as is notice
@@ -73,16 +74,23 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l.memory.loop, l.memory.receiving = l, make(map[*queueConn]struct{})
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
 	l.fence.loop, l.fence.shard = l, l.anyShard()
-	eng.clock.beginTurn(time.Now())
-	io.OnTurnBegin = func(now time.Time) { l.turnBegan = now; eng.clock.beginTurn(now) }
+	l.timings.loop = l
+	l.beginTurn(time.Now())
+	io.OnTurnBegin = l.beginTurn
 	io.OnHandled = l.settle
-	io.OnTurnEnd = l.sendQueued
+	io.OnTurnEnd = func() { l.sendQueued(); l.timings.endTurn() }
 	if eng.sharded {
 		l.cluster = newClusterView(l)
 	}
 	l.install(eng.source.Current())
 	l.closeIdle()
 	return l
+}
+
+func (l *loop) beginTurn(now time.Time) {
+	l.turnBegan = now
+	l.engine.clock.beginTurn(now)
+	l.timings.beginTurn(now.Sub(l.engine.clock.start))
 }
 
 // install makes the loop route by m, unless m is empty.

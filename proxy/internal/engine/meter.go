@@ -40,7 +40,7 @@ func (m *meter) advance() {
 // collect adds a client's new traffic to its user. It must run before the client closes or changes its user.
 func (m *meter) collect(c *client) {
 	now, old := c.totals, c.metered.counted
-	if now == old {
+	if now == old || c.isCheck {
 		return
 	}
 	t := usage.Traffic{Commands: now.Commands - old.Commands, NetIn: now.NetIn - old.NetIn, NetOut: now.NetOut - old.NetOut}
@@ -62,7 +62,7 @@ func (m *meter) identify(c *client) *protocol.TopClient {
 // noteReply counts the request at the head of nq, whose reply has that size. As in Redis, its keys share its bytes.
 func (m *meter) noteReply(nq *nodeQueue, size int) {
 	e, frames := nq.fifo.peek(), nq.fifo.firstFrame()
-	if e.client == nil || e.cmd == nil || nq.dryRun { // a dry run uses no key
+	if e.client == nil || e.client.isCheck || e.cmd == nil || nq.dryRun { // a dry run uses no key
 		return
 	}
 	defer m.parser.Release(frames)

@@ -159,7 +159,10 @@ func (qc *queueConn) consume(in []byte) int {
 
 // deliver forwards replies to clients, then resumes the work that was waiting for them.
 func (qc *queueConn) deliver(in []byte) int {
+	timings := &qc.shard.loop.timings
+	timings.beginReplies(qc)
 	off, err := qc.deliverReplies(in)
+	timings.link = nil
 	if err != nil {
 		qc.fail(qc.addr + " sent an invalid reply: " + err.Error())
 	}

@@ -33,14 +33,14 @@ const maxSenderNumbers = 16
 // origin says who has caused a request.
 type origin struct {
 	client   *client // nil if nobody is to be named
-	internal bool    // the proxy has made the request, so MONITOR does not show it
+	internal bool    // the proxy or a check has made the request, so MONITOR does not show it
 }
 
 func (e *entry) origin() origin {
 	if e.extra != nil && e.extra.origin != (origin{}) {
 		return e.extra.origin
 	}
-	return origin{e.client, e.kind == kindOwn}
+	return origin{e.client, e.kind == kindOwn || e.client != nil && e.client.isCheck}
 }
 
 var helloCommand, setNameCommand = command.Named("hello"), command.Named("client|setname")

@@ -36,6 +36,8 @@ type shard struct {
 	sharedTerm     uint32 // if masters replace each other without epochs: discovery's count of terms, which survives a reload; otherwise 0
 
 	requests uint64 // how many requests the loop has sent to the shard
+
+	roundTripDue time.Duration // see timings.beginReplies
 }
 
 // anyShard returns the shard for work that involves no keys, such as AUTH, ACL checks and pub/sub.

@@ -143,6 +143,7 @@ func replaceClient(old *client, conn *netio.Conn, set *queueSet) *client {
 	c := newClient(to, conn, old.connectedAt)
 	c.id, c.Options, c.tx.client = old.id, old.Options, c
 	c.lastActive, c.lastCommand, c.totals, c.metered, c.rehearsal = old.lastActive, old.lastCommand, old.totals, old.metered, old.rehearsal
+	c.isCheck = old.isCheck
 	c.rate = rateLimit{tokens: old.rate.tokens, at: old.rate.at}
 	c.stalled, c.share, c.transfer.barredUntil = old.stalled, old.share, to.engine.clock.coarse()+settlesFor
 	c.reads.lastWrite, c.reads.waitingSince = old.reads.lastWrite, old.reads.waitingSince

@@ -41,6 +41,8 @@ type Loops interface {
 
 // Monitor watches the nodes of one proxy. It is safe for concurrent use.
 type Monitor struct {
+	RoundTrips RoundTrips
+
 	Totals Totals
 
 	cfg    *conf.ProxyConfig

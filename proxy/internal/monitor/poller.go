@@ -204,6 +204,9 @@ func (m *Monitor) askReplication(ctx context.Context, n *polledNode) (a pollAnsw
 	m.nodes.Version.NotePoll(v.Text)
 	a = pollAnswer{freshness.ParseReplication(v.Text), err}
 	a.Addr, a.At, a.RTT = node.Addr, began, time.Since(began)
+	if a.heard() || a.RTT > pollTimeout/2 { // a poll that times out shows a slow link too
+		m.RoundTrips.Note(a.Addr, a.RTT)
+	}
 	if err == nil && m.cfg.Zone != "" && time.Since(n.zoneAt) > zonePoll {
 		if v, err := node.Do(asking, "INFO", "server"); err == nil { // Redis 6 takes only one section at a time
 			n.zone, n.zoneAt = resp.ParseInfo(v.Text)["availability_zone"], began

@@ -45,7 +45,7 @@ func (r *Report) snapshot() statuspage.Snapshot {
 	for _, addr := range r.Source.Sentinels() {
 		v.Sentinels = append(v.Sentinels, statuspage.Sentinel{Addr: addr})
 	}
-	v.Proxy = verdict.Proxy{Version: conf.Version, Conditions: r.Conditions()}
+	v.Proxy = verdict.Proxy{Version: conf.Version, Timings: r.Loops.Timings(), Conditions: r.Conditions()}
 	v.Report("proxy", v.Proxy.Conditions)
 	return v
 }

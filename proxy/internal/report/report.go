@@ -25,6 +25,8 @@ import (
 type Loops interface {
 	// Load does not block.
 	Load() traffic.Load
+	// Timings does not block either.
+	Timings() protocol.Timings
 	// Counts wakes all loops and waits for them.
 	Counts() traffic.Counts
 	// Users does so too.
@@ -62,7 +64,7 @@ func (r *Report) Info() string {
 	if rehearsal.IsOn(r.Config) {
 		b.WriteString(r.Rehearsed.InfoLines())
 	}
-	return b.String() + r.Conditions().InfoLines()
+	return b.String() + r.Loops.Timings().InfoLines() + r.Conditions().InfoLines()
 }
 
 // backEnd names the kind of system behind the proxy.

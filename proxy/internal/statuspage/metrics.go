@@ -37,12 +37,16 @@ func (c verdictCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- verdictDesc
 	ch <- backupDesc
 	ch <- conditionsDesc
+	for _, d := range latencyDescs {
+		ch <- d
+	}
 }
 
 func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 	c.others.Collect(ch)
 	if s := c.page.from.Describe(); !s.mayBeHoldfast() { // a survey of a cluster would be wasted
 		collectConditions(ch, verdict.NewDigest(s.reported))
+		collectLatency(ch, verdict.JudgeLatency(verdict.Facts{Proxies: []verdict.Proxy{s.Proxy}}))
 		return
 	}
 	s := c.page.forScrape()
@@ -51,6 +55,7 @@ func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 	if all == nil {
 		return
 	}
+	collectLatency(ch, all.Latency)
 	for name, v := range map[string]verdict.Verdict{"serving": all.Serving, "quorum": all.Quorum, "failover_possible": all.Failover, "whole": all.Whole} {
 		value := 0.0
 		if v.Holds() {

@@ -30,6 +30,7 @@ type Snapshot struct {
 	Sentinels []Sentinel        `json:"sentinels,omitempty"`
 	Findings  []Finding         `json:"findings,omitempty"`
 	Outlook   Outlook           `json:"outlook"`
+	Latency   verdict.Latency   `json:"latency"`             // as in Verdicts, but for every back end
 	Verdicts  *verdict.Verdicts `json:"verdicts,omitempty"`  // only for a Holdfast group
 	Usage     *Usage            `json:"usage,omitempty"`     // the sum over the masters; nil unless all have reported
 	Failovers json.RawMessage   `json:"failovers,omitempty"` // the sentinels' failover history, newest first

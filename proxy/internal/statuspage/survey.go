@@ -64,6 +64,7 @@ func (v *survey) complete(ctx context.Context, s *Snapshot) {
 		}
 	}
 	s.Sentinels = distinct(s.Sentinels)
+	s.Latency = verdict.JudgeLatency(facts)
 	if s.mayBeHoldfast() {
 		s.judge(facts)
 	}

@@ -48,6 +48,8 @@ type LogConfig struct {
 	// moment (no-appendfsync-on-rewrite).
 	Timestamps, Lazy func() bool
 	Delay            func() time.Duration // delay before each write, for tests
+	// Waited is called after each write or sync that can delay replies. It may be nil.
+	Waited func(since time.Time)
 	// Moved and Changed are callbacks that run on the Log's goroutine. Moved is called when an offset
 	// in the Durable field changes. Changed is called when the result of Log.Err changes.
 	Moved, Changed func()
@@ -137,6 +139,9 @@ type task struct {
 
 // StartLog creates a Log and starts the goroutine that writes the file. The caller must Close the Log.
 func StartLog(cfg LogConfig) *Log {
+	if cfg.Waited == nil {
+		cfg.Waited = func(time.Time) {}
+	}
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}

@@ -109,6 +109,7 @@ func (l *Log) slowDown() {
 		l.rest(rest)
 	}
 	if d := l.cfg.Delay(); d > 0 && l.Pos() < l.published() {
+		defer l.cfg.Waited(time.Now())
 		l.pause(d)
 	}
 }

@@ -36,6 +36,7 @@ func (l *Log) write(stop uint64) error {
 // put appends pieces, which hold complete commands, transactions or annotations, to the file as one batch. If the
 // write fails, put truncates the partial data. content is false if the pieces stand only for messages.
 func (l *Log) put(pieces [][]byte, content bool) error {
+	defer l.cfg.Waited(time.Now())
 	if l.torn {
 		if err := l.file.Truncate(l.size); err != nil {
 			return fmt.Errorf("Could not remove short write from the append-only file: %w", err)
@@ -118,6 +119,7 @@ func (l *Log) sync() error {
 		l.publish()
 		return nil
 	}
+	defer l.cfg.Waited(time.Now())
 	if err := l.withoutLock(l.file.Sync); err != nil {
 		return l.syncFailed(err)
 	}

@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"holdfast/backend/internal/latency"
+	"holdfast/backend/protocol"
 )
 
 // WaitStats measures how long replies wait for replica acknowledgements and, with appendfsync always,
 // for the disk. A batch of replies counts once. All event loops share it.
 type WaitStats struct {
+	Recent protocol.TimingWindow
+
 	mu       sync.Mutex
 	times    latency.Times
 	total    time.Duration
@@ -22,11 +25,14 @@ func (w *WaitStats) Released(p *PendingReplies, n int) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	var released protocol.Timing
 	for i := range p.batches[:n] {
 		took := now.Sub(p.batches[i].since)
 		w.total += took
 		w.times.Add(took)
+		released.Add(took, "")
 	}
+	w.Recent.Take(&released, now)
 }
 
 // TimedOut counts replies that were dropped because their acknowledgements did not arrive in time.

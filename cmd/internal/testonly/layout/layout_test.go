@@ -79,7 +79,7 @@ var directions = []struct {
 	{"backend/internal/group/rolechange", subsystem("backend/internal/group/identity", "backend/internal/datadir", "backend/internal/persist")},
 	{"backend/internal/repl/replycache", []string{"backend/resp", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/repl/watchproof", []string{"backend/resp", "backend/command", "backend/protocol", "backend/internal/repl"}},
-	{"backend/internal/repl/ackgate", []string{"backend/internal/latency"}},
+	{"backend/internal/repl/ackgate", []string{"backend/internal/latency", "backend/protocol"}},
 	{"backend/internal/clients/tracking", nil},
 	{"backend/internal/clients/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/format/snapshot", []string{"backend/resp", "backend/internal/format/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/store/types"}},

@@ -3,6 +3,7 @@
 import { sampleEvery, showCharts } from "./chart.js";
 import { byId, fill, html } from "./dom.js";
 import { bytes, compact, count, dotted, duration, moment, second, sentence, whole } from "./format.js";
+import { latency } from "./latency.js";
 import { picture, stateOf } from "./picture.js";
 
 const backEnds = { "redis-sentinel": "Redis Sentinel", cluster: "Cluster", master: "Fixed master" };
@@ -105,6 +106,7 @@ function show(s, past) {
   fill(byId("summary"), summary(s));
   fill(byId("findings"), findings(s));
   fill(byId("picture"), picture(s));
+  fill(byId("latency"), latency(s.latency));
   fill(byId("failovers"), failovers.length ? failovers.slice(0, 20).map(failoverRow) : [html("li.note", "No failover is known.")]);
   showCharts(s.at, past.samples ?? [], failovers);
 }
