@@ -115,7 +115,7 @@ func (g *userGroup) checkOverrides(m *userMachine, before userFiles, said string
 			g.catchUp()
 		default:
 			g.t.Log(remedy[1])
-			m.run(strings.Fields(strings.ReplaceAll(remedy[1], "'", ""))...)
+			g.send(m, "proxy", strings.Fields(strings.ReplaceAll(remedy[1], "'", ""))[1:]...)
 			g.rule.command(g.leader().userFiles, name, wanted)
 			g.catchUp()
 		}

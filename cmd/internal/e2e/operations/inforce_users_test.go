@@ -207,7 +207,7 @@ func TestUsersFollowTheRule(t *testing.T) {
 		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 1)), startUserGroup(t, "", *settingsSeed%2 == 1), "bruno"}
 		d.group.step("edit reload delete restart", "alice", d.machines()...) // 0.3.0 keeps this user
 		order := d.machines()
-		d.group.step("read-only reload", "bruno", order[:2]...)
+		d.group.step("read-only confined reload", "bruno", order[:2]...)
 		d.group.step("edit reload", "bruno", order[2]) // in the line that has missed the edit
 		d.walkAll(*settingsSteps)
 	})
