@@ -224,7 +224,7 @@ func TestZonesInStatus(t *testing.T) {
 		return outside.metric("holdfast_sentinel_leader") == 1
 	})
 	s.underLoad("restart of the other zone", []*servedMachine{outside}, func() { outside.process.Stop(t.Context(), time.Minute) })
-	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*down.* b +–\n`)
+	master.awaitStatus(`problem \(zone-degraded\)`, "write-acks 1\n", "set availability-zone on "+spare.addr("node"), outside.addr("node")+`.*stopped.* b +–\n`)
 	if !strings.Contains(master.out.String(), "+zone-degraded master mymaster") {
 		t.Error("+zone-degraded is not in the log")
 	}
