@@ -53,7 +53,7 @@ func TestFullMemoryIsReportedUntilThereIsRoom(t *testing.T) {
 	p.must("CONFIG SET maxmemory 1")
 	testkit.Eventually(t, "the notice begins", func() bool { return p.mentions("memory-full") })
 	p.must(fmt.Sprint("CONFIG SET maxmemory ", limit))
-	testkit.Eventually(t, "it has the new limit", func() bool { return !p.mentions("maxmemory is 1B") && p.mentions("memory-full") })
+	testkit.Eventually(t, "it has the new limit", func() bool { return !p.mentions("maxmemory is 1B") && p.mentions("less than 5% is free") })
 	p.must(fmt.Sprint("CONFIG SET maxmemory ", 2*limit))
 	testkit.Eventually(t, "it ends", func() bool { return !p.mentions("memory-full") })
 }

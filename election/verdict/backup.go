@@ -94,6 +94,7 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 	if id := g.master.Info["holdfast_backup_encrypted_group"]; id != "" {
 		cs.Noticef("backup-not-encrypted", "the master %s uploads in the clear, but the store has encrypted objects in the directory %s: set backup-recipients on every node, and restart them one at a time. "+
 			"If you want no encryption, this notice ends when those objects expire, when you remove a former group's directory, or with another backup-url", g.master.Addr, id)
+		cs.Began(g.master.outline().Started)
 	}
 	switch m, age := &g.master, seconds(b.AgeSeconds); {
 	case b.State == "none" && !m.isPlain() && !g.isTrial():
@@ -104,8 +105,12 @@ func (g *group) backupTrouble(b Backup) (cs protocol.Conditions) {
 		cs.Began(configuredAt(g.nodes()...))
 	case b.State == "behind":
 		cs.Noticef("backup-behind", "the master %s has had data for %v that the store has not accepted: check the speed of the store, and of the network to it", m.Addr, age)
+		cs.Began(m.ago(age))
 	case b.State == "failing": // the store's errors end with their remedy
 		cs.Noticef("backup-failing", "the master %s cannot back up, and keeps trying: %s", m.Addr, m.Info["holdfast_backup_error"])
+		if age > 0 {
+			cs.Began(m.ago(age))
+		}
 	case m.Info["holdfast_backup_prune_error"] != "":
 		cs.Noticef("backup-not-pruned", "the master %s cannot delete old objects, so the backup keeps growing: %s", m.Addr, m.Info["holdfast_backup_prune_error"])
 	}
@@ -158,6 +163,11 @@ func (n *node) backupURL() string { return n.Info["holdfast_backup_url"] }
 // since returns the time from a Unix time to the node's reply, by the node's clock.
 func (n *node) since(unix int64) time.Duration {
 	return seconds(max(0, n.Info.Int("server_time_usec")/1e6-unix))
+}
+
+// ago returns the time d before the node's reply, by the node's clock.
+func (n *node) ago(d time.Duration) time.Time {
+	return time.UnixMicro(n.Info.Int("server_time_usec")).Add(-d)
 }
 
 func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }

@@ -48,7 +48,7 @@ func (g *group) inferFromTopology() (cs protocol.Conditions) {
 	if t := g.Topology; t.Serves() && g.lacksCopies() {
 		cs.Problemf("copies-missing", "each write is confirmed by %s, fewer than write-acks asks for: bring the replicas back, or add a node; if the group is to stay this small, lower write-acks with SENTINEL SET",
 			count(t.WriteAcks, "replica"))
-		cs.About(g.Group)
+		cs.About(g.Group).Began(time.Unix(g.state.Int("write_acks_time"), 0))
 	}
 	return cs
 }
@@ -72,6 +72,7 @@ func (g *group) conditionsOf(n *node) protocol.Conditions {
 		cs.Problemf("writes-unconfirmed", "writes get no reply because too few replicas acknowledge them (write-acks is %d): bring the replicas back", t.WriteAcks)
 	case n.follows() == g.master.Addr && g.master.Err == nil && n.unlinked() >= reconnectGrace:
 		cs.Problemf("link-down", "has had no link to its master %s for %v: check the network between the two; its log has the reason", g.master.Addr, n.unlinked())
+		cs.Began(n.ago(n.unlinked()))
 	}
 	return cs
 }

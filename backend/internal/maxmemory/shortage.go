@@ -101,8 +101,12 @@ func (g *Governor) describe(c cause) string {
 		info.Human(limits.Most), limits.Source, info.Human(limits.Budget), info.Human(limits.Reserved()+limits.Everyday()))
 	switch c {
 	case atMaxMemory:
+		state := refuses
+		if g.overMaxMemory() <= 0 {
+			state = "the memory was full, and less than 5% is free, so commands may get -OOM again"
+		}
 		return fmt.Sprintf("%s: %s, maxmemory is %s, and the policy %s has no key to evict. Delete keys, raise the limit with CONFIG SET maxmemory, "+
-			"or, for a cache, choose a maxmemory-policy that evicts more", refuses, use, info.Human(g.limit), g.Config().MaxMemoryPolicy)
+			"or, for a cache, choose a maxmemory-policy that evicts more", state, use, info.Human(g.limit), g.Config().MaxMemoryPolicy)
 	case atMachineLimit:
 		return fmt.Sprintf("%s: %s; %s. Delete keys, or give the node more memory", refuses, use, machine)
 	case largeRequest:

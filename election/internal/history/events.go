@@ -50,6 +50,18 @@ func (l *Log) Events(name string) []Event {
 	return append([]Event{}, l.content.Events[name]...)
 }
 
+// WriteAcksChangedAt returns when write-acks was last lowered or restored, in Unix seconds, or 0.
+func (l *Log) WriteAcksChangedAt(name string) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range slices.Backward(l.content.Events[name]) {
+		if e.Kind == "write-acks" {
+			return e.At.Unix()
+		}
+	}
+	return 0
+}
+
 // keptOutlines limits the components of a group whose settings are remembered, because proxies come and go.
 const keptOutlines = 256
 

@@ -121,8 +121,9 @@ func (s *Snapshot) judge(facts verdict.Facts) {
 			n.ReadShare = &share
 		}
 	}
+	surveyed := s.Findings // two inferred findings may have the same text
 	for _, f := range s.Verdicts.Findings {
-		if !slices.ContainsFunc(s.Findings, func(listed Finding) bool { return listed.Text == f.Text }) {
+		if !slices.ContainsFunc(surveyed, func(listed Finding) bool { return listed.Text == f.Text }) {
 			s.Report(f.From, protocol.Conditions{f.Condition})
 		}
 	}
