@@ -88,8 +88,7 @@ func (s *session) expirePending(before time.Time, text string) {
 		if !since.Before(before) {
 			return
 		}
-		s.node.gate.stats.TimedOut(replies)
-		s.node.gate.stats.Recent.AddSince(since)
+		s.node.gate.stats.TimedOut(replies, time.Since(since))
 		s.failFirst(text)
 	}
 }

@@ -157,7 +157,7 @@ func (n *Node) generalStats() info.Stats {
 		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
 		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracker.table.Stats(),
 		RecentReads: n.recentReads.Rise(n.commands.reads(), now),
-		Timings:     protocol.Timings{n.timing.commands(now), n.gate.stats.Recent.Sum(protocol.StageConfirmation, now), n.aof.DiskTimes.Sum(protocol.StageDisk, now)},
+		Timings:     protocol.Timings{n.timing.commands(now), n.gate.stats.Recent(now), n.aof.DiskTimes.Sum(protocol.StageDisk, now)},
 	}
 }
 

@@ -30,6 +30,7 @@ type StageTime struct {
 	Cause   bool           `json:"cause,omitempty"` // it explains the slow requests
 
 	peaks     time.Duration
+	atReplica bool // At is a replica
 	toReplica bool // Subject is a replica
 }
 
@@ -78,13 +79,17 @@ func JudgeLatency(f Facts) Latency {
 //     several fsyncs.
 //  2. Otherwise the stages add up, so each may be a cause.
 //  3. The network to a replica comes last, because reads avoid a slow one.
+//  4. A replica's disk can delay clients only through the confirmations.
 func (l *Latency) explain(clients *StageTime) string {
+	confirmsSlowly := slices.ContainsFunc(l.Stages, func(s StageTime) bool { return s.Stage == protocol.StageConfirmation && 4*s.peaks >= clients.peaks })
 	var byRule [3][]*StageTime
 	for i, s := range l.Stages {
 		rule, relevant := 0, s.At == clients.At
 		switch s.Stage {
-		case protocol.StageCommand, protocol.StageDisk:
+		case protocol.StageCommand:
 			relevant = true
+		case protocol.StageDisk:
+			relevant = !s.atReplica || confirmsSlowly
 		case protocol.StageConfirmation:
 			rule, relevant = 1, true
 		case protocol.StageHeld:
@@ -133,7 +138,8 @@ func stageTimes(f Facts) (all []StageTime) {
 				continue
 			}
 			s := StageTime{Stage: t.Stage, At: addr, Subject: t.Subject, Place: name, Samples: t.Count, Slow: t.Slow, peaks: t.Peaks,
-				MeanMS: float64(t.Total.Microseconds()/t.Count) / 1000, MaxMS: float64(t.Max.Microseconds()) / 1000, toReplica: roles[t.Subject] == "replica"}
+				MeanMS: float64(t.Total.Microseconds()/t.Count) / 1000, MaxMS: float64(t.Max.Microseconds()) / 1000,
+				atReplica: roles[addr] == "replica", toReplica: roles[t.Subject] == "replica"}
 			if t.Stage == protocol.StageNetwork {
 				s.Place += " to " + nodeName(t.Subject)
 			} else if t.Subject != "" && t.Slow > 0 {

@@ -75,11 +75,8 @@ func (c *client) dispatch(args [][]byte, frame []byte) bool {
 			dropClient(c, "closing client that sent an HTTP request to the Redis port")
 			return true
 		}
-		if is(args[0], "holdfast.config") {
+		if is(args[0], "holdfast.config") || is(args[0], timingsCommand) {
 			return gatherAs("CONFIG", c, args, mergeInForce)
-		}
-		if is(args[0], timingsCommand) {
-			return gatherAs("SLOWLOG", c, args, mergeInForce)
 		}
 		var pass, done bool
 		if cmd, pass, done = c.loop.learner.describe(c, args); !pass {

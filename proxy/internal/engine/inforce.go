@@ -22,7 +22,10 @@ func mergeInForce(g *gathering) []byte {
 	return resp.AppendCommand(nil, pairs...)
 }
 
-func inForcePart(eng *Engine, _ peers.Question, _ *client) string {
+func inForcePart(eng *Engine, question peers.Question, _ *client) string {
+	if len(question.Args) > 2 && is([]byte(question.Args[2]), timingsCommand) {
+		return eng.Timings().InfoLines()
+	}
 	text, _ := json.Marshal(eng.settings.Loaded.Explain(eng.settings.Current().Commanded()...)) // no field can fail to marshal
 	return string(text)
 }

@@ -10,9 +10,6 @@ import (
 
 // usagePart executes a request on all event loops, including those that get their first client later.
 func usagePart(eng *Engine, question peers.Question, _ *client) string {
-	if len(question.Args) > 2 && is([]byte(question.Args[2]), timingsCommand) {
-		return eng.Timings().InfoLines()
-	}
 	q, err := usage.Parse(question.Args[2:])
 	if err != nil {
 		return ""

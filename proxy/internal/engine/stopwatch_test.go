@@ -45,6 +45,26 @@ func TestWhichWaitsAreMeasured(t *testing.T) {
 	}
 }
 
+// A loop under load publishes its samples late, but loses none.
+func TestSamplesOfALoadArePublished(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	_, addr := startProxy(t, "--master", redistest.Start(t).Addr, "--event-loops", "1")
+	c, measured := connect(t, addr), timingsAt(t, addr)
+	const requests = pulseRequests + 10
+	for range requests {
+		c.want("OK", "SET", "k", "v")
+	}
+	testkit.Eventually(t, "all samples are published", func() bool { return measured()[clientStage].Count == requests })
+
+	// The rights with which status asks for the proxies' settings suffice.
+	c.want("OK", "ACL", "SETUSER", "watcher", "on", ">secret", "+@connection", "+config|get")
+	c.want("OK", "AUTH", "watcher", "secret")
+	if got := c.do(timingsCommand); !strings.Contains(got, "stage=client") {
+		t.Errorf("%s: %s", timingsCommand, got)
+	}
+}
+
 // timingsAt returns a function that reads the timings of a proxy with one event loop, without adding a sample.
 func timingsAt(t *testing.T, addr string) func() protocol.Timings {
 	check := connect(t, addr)

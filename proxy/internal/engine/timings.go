@@ -22,7 +22,7 @@ type timings struct {
 	pulse            *netio.Timer
 	pulseAt          uint64 // the loop's requests when the timer was last started
 
-	fresh  [len(loopStages)]protocol.Timing // of this iteration
+	fresh  [len(loopStages)]protocol.Timing // not yet in recent
 	recent [len(loopStages)]protocol.TimingWindow
 }
 
@@ -44,13 +44,16 @@ func (t *timings) beginTurn(now time.Duration) {
 	t.mayBeLate, t.turnBefore, t.turn = now-t.turnBefore > protocol.SlowWait, t.turn, now
 }
 
-// endTurn publishes the iteration's samples.
+// endTurn publishes the fresh samples, which takes a lock. A loop under load leaves that to the iteration of its timer.
 func (t *timings) endTurn() {
+	if t.pulse != nil {
+		return
+	}
 	l := t.loop
 	for i := range t.fresh {
 		t.recent[i].Take(&t.fresh[i], l.turnBegan)
 	}
-	if requests := l.stats.ToMaster + l.stats.ToReplica; t.pulse == nil && requests-t.pulseAt >= pulseRequests {
+	if requests := l.stats.ToMaster + l.stats.ToReplica; requests-t.pulseAt >= pulseRequests {
 		due := time.Now().Add(pulseDelay)
 		t.pulseAt = requests
 		l.arm(&t.pulse, pulseDelay, func() { t.fresh[proxyStage].Add(time.Since(due), "") })

@@ -3,6 +3,7 @@ package ackgate
 import (
 	"bytes"
 	"testing"
+	"time"
 )
 
 func TestRepliesLeaveInOrder(t *testing.T) {
@@ -24,7 +25,10 @@ func TestRepliesLeaveInOrder(t *testing.T) {
 	}
 	var stats WaitStats
 	stats.Released(&p, n)
-	stats.TimedOut(3)
+	stats.TimedOut(3, time.Hour)
+	if got := stats.Recent(time.Now()); got.Count != stats.Counts().Count+1 || got.Max < time.Hour {
+		t.Errorf("the recent waits are %+v", got)
+	}
 	if w := stats.Waits(); w.Count != 2 || w.Timeouts != 3 {
 		t.Errorf("counted %+v", w)
 	}

@@ -11,12 +11,13 @@ import (
 // WaitStats measures how long replies wait for replica acknowledgements and, with appendfsync always,
 // for the disk. A batch of replies counts once. All event loops share it.
 type WaitStats struct {
-	Recent protocol.TimingWindow
-
 	mu       sync.Mutex
 	times    latency.Times
 	total    time.Duration
 	timeouts int64 // number of replies replaced with a -NOACKS error because their wait timed out
+
+	fresh  protocol.Timing // the waits that are not in recent yet
+	recent protocol.TimingWindow
 }
 
 // Released records the waiting times of the oldest n batches of replies in p, which are now being
@@ -25,21 +26,28 @@ func (w *WaitStats) Released(p *PendingReplies, n int) {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var released protocol.Timing
 	for i := range p.batches[:n] {
 		took := now.Sub(p.batches[i].since)
 		w.total += took
 		w.times.Add(took)
-		released.Add(took, "")
+		w.fresh.Add(took, "")
 	}
-	w.Recent.Take(&released, now)
 }
 
 // TimedOut counts replies that were dropped because their acknowledgements did not arrive in time.
-func (w *WaitStats) TimedOut(replies int) {
+func (w *WaitStats) TimedOut(replies int, waited time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timeouts += int64(replies)
+	w.fresh.Add(waited, "")
+}
+
+// Recent returns the waits of the last minute. The node calls it at least once a second.
+func (w *WaitStats) Recent(now time.Time) protocol.Timing {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.recent.Take(&w.fresh, now)
+	return w.recent.Sum(protocol.StageConfirmation, now)
 }
 
 // Reset sets all counters to 0 (CONFIG RESETSTAT).
