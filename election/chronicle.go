@@ -134,17 +134,24 @@ func (c *chronicle) hasStoppedAt(machine string) bool {
 	return false
 }
 
-// stopped returns the value of api.Group.Stopped.
-func (c *chronicle) stopped(state *group.State, g *group.Group) (all []string) {
-	for _, addr := range g.Addrs() {
-		if c.last[subject{"node", addr}] == "stopped" {
-			all = append(all, addr)
+// stoppedAndHeard returns the values of api.Group.Stopped and Heard.
+func (l *loop) stoppedAndHeard(state *group.State, g *group.Group) (stopped, heard []string) {
+	m := l.groups[g.Name]
+	add := func(kind string, hasReplied bool, names ...string) {
+		if m.chronicle.last[subject{kind, names[0]}] == "stopped" {
+			stopped = append(stopped, names...)
 		}
+		if hasReplied {
+			heard = append(heard, names...)
+		}
+	}
+	for _, addr := range g.Addrs() {
+		w := m.nodes[addr]
+		add("node", w != nil && w.health.HasReplied(), addr)
 	}
 	for _, id := range state.SentinelIDs() {
-		if addr := state.Sentinels[id].Addr; c.last[subject{"sentinel", addr}] == "stopped" {
-			all = append(all, addr, id)
-		}
+		p := l.peers[id]
+		add("sentinel", id == l.id || p != nil && p.health.HasReplied(), state.Sentinels[id].Addr, id)
 	}
-	return all
+	return stopped, heard
 }

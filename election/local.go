@@ -94,7 +94,8 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 	for _, name := range groups {
 		if g, m := state.Groups[name], l.groups[name]; g != nil && m != nil {
 			proxies := l.proxiesOf(g, now)
-			snap.Groups[name] = api.Group{Proxies: proxies, Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now), Stopped: m.chronicle.stopped(state, g)}
+			stopped, heard := l.stoppedAndHeard(state, g)
+			snap.Groups[name] = api.Group{Proxies: proxies, Nodes: m.nodeStatus(), WaitsFor: l.waitTimes.waitsFor(g, now), Refused: m.refusedNewcomers(g, now), Stopped: stopped, Heard: heard}
 			snap.Conditions = append(snap.Conditions, m.conditions(g, now).InGroup(name)...)
 			snap.Conditions = append(snap.Conditions, l.proxyConditions(name, proxies)...)
 			snap.Conditions = append(snap.Conditions, failover.SizeAdvice(g, len(state.Sentinels)).InGroup(name)...)

@@ -34,7 +34,8 @@ type voter struct {
 	zone     string   // empty if it has none, or did not answer
 	hosts    []string // of its raft address, and of the addresses at which it answered
 	unusable string   // why it takes no part in a failover; "" if it does
-	down     bool     // neither the caller nor raft hears it
+	silent   bool     // it has neither answered nor rejected the caller
+	down     bool     // raft does not hear it either
 	watches  bool     // it has reported whom it does not reach
 
 	unreachedVoters, unreachedNodes []string // the IDs and addresses of those that do not answer this sentinel in time
@@ -158,17 +159,18 @@ func readVoters(from *Sentinel, f Facts) (all []voter) {
 }
 
 func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
-	v := voter{id: id, hosts: hosts, unusable: "does not answer", down: !heard}
+	v := voter{id: id, hosts: hosts, unusable: "does not answer", silent: true}
 	for _, s := range f.Sentinels {
 		if s.id() == id {
 			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
-			v.zone, v.down = s.Info["availability_zone"], false
+			v.zone, v.silent = s.Info["availability_zone"], false
 			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
 			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
 			_, v.watches = s.lineOf("holdfast_group", f.Group)["unreached"]
 		}
-		v.down = v.down && !(IsRejection(s.Err) && slices.Contains(hosts, hostOf(s.Addr)))
+		v.silent = v.silent && !(IsRejection(s.Err) && slices.Contains(hosts, hostOf(s.Addr)))
 	}
+	v.down = v.silent && !heard
 	return v
 }
 

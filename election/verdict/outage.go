@@ -109,7 +109,7 @@ func (g *group) isDown(n *node) bool {
 }
 
 func (g *group) isMissed(v voter) bool {
-	return !v.watches && len(v.hosts) > 0 && slices.Contains(g.stopped, v.id) ||
+	return v.silent && slices.Contains(g.stopped, v.id) ||
 		v.down && !slices.ContainsFunc(g.voters, func(by voter) bool { return by.watches && !slices.Contains(by.unreachedVoters, v.id) })
 }
 

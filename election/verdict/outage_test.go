@@ -174,7 +174,7 @@ func TestOutageAdvice(t *testing.T) {
 }
 
 func TestStoppedMachines(t *testing.T) {
-	const both = "m1:7001 s1"
+	const both, present, away = "m1:7001 s1", ",heard=s0 m1:7001 s1", ",heard=s0"
 	for _, c := range []struct {
 		lost         []int
 		first, other string // what the first sentinel, and each other, calls stopped
@@ -183,6 +183,12 @@ func TestStoppedMachines(t *testing.T) {
 		{[]int{1}, both, both, "m1 is stopped."},
 		{[]int{1}, both, "", "m1 is down."},
 		{[]int{1}, "", both, "m1 is down."},
+		{[]int{1}, both + present, away, "m1 is stopped."},
+		{[]int{1}, both + away, both + away, "m1 is stopped."},
+		{[]int{1}, both + present, present, "m1 is down."},
+		{[]int{1}, both + present, "", "m1 is down."},
+		{[]int{1}, both + away, present, "m1 is down."},
+		{[]int{1}, both + away, away, "m1 is down."},
 		{[]int{1}, "s1", "s1", "m1 is down."},
 		{[]int{1}, "m1:7001", "m1:7001", "m1 is down."},
 		{[]int{1, 2}, both, both, "m1 and m2 are down (stopped cleanly: m1)."},
@@ -202,5 +208,21 @@ func TestStoppedMachines(t *testing.T) {
 		if o := Judge(f).Outage; !strings.HasPrefix(o.Summary, c.want) || strings.Contains(o.Advice, "network") != strings.Contains(c.want, "down") {
 			t.Errorf("%+v: got %+v", c, o)
 		}
+	}
+}
+
+func TestSentinelThatRejectsTheCallerIsNotStopped(t *testing.T) {
+	w := machines(3)
+	w.lose(1)
+	f := w.missedFor(0)
+	for i, s := range f.Sentinels {
+		if s.Err == nil {
+			s.Info["holdfast_group0"] += ",stopped=m1:7001 s1"
+		} else {
+			f.Sentinels[i].Err = resp.Error("WRONGPASS")
+		}
+	}
+	if got := Judge(f).Outage.Summary; !strings.HasPrefix(got, "The node m1:7001 is stopped.") {
+		t.Error(got)
 	}
 }

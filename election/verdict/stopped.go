@@ -3,24 +3,31 @@ package verdict
 import (
 	"slices"
 	"strings"
+
+	"holdfast/backend/resp"
 )
 
-// readStopped returns the addresses and raft IDs of the nodes and sentinels that have stopped cleanly. Every sentinel
-// that answers must say so, because one that was away may have missed a restart and a crash.
+// readStopped returns the addresses and raft IDs of the nodes and sentinels that have stopped cleanly.
 func readStopped(f Facts) (all []string) {
-	var lists [][]string
+	var lines []resp.Info
 	for _, s := range f.Sentinels {
 		if line := s.lineOf("holdfast_group", f.Group); line != nil {
-			lists = append(lists, strings.Fields(line["stopped"]))
+			lines, all = append(lines, line), append(all, strings.Fields(line["stopped"])...)
 		}
 	}
-	for _, name := range slices.Concat(lists...) {
-		lacks := func(list []string) bool { return !slices.Contains(list, name) }
-		if lacks(all) && !slices.ContainsFunc(lists, lacks) {
-			all = append(all, name)
-		}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { return !agreeOnStop(lines, name) })
+}
+
+// agreeOnStop reports whether the sentinels that have heard a member since their own start all call it stopped. If none
+// has, all must remember the stop, because one that was away may have missed a restart and a crash.
+func agreeOnStop(lines []resp.Info, name string) bool {
+	lacks := func(list string) bool { return !slices.Contains(strings.Fields(list), name) }
+	wasAway := func(line resp.Info) bool { return line["heard"] != "" && lacks(line["heard"]) } // 0.4.0 does not say
+	if present := slices.DeleteFunc(slices.Clone(lines), wasAway); len(present) > 0 {
+		lines = present
 	}
-	return all
+	return !slices.ContainsFunc(lines, func(line resp.Info) bool { return lacks(line["stopped"]) })
 }
 
 // isStopped reports whether a node or sentinel has stopped cleanly. err is why it has not answered the caller.

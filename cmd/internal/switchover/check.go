@@ -47,7 +47,7 @@ func nodeOf(t *topology.Topology, name string) (string, error) {
 	case len(matching(t.Sentinels, name)) > 0:
 		return "", fmt.Errorf("%s is a witness or a sentinel, and has no data: name one of %s", name, strings.Join(nodes, ", "))
 	}
-	return "", fmt.Errorf("%s is not in the group: name one of %s", name, strings.Join(nodes, ", "))
+	return "", fmt.Errorf("%s is not among the group's nodes: name one of %s", name, strings.Join(nodes, ", "))
 }
 
 // matching returns the addresses that a name stands for. It may omit the port and the domain, as a pod's name does.

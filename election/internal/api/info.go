@@ -140,12 +140,12 @@ func infoSentinel(c *conn) string {
 	for i, name := range state.Names() {
 		g := state.Groups[name]
 		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+
-			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s,stopped=%s,write_acks_time=%d\r\n",
+			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s,stopped=%s,heard=%s,write_acks_time=%d\r\n",
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
 			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
 			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down || n.Health.Slow(g.Settings.DownAfter) }),
 			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), strings.Join(zonesOf(g), " "),
-			strings.Join(snap.Groups[name].Stopped, " "), s.History.WriteAcksChangedAt(name))
+			strings.Join(snap.Groups[name].Stopped, " "), strings.Join(snap.Groups[name].Heard, " "), s.History.WriteAcksChangedAt(name))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}

@@ -53,6 +53,7 @@ type Group struct {
 	WaitsFor string          // why the group has had no master for some time, or ""
 	Refused  []string        // one message for each node whose request to join was refused
 	Stopped  []string        // the addresses and raft IDs of the nodes and sentinels that have stopped cleanly
+	Heard    []string        // likewise, of this sentinel and of those that have answered it since its start
 
 	AddressHeld bool // the committed holder of the floating address reports that it has it
 

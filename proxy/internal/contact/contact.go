@@ -35,7 +35,7 @@ const (
 
 // ErrCutOff says why a proxy without a proof holds its requests.
 var ErrCutOff = errors.New("the proxy is cut off: for " + Limit.String() + " it has heard neither from a majority of the sentinels " +
-	"nor from a master whose replicas confirm it, so the master may have been replaced. Check the network and the other machines")
+	"nor from a master whose replicas confirm it, so the master may have been replaced. Check that the other machines run, and that this one reaches them")
 
 // Tracker collects the proofs of one proxy. It is safe for concurrent use. A nil Tracker demands no proof.
 type Tracker struct {
