@@ -18,15 +18,16 @@ type Digest struct {
 
 // Entry is a problem or a notice in a Digest.
 type Entry struct {
-	Kind    string     `json:"kind"`
-	Subject string     `json:"subject"` // addresses or names, separated by spaces
-	Since   *time.Time `json:"since"`   // the earliest time that a reporter knows; nil if none knows one
-	Text    string     `json:"text"`
-	From    []string   `json:"from"`
+	Kind    string    `json:"kind"`
+	Subject string    `json:"subject"` // addresses or names, separated by spaces
+	Since   time.Time `json:"since"`   // the earliest time at which it is known to have held
+	Text    string    `json:"text"`
+	From    []string  `json:"from"`
 }
 
-// NewDigest merges the findings that have the same kind, severity and text. Its lists are never nil.
-func NewDigest(findings []Finding) Digest {
+// NewDigest merges the findings that have the same kind, severity and text. Its lists are never nil. An entry that no
+// reporter has dated is only known to hold now.
+func NewDigest(findings []Finding, now time.Time) Digest {
 	d := Digest{Problems: []Entry{}, Notices: []Entry{}}
 	for _, f := range findings {
 		list := &d.Notices
@@ -35,7 +36,7 @@ func NewDigest(findings []Finding) Digest {
 		}
 		at := slices.IndexFunc(*list, func(e Entry) bool { return e.Kind == f.Kind && e.Text == f.Text })
 		if at < 0 {
-			at, *list = len(*list), append(*list, Entry{Kind: f.Kind, Text: f.Text})
+			at, *list = len(*list), append(*list, Entry{Kind: f.Kind, Text: f.Text, Since: now.UTC().Truncate(time.Second)})
 		}
 		(*list)[at].merge(f)
 	}
@@ -46,8 +47,8 @@ func (e *Entry) merge(f Finding) {
 	reporter := f.From[strings.LastIndexByte(f.From, ' ')+1:] // its address
 	subjects := slices.Sorted(strings.FieldsSeq(e.Subject + " " + cmp.Or(f.Subject, f.Group, reporter)))
 	e.Subject, e.From = strings.Join(slices.Compact(subjects), " "), append(e.From, f.From)
-	if !f.Since.IsZero() && (e.Since == nil || f.Since.Before(*e.Since)) {
-		e.Since = &f.Since
+	if !f.Since.IsZero() && f.Since.Before(e.Since) {
+		e.Since = f.Since
 	}
 }
 

@@ -45,7 +45,7 @@ func (c verdictCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c verdictCollector) Collect(ch chan<- prometheus.Metric) {
 	c.others.Collect(ch)
 	if s := c.page.from.Describe(); !s.mayBeHoldfast() { // a survey of a cluster would be wasted
-		collectConditions(ch, verdict.NewDigest(s.reported))
+		collectConditions(ch, verdict.NewDigest(s.reported, time.Now()))
 		collectLatency(ch, verdict.JudgeLatency(verdict.Facts{Proxies: []verdict.Proxy{s.Proxy}}))
 		return
 	}

@@ -80,7 +80,7 @@ func (p *Page) snapshot() Snapshot {
 	}
 	p.survey.complete(ctx, &s)
 	asking.Wait()
-	s.Usage, s.Outlook, s.Digest = totalUsage(s.masters()), outlookOf(&s), verdict.NewDigest(s.reported)
+	s.Usage, s.Outlook, s.Digest = totalUsage(s.masters()), outlookOf(&s), verdict.NewDigest(s.reported, time.Now())
 	p.latest, p.latestAt = s, time.Now()
 	p.standby.surveyed(&s, time.Since(began))
 	return s

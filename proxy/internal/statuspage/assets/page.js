@@ -75,7 +75,7 @@ function findings(s) {
   return reports(s).map(f => html("li",
     s.problems?.includes(f) ? html("b.state.bad", "Problem") : html("b.state.warn", "Notice"),
     html("p", sentence(f.text)),
-    html("p.note", dotted(f.kind, f.since && `since ${moment(f.since)}`, f.from.join(", ")))));
+    html("p.note", dotted(f.kind, `since ${moment(f.since)}`, f.from.join(", ")))));
 }
 
 // failoversOf returns the sentinels' list if they keep one, and otherwise what the proxy saw; newest first.
