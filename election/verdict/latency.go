@@ -42,7 +42,7 @@ var causeTexts = map[protocol.Stage]string{
 	protocol.StageHeld:         "the wait for a master or a new connection at ",
 	protocol.StageNetwork:      "the network from ",
 	protocol.StageCommand:      "a slow command at ",
-	protocol.StageConfirmation: "the wait for the replicas' confirmation at ",
+	protocol.StageConfirmation: "the links to the replicas of ",
 	protocol.StageDisk:         "the disk of ",
 }
 

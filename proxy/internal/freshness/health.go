@@ -76,7 +76,7 @@ func (s *Slowness) add(points int, now time.Time) {
 func (s Health) Report(cs *protocol.Conditions, addr string) {
 	switch s {
 	case Slow:
-		cs.Noticef("replica-slow", "reads avoid the replica %s, which is slow: check its CPU limit, its machine and the network to it", addr)
+		cs.Noticef("replica-slow", "reads avoid the replica %s, which is slow to answer: check its links to this proxy and to the master, and then its CPU and its machine", addr)
 	case Silent:
 		cs.Noticef("replica-unreachable", "reads avoid "+protocol.PhraseReplica+"which does not answer the proxy: check that it runs, and the network in both directions", addr)
 	case Stale:
