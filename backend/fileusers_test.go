@@ -201,6 +201,7 @@ func TestUsersFollowTheFiles(t *testing.T) {
 		"an edit counts once":     "1 reload a:1,off; = users-differ; 0 reload a:1,off; 0 reload a:1; = a:1 users-differ; 1 stop; 1 start; 1 lead; = a:1 users-differ",
 		"an edit without master":  "0 stop; 2 reload a:1,off; 1 lead; = users-differ; 0 start; = users-differ",
 		"an edit and a late save": "2 stop; ACL SETUSER b on +@all >1; SAVE; 2 edit a:1,off; 2 start; = b:1 users-differ",
+		"a late save of the user": "2 stop; ACL SETUSER a -keys; SAVE; 2 edit a:2; 2 start; 01 reload a:2; HOLDFAST CONFIG RESET user:a; = a:2",
 		"the editor is replaced":  "2 reload a:1,off; = users-differ; 2 stop; 2 remove; + a:1; 2 lead; = not-in-force; HOLDFAST CONFIG RESET user:a; = a:1",
 		"a stale nopass":          "012 reload a:1,nopass; = a:1 a:2; 1 reload a:1; = a:1 users-differ; 2 lead; = a:1 users-differ",
 		"a command is undone":     "ACL SETUSER a off; ACL SETUSER a on; 012 reload a:2; = a:2; ACL SETUSER a off; SAVE; 012 reload a:2; = not-in-force",

@@ -14,6 +14,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -38,6 +39,13 @@ func (n Note) Error() string { return string(n) }
 type Overridden string
 
 func (o Overridden) Error() string { return string(o) }
+
+var subcommand = regexp.MustCompile(`(?m)^\s+holdfast\s(cli|config\sreset)\s`)
+
+// WithFlags adds flags to the commands that apply the edits, so that they find the group.
+func (o Overridden) WithFlags(flags string) Overridden {
+	return Overridden(subcommand.ReplaceAllStringFunc(string(o), func(words string) string { return words + flags + " " }))
+}
 
 // After adds o, unless it is empty, to a Note or to nil.
 func (o Overridden) After(note error) error {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/reload"
 	"holdfast/conf"
 )
@@ -53,7 +54,7 @@ func (m *machine) serveReloads(ctx context.Context) (stop func()) {
 
 // logReload logs and returns the outcome of a reload, which may be a reload.Note or reload.Overridden.
 func (m *machine) logReload(err error) error {
-	notes, overridden := m.notes, m.overridden
+	notes, overridden := m.notes, m.overridden.WithFlags("--dir "+argv.Quote(m.plan.dir))
 	m.notes, m.overridden = nil, ""
 	if err != nil {
 		m.log.Warn("The reload failed: " + err.Error())

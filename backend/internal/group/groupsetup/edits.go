@@ -117,6 +117,12 @@ func (g *Setup) applyEdits(next map[string]listing.Listing) (changes []Change) {
 // component. That must not spread to all nodes.
 func (g *Setup) editedRights(e listing.Edit, rights string, files listing.Files) string {
 	edited := e.ApplyRights(rights)
+	if files.Grant(e.Name, e.After) { // the files agree again, by whatever steps
+		edited = e.ReplaceRights(rights)
+	}
+	if e.Name == acl.DefaultName && !listing.HasNoPass(rights) && !files.Open(e.Name) {
+		edited = listing.WithoutNoPass(edited) // a deleted line also looks like this, and the other lines' passwords must last
+	}
 	if edited == rights || e.Name != acl.DefaultName && !slices.Contains(g.Logins(), e.Name) {
 		return edited
 	}

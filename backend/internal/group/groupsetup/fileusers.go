@@ -127,6 +127,7 @@ func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
 		file = listing.Generated
 	}
 	g.files.own = listing.Listing{Addr: g.files.own.Addr, File: cmp.Or(g.Config().ACLFile, file), Saved: saved, Users: users}
+	g.files.own.HasGroupPassword = len(g.Config().Passwords) > 0
 	g.mergeFiles()
 }
 

@@ -34,7 +34,7 @@ func (g *Setup) CheckLoad(byProxy bool) error {
 		latest, edited := f.outcome.latest[name]
 		undoesRights := e.After != "" && !listing.SameRights(e.After, e.ApplyRights(g.rulesOfFiles(name))) && !listing.SameRights(e.After, g.dueRules(name))
 		if undoesRights || byProxy && edited && e.After == e.Before && !listing.Same(e.After, latest) {
-			return fmt.Errorf("nothing was loaded, because the master's file, %s, has missed an edit of user %s (%s): update that file, and repeat ACL LOAD",
+			return fmt.Errorf("nothing was loaded, because the master's file, %s, has missed an edit of user %s (%s): update that file, and repeat ACL LOAD, or reload the edited machines",
 				f.own.Place(), name, versions(name, f.nodes()))
 		}
 	}

@@ -104,11 +104,7 @@ func (g *Setup) applySaves(record []Change) {
 // applySavedUsers writes the users that the master saved to the ACL file.
 // It does nothing without an ACL file.
 func (g *Setup) applySavedUsers(c Change) error {
-	if g.Config().ACLFile == "" {
-		return nil
-	}
-	if f := &g.files; f.stored[f.id].Users != nil && !f.own.Saved && !maps.Equal(f.stored[f.id].Users, f.own.Users) {
-		g.Log.Warn("Not replacing the ACL file with the master's, because it was edited while this node was away")
+	if g.Config().ACLFile == "" || g.skipsSaveForEdit() {
 		return nil
 	}
 	saved, err := g.savedUsers(c)
@@ -121,6 +117,16 @@ func (g *Setup) applySavedUsers(c Change) error {
 		g.saves.unwritten = nil
 	}
 	return err
+}
+
+// skipsSaveForEdit reports and logs that this node's users have an edit that the master did not know when it saved.
+func (g *Setup) skipsSaveForEdit() bool {
+	f := &g.files
+	edited := f.stored[f.id].Users != nil && !f.own.Saved && !maps.Equal(f.stored[f.id].Users, f.own.Users)
+	if edited {
+		g.Log.Warn("Not writing the users that the master saved, because the file was edited while this node was away", "file", f.own.File)
+	}
+	return edited
 }
 
 // CatchUpACLFile is called before ACL LOAD. If this node failed to write the users that the master
@@ -272,7 +278,7 @@ func (g *Setup) rewriteGroupSettings() error {
 			err = errors.Join(err, g.Settings.RewriteOnly(d.Name))
 		}
 	}
-	if err != nil || !hasUsers || g.Config().ACLFile != "" {
+	if err != nil || !hasUsers || g.Config().ACLFile != "" || g.skipsSaveForEdit() {
 		return err
 	}
 	return g.Rewrite(next, func() error {

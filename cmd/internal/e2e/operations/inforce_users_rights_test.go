@@ -11,6 +11,7 @@ import (
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
 )
 
 // These words follow the passwords in accounts. Each restricts another part of a user's rights.
@@ -115,7 +116,7 @@ func (g *userGroup) checkOverrides(m *userMachine, before userFiles, said string
 			g.catchUp()
 		default:
 			g.t.Log(remedy[1])
-			g.send(m, "proxy", strings.Fields(strings.ReplaceAll(remedy[1], "'", ""))[1:]...)
+			harness.MustRun(g.t, "sh", "-c", `"$0" `+remedy[1], harness.Program())
 			g.rule.command(g.leader().userFiles, name, wanted)
 			g.catchUp()
 		}

@@ -68,7 +68,7 @@ var directions = []struct {
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/format/aof/...", "backend/internal/format/damage", "backend/internal/datadir", "backend/internal/rdb", "backend/internal/format/snapshot", "backend/resp")},
 	{"backend/internal/backup", subsystem("backend/internal/archive", "backend/internal/encryption", "backend/internal/datadir", "backend/internal/backup/objectstore", "backend/internal/rdb", "backend/internal/format/snapshot")},
-	{"backend/internal/group/groupsetup/listing", []string{"backend/acl", "backend/resp"}},
+	{"backend/internal/group/groupsetup/listing", []string{"backend/acl", "backend/command", "backend/resp"}},
 	{"backend/internal/group/groupsetup", subsystem("backend/acl/...", "backend/internal/group/groupsetup/listing", "backend/internal/datadir", "backend/internal/rdb", "backend/internal/script", "backend/resp")},
 	{"backend/internal/standby/site", []string{"backend/protocol"}},
 	{"backend/internal/standby", subsystem("backend/acl", "backend/client", "backend/internal/group/groupsetup", "backend/internal/standby/site", "backend/internal/standby/sourcelink", "backend/peer", "backend/resp")},

@@ -23,15 +23,22 @@ func Edits(before, after Users) (all []Edit) {
 	return all
 }
 
-// ApplyRights returns rules with those parts of the rights that the edit has changed. A deleted line changes none.
-func (e Edit) ApplyRights(rules string) string {
+// ApplyRights returns rules with the rights that the edit has changed. A deleted line changes none.
+func (e Edit) ApplyRights(rules string) string { return e.apply(rules, false) }
+
+// ReplaceRights is like ApplyRights, but replaces each changed part, such as the commands, as a whole.
+func (e Edit) ReplaceRights(rules string) string { return e.apply(rules, true) }
+
+func (e Edit) apply(rules string, whole bool) string {
 	if e.After == "" {
 		return rules
 	}
 	l, before := parse(rules), parse(e.Before)
 	for part, text := range parse(e.After).rights {
-		if text != before.rights[part] || e.Before == "" || rules == "" {
+		if changed := text != before.rights[part]; changed && whole || e.Before == "" || rules == "" {
 			l.rights[part] = text
+		} else if changed {
+			l.rights[part] = mergePart(part, l.rights[part], before.rights[part], text)
 		}
 	}
 	return WithRights(rules, l.String())

@@ -48,7 +48,10 @@ func TestAnEditChangesOnlyItsParts(t *testing.T) {
 			}
 		}
 		e := Edit{"u", rulesOf(t, before...), to}
-		if got, want := e.ApplyRights(from), rulesOf(t, user...); !Same(got, want) || rulesOf(t, got) != got {
+		if got := e.ApplyRights(from); rulesOf(t, got) != got || !Same(e.ReplaceRights(got), rulesOf(t, user...)) {
+			t.Fatalf("%+v turns %q into %q", e, from, got)
+		}
+		if got, want := e.ReplaceRights(from), rulesOf(t, user...); !Same(got, want) || rulesOf(t, got) != got {
 			t.Fatalf("%+v turns %q into %q, want %q", e, from, got, want)
 		}
 	}
@@ -60,6 +63,18 @@ func TestTheDefaultUsersOwnNopassGainsNoRights(t *testing.T) {
 		files := Files{{Users: Users{"default": rulesOf(t, own)}}, {Users: Users{"default": edited}}}
 		if got := files.User("default", edited); strings.Contains(got, "nopass") != stays {
 			t.Errorf("with the line %q, the user has %q", own, got)
+		}
+	}
+}
+
+func TestWithTheGroupsPasswordNoNodeHasItsOwnNopass(t *testing.T) {
+	lines := []string{plainDefault, rulesOf(t, "on >p ~* &* +@all")}
+	for i, own := range lines {
+		files := Files{{Users: Users{"default": own}, HasGroupPassword: true}, {Users: Users{"default": lines[1-i]}}}
+		for _, rights := range lines {
+			if got := files.User("default", rights); got != rights {
+				t.Errorf("with the line %q, the user has %q, want %q", own, got, rights)
+			}
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"holdfast/backend/acl"
 )
 
-// The parts of a user's rights, in the order of ACL LIST. An edit replaces each part that it changes as a whole.
+// The parts of a user's rights, in the order of ACL LIST.
 const (
 	enabled = iota
 	noPass
@@ -72,6 +72,16 @@ func Same(a, b string) bool { return a == b || parse(a).String() == parse(b).Str
 
 // SameRights reports whether two users differ at most in their passwords.
 func SameRights(a, b string) bool { return a == b || parse(a).rights == parse(b).rights }
+
+// HasNoPass reports whether a user needs no password.
+func HasNoPass(rules string) bool { return parse(rules).rights[noPass] != "" }
+
+// WithoutNoPass returns the rules without nopass.
+func WithoutNoPass(rules string) string {
+	l := parse(rules)
+	l.rights[noPass] = ""
+	return l.String()
+}
 
 // WithRights returns the passwords of rules with the rights of other.
 func WithRights(rules, other string) string {

@@ -40,6 +40,8 @@ type Listing struct {
 	File  string // what an operator has to edit
 	Saved bool   // ACL SAVE or CONFIG REWRITE wrote it last, so it may be older than a deletion
 	Users Users  // includes the default user, even if no line defines that
+
+	HasGroupPassword bool // so the components need no nopass; only a node's own listing says this
 }
 
 // Generated is the File of users that only CONFIG REWRITE has written, under `holdfast serve`. Nodes of 0.4.0 send it too.
@@ -119,6 +121,11 @@ func (all Files) Grant(name, rules string) bool {
 	return !slices.ContainsFunc(all.lines(name), func(text string) bool { return !SameRights(text, rules) })
 }
 
+// Open reports whether every line of the user has nopass.
+func (all Files) Open(name string) bool {
+	return !slices.ContainsFunc(all.lines(name), func(text string) bool { return !HasNoPass(text) })
+}
+
 // Support reports whether a line of the user has these rules, or one of their passwords.
 func (all Files) Support(name, rules string) bool {
 	passwords := parse(rules).passwords
@@ -146,14 +153,13 @@ func (all Files) User(name, rights string) string {
 		return cmp.Or(lines...)
 	}
 	user := parse(cmp.Or(rights, lines[0]))
-	open := slices.DeleteFunc(slices.Clone(lines), func(text string) bool { return parse(text).rights[noPass] == "" })
-	if name == acl.DefaultName {
+	if name == acl.DefaultName && !all[0].HasGroupPassword {
 		// The components may need this node's own nopass. But it must not give away what another line has put behind a password.
 		first := parse(lines[0])
-		if user.rights[noPass] = first.rights[noPass]; user.rights != first.rights && lines[0] != plainDefault && len(open) < len(lines) {
+		if user.rights[noPass] = first.rights[noPass]; user.rights != first.rights && lines[0] != plainDefault && !all.Open(name) {
 			user.rights[noPass] = ""
 		}
-	} else if len(open) == 0 {
+	} else if !slices.ContainsFunc(lines, HasNoPass) {
 		user.rights[noPass] = ""
 	}
 	user.passwords = all.passwords(name, isOn(user.String()) && slices.ContainsFunc(lines, isOn))
