@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -17,19 +18,34 @@ const farewellWrite = 100 * time.Millisecond
 // farewell tells the sentinels that the node stops on purpose, so that they do not report a failure. No failover
 // depends on it.
 type farewell struct {
-	conns sync.Map // its keys are the control connections of the sentinels that understand it
+	mu    sync.Mutex
+	conns map[net.Conn]struct{} // the control connections of the sentinels that understand it
 }
 
-func (f *farewell) add(conn net.Conn)    { f.conns.LoadOrStore(conn, nil) }
-func (f *farewell) remove(conn net.Conn) { f.conns.Delete(conn) }
+func (f *farewell) add(conn net.Conn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.conns == nil {
+		f.conns = map[net.Conn]struct{}{}
+	}
+	f.conns[conn] = struct{}{}
+}
+
+func (f *farewell) remove(conn net.Conn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.conns, conn)
+}
 
 // send is called once the shutdown cannot be aborted, just before the connections are closed.
 func (f *farewell) send() {
 	if process.Orphaned() {
 		return
 	}
-	for key := range f.conns.Range {
-		conn := key.(net.Conn)
+	f.mu.Lock()
+	conns := maps.Clone(f.conns)
+	f.mu.Unlock()
+	for conn := range conns {
 		_ = conn.SetWriteDeadline(time.Now().Add(farewellWrite))
 		_, _ = conn.Write([]byte(farewellFrame))
 	}
