@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/backend/acl"
 	"holdfast/backend/internal/group/groupsetup/listing"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/protocol"
@@ -78,7 +79,7 @@ func (g *Setup) Overridden() (lines []string) {
 // remedy returns the shell command that applies an overridden edit and changes nothing else, or "".
 func (g *Setup) remedy(e listing.Edit) string {
 	v, files := g.userValue(e.Name), g.files.nodes()
-	if v == nil || !g.Role.Managed || v.origin == FromUnknown || v.origin.IsFile() && v.text != "" {
+	if v == nil || !g.Role.Managed || v.origin == FromUnknown || v.origin.IsFile() && v.text != "" || g.leavesGroupPassword(e, v.text) {
 		return ""
 	}
 	switch wanted := e.ApplyPasswords(e.ApplyRights(v.text), files); {
@@ -91,6 +92,15 @@ func (g *Setup) remedy(e listing.Edit) string {
 	default:
 		return shellLine(shellLine("holdfast cli ACL SETUSER", e.Name), listing.Difference(v.text, wanted)...)
 	}
+}
+
+// leavesGroupPassword reports whether an edit has deleted the default user's line, and the rules of the command only repeat
+// the group's password. The same logins then work either way, as when password takes the place of requirepass.
+func (g *Setup) leavesGroupPassword(e listing.Edit, rules string) bool {
+	return e.Name == acl.DefaultName && !g.files.own.Has(e.Name) && slices.ContainsFunc(g.Config().Passwords, func(password string) bool {
+		user, err := acl.NewUsers().Set(e.Name, []string{">" + password})
+		return err == nil && listing.Same(user.Rules(), rules)
+	})
 }
 
 var plainWord = regexp.MustCompile(`^[\w@+:.-]+$`)
