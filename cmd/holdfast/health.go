@@ -110,7 +110,7 @@ func ready(ctx context.Context, addr string) error {
 // password nor a master and is not delayed by CLIENT PAUSE. With connected, it also returns the error of a proxy
 // that is cut off.
 func alive(ctx context.Context, addr string, cfg *tls.Config, connected bool) error {
-	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg, Check: true})
+	conn, err := client.Dial(ctx, addr, client.Options{TLS: cfg}) // no check mark: a proxy reports its state only to a QUIT that comes first
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", addr, err)
 	}
