@@ -1,12 +1,15 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"strings"
 	"time"
 
+	"holdfast/backend/resp"
 	"holdfast/election/internal/failover"
+	"holdfast/election/internal/group"
 )
 
 // failoverCommand handles SENTINEL FAILOVER.
@@ -24,7 +27,15 @@ func failoverCommand(c *conn, args [][]byte) {
 	c.awaitGroup(string(args[0]), time.Now().Add(LeaderWait))
 	if c.group(args[0]) != nil {
 		c.leadIfSimulating()
-		c.forward(append([]string{"FAILOVER", string(args[0])}, mode...)...)
+		request := append([]string{"FAILOVER", string(args[0])}, mode...)
+		c.forwardWith(LeaderWait, request, func(ctx context.Context, leader group.Sentinel) (resp.Value, bool) {
+			if len(mode) > 1 { // the leader waits for the named node before it refuses, so an election must not use up that time
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(context.Background(), LeaderWait)
+				defer cancel()
+			}
+			return c.server.askLeader(ctx, leader.Addr, request)
+		})
 	}
 }
 
