@@ -110,10 +110,14 @@ func (all servers) useTLS() {
 
 // arrange moves the master as the link requires, and returns the machine that is to fail.
 func (all servers) arrange(link narrowLink) (faulty *server) {
-	at := slices.Index(all.addrs(""), view.AskSentinel(all[0].ctx(), all[0].ip+":26379").Leader)
-	if at < 0 {
-		all[0].t.Fatal("no sentinel leads")
-	}
+	var at int
+	harness.Await(all[0].t, time.Minute, "a sentinel leads", func() error {
+		leader := view.AskSentinel(all[0].ctx(), all[0].ip+":26379").Leader
+		if at = slices.Index(all.addrs(""), leader); at < 0 {
+			return fmt.Errorf("the leader is %q", leader)
+		}
+		return nil
+	})
 	if !link.leader {
 		if at = (at + 1) % hosts; (all[at] == all.master()) != link.master { // the third machine may save a switchover
 			at = (at + 1) % hosts

@@ -47,6 +47,8 @@ def run_callers():
             os.write(sys.stdout.fileno(), f"{call(next(numbers))}\n".encode())
 
     app.finalize()
+    while not app.control.ping(timeout=1, limit=1):  # on a busy machine, the worker may take longer than TIMEOUT to start
+        pass
     callers = [threading.Thread(target=keep_calling) for _ in range(CONCURRENCY)]
     for caller in callers:
         caller.start()
