@@ -90,7 +90,8 @@ func (n *sharing) keepalived(host int) {
 		n.T.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.Command("ip", "netns", "exec", hostName(n.hub, host), "keepalived", "--vrrp", "--dont-fork", "--log-console", "--no-syslog",
+	// Without the priority, the checks can take longer than their timeout to start while other tests run.
+	cmd := exec.Command("ip", "netns", "exec", hostName(n.hub, host), "nice", "-n", "-15", "keepalived", "--vrrp", "--dont-fork", "--log-console", "--no-syslog",
 		"--use-file="+base+".conf", "--pid="+base+".pid", "--vrrp_pid="+base+"-vrrp.pid")
 	cmd.Stdout, cmd.Stderr = log, log
 	p, err := child.Start(cmd)
