@@ -16,7 +16,7 @@ import (
 
 // view returns the way of another machine to the same directory.
 func (v *backupDir) view() *backupDir {
-	other := &backupDir{v.t, v.dir, filepath.Join(v.t.TempDir(), "link")}
+	other := &backupDir{t: v.t, dir: v.dir, link: filepath.Join(v.t.TempDir(), "link")}
 	other.reconnect()
 	return other
 }

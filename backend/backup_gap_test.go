@@ -77,13 +77,17 @@ func TestMasterThatHasJustLoadedItsDataContinuesTheBackup(t *testing.T) {
 				})
 			}
 
-			next := c.successor(t, g)
-			v.disconnect() // the master ends without a last upload, as in a crash
+			next, data := c.successor(t, g), g.master.must("DEBUG DIGEST").Text
+			v.mayUndo = true // the master's periodic records, which change no data, may follow the successor's files
+			v.disconnect()   // the master ends without a last upload, as in a crash
 			g.master.sealFor(2)
 			g.master.stop()
 			v.reconnect()
 			next.leadAlone(2)
 			v.expect(next, 0)
+			if next.must("DEBUG DIGEST").Text != data {
+				t.Error("the successor has other data than the master had")
+			}
 		})
 	}
 }

@@ -22,11 +22,13 @@ import (
 type backupDir struct {
 	t         *testing.T
 	dir, link string
+
+	mayUndo bool // a master may have uploaded the end of a stream that its successor lacks
 }
 
 func newBackupDir(t *testing.T) *backupDir {
 	t.Parallel()
-	v := &backupDir{t, t.TempDir(), filepath.Join(t.TempDir(), "link")}
+	v := &backupDir{t: t, dir: t.TempDir(), link: filepath.Join(t.TempDir(), "link")}
 	v.reconnect()
 	return v
 }
@@ -100,7 +102,8 @@ func (v *backupDir) expect(m *process, gaps int) {
 	if got := m.info("holdfast_backup_gaps"); got != strconv.Itoa(gaps) {
 		v.t.Errorf("%s gaps are reported, want %d", got, gaps)
 	}
-	if ranges := v.timeline().Ranges(); gaps == 0 && (len(ranges) != 1 || len(v.objects(".rdb")) != 1) {
+	ranges := slices.DeleteFunc(v.timeline().Ranges(), func(r archive.Range) bool { return r.Undone && v.mayUndo })
+	if gaps == 0 && (len(ranges) != 1 || len(v.objects(".rdb")) != 1) {
 		v.t.Errorf("the backup has the ranges %+v and the objects %v", ranges, v.objects(""))
 	}
 }
