@@ -102,7 +102,9 @@ func (g *userGroup) checkNotices() error {
 			err = fmt.Errorf("a notice %s with %q is wanted: %v\n%s", kind, words, wanted, said)
 		}
 	}
-	if want(g.rule.mixed(), "users-unknown"); g.rule.mixed() {
+	// The files of 0.3.0 are unknown, and a node mentions that only if a known file has users.
+	hasLines := slices.ContainsFunc(g.all, func(m *userMachine) bool { return !m.released && len(m.read) > 0 })
+	if want(g.rule.mixed() && hasLines, "users-unknown"); g.rule.mixed() {
 		return err
 	}
 	for _, name := range ruledUsers {
