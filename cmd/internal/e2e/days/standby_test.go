@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/sim/workload"
 )
 
 func hasStandby(d *day) bool { return d.standby != nil }
@@ -56,6 +57,8 @@ func (d *day) checkStandby() {
 // switchSites lets the standby take the writes for a while.
 func (d *day) switchSites() {
 	harness.Expect(&d.clients.facts.Standby)
+	stays := workload.Span{From: time.Now(), Endpoint: d.standby.IP + d.endpointPort()} // some clients keep their connections there
+	d.clients.facts.Standby = append(d.clients.facts.Standby, stays)
 	d.promote(d.standby)
 	d.clients.start([]*machine{d.standby})
 	d.clients.awaitService("the standby was promoted", d.standby)
