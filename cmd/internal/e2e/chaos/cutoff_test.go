@@ -10,7 +10,7 @@ import (
 	"holdfast/cmd/internal/up"
 )
 
-// Packets between single components are dropped. Writes continue during each partition, after no more than the
+// Packets between single components are dropped. Every client is served during each partition, after no more than the
 // promised pause. No client gets an error, and the group is healthy afterwards.
 func TestWritesContinueDuringSilentCuts(t *testing.T) {
 	testkit.Long(t)
@@ -21,13 +21,24 @@ func TestWritesContinueDuringSilentCuts(t *testing.T) {
 		f.track(c.Components())
 		endure := func(what string, allowed time.Duration, cut func(master up.Process, epoch uint64)) {
 			s := harness.NewScenario(c.Cluster, load.VerifiedOptions{Clients: 2, Reads: 0.3})
+			// The pause of a whole load hides a client that hangs while others are served, so each of these has a
+			// timeout. Nobody writes the readers' keys, so replicas answer them.
+			witnesses := func(reads float64) *load.Verified {
+				return harness.StartLoad(t, load.VerifiedOptions{Addrs: []string{c.Proxy()}, Clients: 4, Reads: reads,
+					Interval: 20 * time.Millisecond, Timeout: harness.WithSlack(allowed)})
+			}
+			readers, writers := witnesses(1), witnesses(0)
+			harness.AwaitWrites(t, writers, 50)
 			cut(c.Master(), c.Epoch())
 			s.AwaitWrites(50)
+			harness.FinishLoad(t, what+", readers", readers) // waits for each client's last reply
+			harness.FinishLoad(t, what+", writers", writers)
 			f.mend()
 			result := s.Verify()
 			s.OnlyErrors(result, nil)
-			if result.WritePause > harness.WithSlack(allowed) {
-				t.Errorf("%s: a pause of %v, where %v is promised", what, result.WritePause, allowed)
+			slowestRead := time.Duration(result.ReadLatency.Max()) * time.Microsecond
+			if pause := max(result.WritePause, result.Slowest, slowestRead); pause > harness.WithSlack(allowed) {
+				t.Errorf("%s: a pause of %v, where %v is promised", what, pause, allowed)
 			}
 		}
 		endure("the master loses a replica", harness.SilencePause, func(master up.Process, _ uint64) {

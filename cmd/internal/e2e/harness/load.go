@@ -49,8 +49,12 @@ func FinishLoad(t *testing.T, what string, v *load.Verified) {
 	defer cancel()
 	audit, err := v.Audit(ctx)
 	Must(t, err)
-	t.Logf("%s: pause %v, errors %v; %v", what, result.WritePause.Round(time.Millisecond), result.Errors, audit)
+	pause := result.WritePause
+	if result.Writes == 0 {
+		pause = result.ReadPause
+	}
+	t.Logf("%s: pause %v, errors %v; %v", what, pause.Round(time.Millisecond), result.Errors, audit)
 	if !audit.Clean() || len(result.Errors) > 0 {
-		t.Fatalf("%s: the clients were affected: %v", what, audit.Examples)
+		t.Fatalf("%s: the clients were affected: %v %v", what, result.Errors, audit.Examples)
 	}
 }
