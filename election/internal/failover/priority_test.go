@@ -75,3 +75,33 @@ func TestModelPriorityZero(t *testing.T) {
 		w.settle()
 	}
 }
+
+// A master acknowledges writes alone, because its only running replica has priority 0. It then loses power, and with it
+// the end of its append-only file.
+func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
+	for seed := range uint64(4) {
+		w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, logs)
+		master, copying, away := w.cast()
+		w.neverMaster = copying.addr
+		w.lower(away)
+		w.until(3000, "the replica has unsynced writes", func() bool { return len(copying.history) > len(master.store.synced)+5 })
+		serves := w.servesAfter(w.group().Epoch)
+		master.cutPower()
+		master.start()
+		if w.run(3000); serves() || !strings.Contains(w.group().Reason, "a replica-priority above 0") {
+			w.fail("the group does not wait for %s: %s", copying.addr, w.group().Reason)
+		}
+		if seed%2 == 0 { // the operator restarts the node to change its priority
+			syncAll(copying)
+			killAll(copying)
+			w.run(1000)
+		}
+		w.neverMaster = ""
+		copying.comeBack()
+		if w.until(3000, "a master serves", serves); w.group().Master.Addr != copying.addr {
+			w.fail("%s was chosen", w.group().Master.Addr)
+		}
+		w.heal()
+		w.settle()
+	}
+}

@@ -21,6 +21,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"deaf-leader": deafLeader, "all-deaf": allDeaf,
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
+	"priority-zero-after-power-cut": priorityZeroAfterPowerCut,
 }
 
 func main() {
