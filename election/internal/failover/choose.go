@@ -105,6 +105,9 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		lacks, reason = checkPassedOver(g, a, counted, best, waited)
 		loss = cmp.Or(loss, lacks)
 	}
+	if reason == "" && loss != "" {
+		reason = awaitsCopies(g, a, sealed, waited)
+	}
 	if reason != "" {
 		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)
 	}

@@ -19,7 +19,9 @@ import (
 //  3. A master that returns without that file has lost the writes that only it had, which is announced. The
 //     best replica takes over once it is known: when the last holders have sealed (backToHolders), or every
 //     node has. A replica that is away may have the last copy of an earlier write.
-//  4. An operator can end the wait with FORCE.
+//  4. Before it accepts the loss of rule 2 or 3, the group waits for missing nodes that may have copied the lost
+//     writes without being holders (awaitsCopies).
+//  5. An operator can end the wait with FORCE.
 
 // asynchronous reports whether the last master needed no acknowledgements, and the users have accepted that a
 // failover then loses its last writes.
@@ -70,6 +72,22 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 		loss = "the master acknowledged writes alone, and may have lost power since: its machine has booted, or its volume was mounted again"
 	}
 	return loss, reason
+}
+
+// awaitsCopies returns the reason to wait before a lowered group gives up writes that its master has lost, or "". A
+// replica with priority 0 never becomes a holder, so it may have copied all those writes although the group stayed
+// lowered. A node that is starting may be such a replica with a new priority, and will answer soon.
+func awaitsCopies(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) (reason string) {
+	if !lowered(g) || overruled(g, waited) != "" {
+		return ""
+	}
+	for _, addr := range unsealed(g, sealed) {
+		if n := a.node(addr); n.starting(g.Epoch) || g.Nodes[addr].Priority == 0 && !n.sealedDamaged(g.Epoch) {
+			return "promotion = safe: waiting for " + addr + ", which may have copied writes that the last master has lost" +
+				missing(g, a, sealed) + recoveryAdvice(g, a, []string{addr})
+		}
+	}
+	return ""
 }
 
 // loweredWait tells the operator what a lowered group waits for.

@@ -17,36 +17,16 @@ func checkPassedOver(g *group.Group, a *Answers, sealed []sealedNode, best seale
 	}
 	ahead := func(n sealedNode) bool { return compareHistory(n, best) > 0 && !n.foreign(g) }
 	rest := slices.DeleteFunc(slices.Clone(sealed), ahead)
-	indispensable := func(n sealedNode) bool { return ahead(n) && !n.isDispensable(g, a, rest, best, waited) }
-	waitFor := func(n sealedNode, advice string) (loss, reason string) {
+	for _, n := range sealed {
+		if n.priority != 0 || !n.CanLead() || !ahead(n) || n.isDispensable(g, a, rest, best, waited) {
+			continue
+		}
 		if loss = overruled(g, waited); loss != "" {
 			return loss, ""
 		}
-		return "", n.addr + " may have acknowledged writes that " + best.addr + " lacks" + missing(g, a, sealed) + advice
-	}
-	for _, n := range sealed {
-		if n.priority == 0 && n.CanLead() && indispensable(n) {
-			return waitFor(n, priorityAdvice(g, n))
-		}
-	}
-	for _, n := range withdrawn(g, a, sealed) {
-		if lowered(g) && indispensable(n) {
-			return waitFor(n, forceAdvice(g))
-		}
+		return "", n.addr + " may have acknowledged writes that " + best.addr + " lacks" + missing(g, a, sealed) + priorityAdvice(g, n)
 	}
 	return "", ""
-}
-
-// withdrawn returns the last answers of the intact nodes that have sealed in this failover, but do not count now. A
-// lowered group waits for no missing replica, so without these answers it would discard the writes of a node that the
-// operator restarts to change its priority.
-func withdrawn(g *group.Group, a *Answers, sealed []sealedNode) (nodes []sealedNode) {
-	for _, addr := range unsealed(g, sealed) {
-		if last := a.node(addr).sealed; last.Promised > g.Opened.Epoch && !last.Damaged && last.Unfit == "" {
-			nodes = append(nodes, sealedNode{addr: addr, SealReply: last})
-		}
-	}
-	return nodes
 }
 
 // isDispensable reports whether best provably has every acknowledged write, although n has more data. The proof may use

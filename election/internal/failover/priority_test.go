@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -77,31 +78,45 @@ func TestModelPriorityZero(t *testing.T) {
 }
 
 // A master acknowledges writes alone, because its only running replica has priority 0. It then loses power, and with it
-// the end of its append-only file.
+// the end of its append-only file. The group waits for the replica in whatever state that is.
 func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
-	for seed := range uint64(4) {
-		w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, logs)
-		master, copying, away := w.cast()
-		w.neverMaster = copying.addr
-		w.lower(away)
-		w.until(3000, "the replica has unsynced writes", func() bool { return len(copying.history) > len(master.store.synced)+5 })
-		serves := w.servesAfter(w.group().Epoch)
-		master.cutPower()
-		master.start()
-		if w.run(3000); serves() || !strings.Contains(w.group().Reason, "a replica-priority above 0") {
-			w.fail("the group does not wait for %s: %s", copying.addr, w.group().Reason)
+	stop := func(n *modelNode) { syncAll(n); killAll(n) }
+	load := func(n *modelNode) { stop(n); n.start(); n.loadUntil = n.w.now.Add(2 * time.Second) }
+	for name, meanwhile := range map[string]func(*modelNode){
+		"running": func(*modelNode) {},
+		"stopped": stop,
+		"loading": load,
+		"restarted with another priority, under another leader": func(n *modelNode) {
+			n.w.run(500)
+			stop(n)
+			n.w.elect()
+			n.w.run(500)
+			n.w.neverMaster = ""
+			load(n)
+		},
+	} {
+		for seed := range uint64(4) {
+			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
+				w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, logs)
+				master, copying, away := w.cast()
+				w.neverMaster = copying.addr
+				w.lower(away)
+				w.until(3000, "the replica has unsynced writes", func() bool { return len(copying.history) > len(master.store.synced)+5 })
+				serves := w.servesAfter(w.group().Epoch)
+				master.cutPower()
+				master.start()
+				meanwhile(copying)
+				if w.run(1500); serves() || !strings.Contains(w.group().Reason, copying.addr) {
+					w.fail("the group does not wait for %s: %s", copying.addr, w.group().Reason)
+				}
+				w.neverMaster = ""
+				copying.comeBack()
+				if w.until(3000, "a master serves", serves); w.group().Master.Addr != copying.addr {
+					w.fail("%s was chosen", w.group().Master.Addr)
+				}
+				w.heal()
+				w.settle()
+			})
 		}
-		if seed%2 == 0 { // the operator restarts the node to change its priority
-			syncAll(copying)
-			killAll(copying)
-			w.run(1000)
-		}
-		w.neverMaster = ""
-		copying.comeBack()
-		if w.until(3000, "a master serves", serves); w.group().Master.Addr != copying.addr {
-			w.fail("%s was chosen", w.group().Master.Addr)
-		}
-		w.heal()
-		w.settle()
 	}
 }
