@@ -106,7 +106,7 @@ func choose(g *group.Group, a *Answers, waited time.Duration) (*group.Choose, st
 		loss = cmp.Or(loss, lacks)
 	}
 	if reason == "" && loss != "" {
-		reason = awaitsCopies(g, a, sealed, waited)
+		reason = awaitsCopies(g, a, sealed, best, waited)
 	}
 	if reason != "" {
 		return nil, reason + witnessesText(answered) + damageAdvice(g, answered, damaged)

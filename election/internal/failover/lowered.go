@@ -76,18 +76,33 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 
 // awaitsCopies returns the reason to wait before a lowered group gives up writes that its master has lost, or "". A
 // replica with priority 0 never becomes a holder, so it may have copied all those writes although the group stayed
-// lowered. A node that is starting may be such a replica with a new priority, and will answer soon.
-func awaitsCopies(g *group.Group, a *Answers, sealed []sealedNode, waited time.Duration) (reason string) {
+// lowered. The operator may just have raised its priority, so the group also waits for any node that is starting, or
+// that shows more data than best but cannot take part.
+func awaitsCopies(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (reason string) {
 	if !lowered(g) || overruled(g, waited) != "" {
 		return ""
 	}
 	for _, addr := range unsealed(g, sealed) {
-		if n := a.node(addr); n.starting(g.Epoch) || g.Nodes[addr].Priority == 0 && !n.sealedDamaged(g.Epoch) {
-			return "promotion = safe: waiting for " + addr + ", which may have copied writes that the last master has lost" +
-				missing(g, a, sealed) + recoveryAdvice(g, a, []string{addr})
+		n := a.node(addr)
+		waiting := "promotion = safe: waiting for " + addr + ", which may have copied writes that the last master has lost" + missing(g, a, sealed)
+		switch {
+		case n.sealedDamaged(g.Epoch):
+		case n.loadsFiles(), n.starting(g.Epoch) && n.sealedEpoch != g.Epoch:
+			return waiting
+		case g.Nodes[addr].Priority == 0, n.showsMoreThan(g, best):
+			return waiting + forceAdvice(g)
 		}
 	}
 	return ""
+}
+
+// showsMoreThan reports whether the node is up, and its last probe has shown more of the group's data than best has.
+func (n *node) showsMoreThan(g *group.Group, best sealedNode) bool {
+	if n.down || n.probe == nil {
+		return false
+	}
+	shown := sealedNode{SealReply: n.probe.SealReply}
+	return compareHistory(shown, best) > 0 && !shown.foreign(g)
 }
 
 // loweredWait tells the operator what a lowered group waits for.

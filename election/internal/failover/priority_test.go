@@ -86,6 +86,11 @@ func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
 		"running": func(*modelNode) {},
 		"stopped": stop,
 		"loading": load,
+		"with a full disk, and then another priority": func(n *modelNode) {
+			n.disk.full = true
+			n.w.run(500)
+			n.w.neverMaster = ""
+		},
 		"restarted with another priority, under another leader": func(n *modelNode) {
 			n.w.run(500)
 			stop(n)
@@ -109,7 +114,7 @@ func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
 				if w.run(1500); serves() || !strings.Contains(w.group().Reason, copying.addr) {
 					w.fail("the group does not wait for %s: %s", copying.addr, w.group().Reason)
 				}
-				w.neverMaster = ""
+				w.neverMaster, copying.disk.full = "", false
 				copying.comeBack()
 				if w.until(3000, "a master serves", serves); w.group().Master.Addr != copying.addr {
 					w.fail("%s was chosen", w.group().Master.Addr)
