@@ -145,7 +145,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		f.Delays = append(f.Delays, c.everywhere(tiltFor, workload.Span{From: s.from, To: s.to})...)
 	}
 	if s.hitsNode(fills) {
-		f.FullDisks = append(f.FullDisks, c.everywhere(aftermath+saveRetry, span)...)
+		f.FullDisks = append(f.FullDisks, c.everywhere(0, s.withRecovery(span, aftermath+saveRetry))...)
 	}
 	if s.hitsNode(stalls) {
 		f.Stalls = append(f.Stalls, all...)
@@ -184,6 +184,19 @@ func (c *chronicle) spanOf(s *strike) workload.Span {
 		}
 	}
 	return workload.Span{From: s.from, To: to}
+}
+
+// withRecovery extends the span of an event until the victim's node has run for the given time. A node that is frozen
+// just after its disk has recovered cannot retry its writes.
+func (s *strike) withRecovery(span workload.Span, needs time.Duration) workload.Span {
+	ended := span.To
+	span.To = ended.Add(needs)
+	for _, p := range s.day.strikes {
+		if to := cmp.Or(p.to, time.Now()); p.machine == s.machine && p.hitsNode(stalls) && p.from.Before(span.To) && to.After(ended) {
+			span.To = span.To.Add(min(to.Sub(p.from), to.Sub(ended)))
+		}
+	}
+	return span
 }
 
 // backoffBegan returns since when TCP may have retransmitted in vain. A cut can drop the very packet that would have
