@@ -5,7 +5,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/sim/overlay"
+	"holdfast/cmd/internal/testonly/sources"
 )
 
 var keep = flag.String("keep", "", "store the program at this absolute `path`, for a debugger or to save the next link")
@@ -33,7 +33,7 @@ type program struct {
 // build compiles a main package below this one, with edits to this module.
 func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 	t.Helper()
-	dependOnSources(t)
+	sources.DependOn(moduleRoot(t))
 	dir, goroot := t.TempDir(), goCommand(t, "env", "GOROOT")
 	o, err := overlay.New(goroot, moduleRoot(t))
 	if err != nil {
@@ -59,14 +59,6 @@ func build(t *testing.T, pkg string, edits ...overlay.Edit) program {
 	}
 	goCommand(t, append(args, "-overlay", file, "-buildvcs=false", "-o", p.path, "./cmd/internal/sim/"+pkg)...)
 	return p
-}
-
-// dependOnSources lists the module's directories. The tests do not import the program, so go test would otherwise repeat
-// a cached result after the program has changed.
-func dependOnSources(t *testing.T) {
-	for _, dir := range []string{"backend", "cmd", "conf", "election", "proxy"} {
-		must(t, filepath.WalkDir(filepath.Join(moduleRoot(t), dir), func(_ string, _ fs.DirEntry, err error) error { return err }))
-	}
 }
 
 func moduleRoot(t *testing.T) string {

@@ -22,6 +22,7 @@ type progress struct {
 	check          portCheck
 	outages        []proxyOutage
 	unfedSince     time.Time // since when writes have waited for replicas that get no stream, or zero
+	aloneSince     time.Time // since when no replica has acknowledged a master with write-acks 0, or zero
 	throttledSince time.Time // when the master began to report a shortage of CPU time, or zero
 	deserted       bool      // most proxies cannot reach the master, so the number of replicas that must acknowledge a write must not be lowered
 	conditions     protocol.Conditions
@@ -79,7 +80,7 @@ func (s *step) stalls() (replacing bool) {
 	if !m.probe.Vitals.Known {
 		return false
 	}
-	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.neverReached(), s.streamLost(), s.throttled()},
+	found := slices.DeleteFunc([]*stall{s.stuck(), s.lostByProxies(), s.lostByReplicas(), s.recentlyAlone(), s.streamLost(), s.throttled()},
 		func(f *stall) bool { return f == nil })
 	s.a.backoff.observe(g.Backoff, slices.ContainsFunc(found, func(f *stall) bool { return f.slow && !f.unproved }), s.now)
 	for _, f := range found {

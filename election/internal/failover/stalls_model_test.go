@@ -222,3 +222,26 @@ func TestModelClosedPortAndSlowReplicas(t *testing.T) {
 		}
 	}
 }
+
+// With write-acks 0, the master loses its replicas, and then fails together with the leader. Its holders replace it,
+// unless a leader that could hear the proxies has let it serve alone for long.
+func TestModelMasterFailsAfterLosingItsReplicas(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		aloneMS        int
+		deaf, replaced bool
+	}{{5000, false, true}, {10000, true, true}, {10000, false, false}} {
+		w := newStoppingWorld(t, 1, group.Settings{})
+		w.raiseDownAfter()
+		master, _, _ := w.cast()
+		w.leaders[len(w.leaders)-1].a.Deaf = c.deaf
+		w.afflict(master, cutLinks)
+		w.run(c.aloneMS)
+		serves := w.servesAfter(w.opened)
+		killAll(master)
+		w.elect()
+		if w.run(4000); serves() != c.replaced {
+			w.fail("%+v: serves: %v; reason %q", c, serves(), w.group().Reason)
+		}
+	}
+}

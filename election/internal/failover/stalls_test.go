@@ -24,12 +24,14 @@ type stallStory struct {
 	feed    func(r *protocol.Replica, at time.Duration) // what the master says of a replica while writes wait; nil: none wait
 	port    *protocol.Outage                            // what the leader finds at the master's data port
 	outages []protocol.Outage                           // what proxies report
+	idleFor time.Duration                               // how long the proxies take to report
 	proxies int
 	disk    protocol.Disk // of the replicas
 	change  func(g *group.Group)
 	replica func(p *protocol.ProbeReply, at time.Duration) // changes what the replicas say
 
 	replicasLeave bool
+	deaf          bool
 	onTrial       bool // the master has succeeded an unreachable one at offset 0
 
 	want string // the first decision; "": there is none
@@ -56,18 +58,21 @@ func (c stallStory) say(addr string, at time.Duration, p *protocol.ProbeReply) {
 func (c stallStory) play(t *testing.T) {
 	var got, says string
 	watch := func(g *group.Group, a *Answers, now time.Time) {
-		a.Level, says = group.LevelProgress, a.Conditions(g).InfoLines()
+		a.Level, a.Deaf, says = group.LevelProgress, c.deaf, a.Conditions(g).InfoLines()
 		if c.onTrial && g.Starts == nil {
 			a.onTrial, g.Starts = true, []group.Start{{Epoch: g.Epoch}}
 		}
 		a.PortChecked(CheckPort{Master: g.Opened}, c.port, now)
+		if now.Sub(a.lease.since) < c.idleFor {
+			return
+		}
 		for i, o := range c.outages {
 			o.Witness, o.RunID, o.Epoch, o.For = fmt.Sprint("p", i), "a", g.Epoch, cmp.Or(o.For, time.Minute)
 			a.OutageReported(o, "s1", c.proxies, now)
 			a.OutageReported(o, "s2", c.proxies, now)
 		}
 	}
-	story{say: c.say, change: c.change, watch: watch, replicasLeave: c.replicasLeave}.play(t, 6*time.Second, func(a Action) bool {
+	story{say: c.say, change: c.change, watch: watch, replicasLeave: c.replicasLeave}.play(t, 8*time.Second, func(a Action) bool {
 		commit, _ := a.(Commit)
 		switch x := commit.Command.(type) {
 		case *group.Seal:
@@ -139,6 +144,10 @@ func TestStalls(t *testing.T) {
 		"never reached, for long":             {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), change: unconfirmed(0), says: "it is not replaced"},
 		"never reached, like its predecessor": {outages: from(cut, cut), proxies: 3, replica: inEpoch(3), onTrial: true, change: unconfirmed(0, "b", "c"), want: "0 of []"},
 
+		"write-acks 0, idle proxies report late": {feed: silent, outages: from(cut, cut), idleFor: reportWait, proxies: 3, change: acks(0, false), replicasLeave: true, want: "seal for b, unreachable, 0s"},
+		"write-acks 0, the leader is deaf":       {feed: silent, deaf: true, change: acks(0, false), replicasLeave: true, says: "problem0:acks-stopped"},
+		"write-acks has just been set to 0":      {feed: silent, deaf: true, onTrial: true, change: func(g *group.Group) { g.Settings.WriteAcks = 0 }, want: "0 of [b c]"},
+
 		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
 		"both links silent, strict":  {feed: silent, change: acks(1, true), want: "seal for b, unreachable, 0s"},
 		"the stream does not arrive": {feed: repeats, want: "seal for b, unreachable, 0s"},
@@ -150,7 +159,7 @@ func TestStalls(t *testing.T) {
 		"no stream after a slow master":       {feed: repeats, change: slowAgo(0), want: "seal for b, unreachable, 0s"},
 		"no stream for four":                  {feed: repeats, change: five, want: "seal for b, unreachable, 0s"},
 		"no stream for three of four":         {feed: onlyC, change: five, want: "1 of [c]"},
-		"no stream, and none is needed":       {feed: repeats, change: acks(0, false), want: "0 of []"},
+		"no stream, and none is needed":       {feed: repeats, change: acks(0, false), replicasLeave: true, want: "0 of []"},
 		"no stream, and one replica is stuck": {feed: repeats, vitals: vitalsOf{"c": stuckVitals}, want: "0 of []"},
 		"both replicas copy":                  {feed: repeats, replica: func(p *protocol.ProbeReply, _ time.Duration) { p.Link, p.Loading = protocol.LinkSync, true }, replicasLeave: true, want: "0 of []"},
 		"both wait for their disks":           {feed: repeats, replica: func(p *protocol.ProbeReply, _ time.Duration) { p.Offset = 1000 }, want: "0 of []"},

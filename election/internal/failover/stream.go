@@ -20,7 +20,7 @@ import (
 //  3. The successor of an unreachable master is on trial until a replica has acknowledged trialBytes of its stream,
 //     or it has fed its replicas for trialFor. If it fails alike before that, write-acks-policy applies: degrade lowers
 //     write-acks, and strict tries further masters with the pauses of backoff.go. A new leader knows of no trial, and
-//     tries one more master. With write-acks 0, time does not end the trial while neverReached holds.
+//     tries one more master. With write-acks 0, time does not end the trial while recentlyAlone holds.
 
 const (
 	trialBytes = 16 << 10        // more than a barrier, heartbeats and a few small writes
@@ -97,7 +97,7 @@ func (s *step) streamLost() *stall {
 // passedTrial reports whether the serving master has shown that it does better than its predecessor.
 func (s *step) passedTrial(unfed []string) bool {
 	fed := func(r protocol.Replica) bool { return r.Acked-s.g.Starts[len(s.g.Starts)-1].Offset >= trialBytes }
-	return len(unfed) < 2 && s.inPhase() > trialFor && s.neverReached() == nil || slices.ContainsFunc(s.heard(), fed)
+	return len(unfed) < 2 && s.inPhase() > trialFor && s.recentlyAlone() == nil || slices.ContainsFunc(s.heard(), fed)
 }
 
 // giveUpChosen gives up a chosen master that starves its replicas at its barrier, and reports whether it does. It

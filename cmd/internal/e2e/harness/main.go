@@ -6,7 +6,6 @@ package harness
 import (
 	"flag"
 	"fmt"
-	"io/fs"
 	"log"
 	"os"
 	"os/exec"
@@ -17,6 +16,7 @@ import (
 	"testing"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/testonly/sources"
 )
 
 // Root is the directory of go.mod, relative to a package of end-to-end tests.
@@ -103,15 +103,10 @@ func Program() string {
 	return program
 }
 
-// dependOnSources makes go test discard cached results when the program
-// changes. The tests do not import the program, but go test also tracks the
-// files, directories and environment variables that a running test reads.
+// dependOnSources makes go test discard cached results when the program changes.
 var dependOnSources = sync.OnceFunc(func() {
 	os.Getenv(ProgramEnv)
-	os.Stat(filepath.Join(Root, "go.mod"))
-	for _, dir := range []string{"backend", "cmd", "conf", "election", "proxy"} {
-		filepath.WalkDir(filepath.Join(Root, dir), func(string, fs.DirEntry, error) error { return nil })
-	}
+	sources.DependOn(Root)
 })
 
 // Repository returns Root as an absolute path.

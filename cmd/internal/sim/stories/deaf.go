@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,17 @@ func allDeaf(g *deploy.Group, replicas []*deploy.Machine) {
 		defer m.Node.Process().Freeze()()
 	}
 	during(5*time.Second, "a deaf leader has lowered write-acks", func() bool { return g.WriteAcks() == acks })
+}
+
+// deafLeaderAtMaster closes the ports of the machine that has the master and the leader. At first no other sentinel
+// can take over, and the next leader has never heard that master.
+func deafLeaderAtMaster(g *deploy.Group, _ []*deploy.Machine) {
+	victim := masterAtLeader(g)
+	defer kernel.Impair(kernel.Impairment{To: victim.Machine, Ports: slices.Concat(victim.Node.Ports, victim.Sentinel.Ports)})()
+	heal := kernel.Impair(kernel.Impairment{Ports: victim.Sentinel.Ports[:1]})
+	during(10*time.Second, "the leader has changed", func() bool { return g.Leader() == victim })
+	heal()
+	writeBeside(g, victim)
 }
 
 // during panics with the violation unless holds stays true for the given time.

@@ -11,16 +11,31 @@ import (
 
 // hiddenMaster closes the master's ports to all but the leader, which runs on the same machine.
 func hiddenMaster(g *deploy.Group, _ []*deploy.Machine) {
-	victim := g.Leader()
-	if prefer(g, victim); g.Master() != victim {
+	victim := masterAtLeader(g)
+	defer kernel.Impair(kernel.Impairment{To: victim.Machine, Ports: victim.Node.Ports})()
+	writeBeside(g, victim)
+}
+
+// hiddenIdleMaster closes that master's data port while no client makes the proxies notice.
+func hiddenIdleMaster(g *deploy.Group, _ []*deploy.Machine) {
+	victim := masterAtLeader(g)
+	time.Sleep(10 * time.Second)
+	defer kernel.Impair(kernel.Impairment{To: victim.Machine, Ports: victim.Node.Ports[:1]})()
+	time.Sleep(15 * time.Second)
+	writeBeside(g, victim)
+}
+
+// masterAtLeader moves the master to the leader's machine, and returns that machine.
+func masterAtLeader(g *deploy.Group) *deploy.Machine {
+	m := g.Leader()
+	if prefer(g, m); g.Master() != m {
 		must(g.Switchover())
 		must(g.AwaitWhole(time.Minute))
 	}
 	if g.Master() != g.Leader() {
 		panic("the leader's machine has not got the master")
 	}
-	defer kernel.Impair(kernel.Impairment{To: victim.Machine, Ports: victim.Node.Ports})()
-	writeBeside(g, victim)
+	return m
 }
 
 // hiddenSuccessor switches over to a replica whose data port is closed.

@@ -18,7 +18,7 @@ import (
 
 var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"lost-reset": lostReset, "remove-one": removeOne, "remove-two": removeTwo,
-	"deaf-leader": deafLeader, "all-deaf": allDeaf,
+	"deaf-leader": deafLeader, "all-deaf": allDeaf, "deaf-leader-at-master": deafLeaderAtMaster, "hidden-idle-master": hiddenIdleMaster,
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut,
