@@ -30,11 +30,14 @@ func (n sealedNode) wasBehind(g *group.Group) bool {
 	return g.Settings.WriteAcks == 0 && g.Opened.Epoch > 0 && !g.Holders.Has(n.Incarnation) && !slices.Contains(g.Old, n.RunID)
 }
 
-// recentlyAlone suspects a master that no replica acknowledges. A deaf leader gets no reports from the proxies, so its
-// time does not count.
+// recentlyAlone suspects a master that no promotable replica acknowledges. A deaf leader gets no reports from the
+// proxies, so its time does not count. A stopping master is not suspected, because a later leader would trust its
+// outdated holders instead of waiting for it (awaitsStopped).
 func (s *step) recentlyAlone() *stall {
 	g, since := s.g, &s.a.progress.aloneSince
-	if g.Settings.WriteAcks > 0 || g.Holders.N > 0 || slices.ContainsFunc(g.Others(), s.acknowledges) {
+	needsAcks := g.Settings.WriteAcks > 0 || g.Holders.N > 0 || g.Next != nil && g.Next.N > 0
+	keepsUp := func(addr string) bool { return s.acknowledges(addr) && s.a.node(addr).probe.Priority != 0 }
+	if needsAcks || s.a.node(g.Master.Addr).stopping() || slices.ContainsFunc(g.Others(), keepsUp) {
 		*since = time.Time{}
 		return nil
 	}

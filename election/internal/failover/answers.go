@@ -61,6 +61,7 @@ type node struct {
 	down         bool // this sentinel considers the node down (SDOWN)
 	probe        *protocol.ProbeReply
 	probedAt     time.Time
+	shown        protocol.SealReply // the last position that the node reported after loading; unlike probe, it outlasts a restart
 	probing      bool               // a probe that Step has asked for is in progress
 	promised     uint64             // the node rejects epochs below this one, according to PROBE or a -STALE error
 	probeRefusal string             // the node's -WRONGGROUP or -OTHERSENTINELS error reply to PROBE
@@ -202,6 +203,9 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	}
 	n.sameProcess(p.RunID)
 	n.probe, n.probedAt, n.promised, n.probeRefusal, n.obeysOthers = p, now, p.Promised, "", false
+	if !p.Loading || p.Link == protocol.LinkSync {
+		n.shown = p.SealReply
+	}
 	n.noteDisk(now)
 	n.noteReading(now)
 	n.noteAvailable()

@@ -77,7 +77,7 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 // awaitsCopies returns the reason to wait before a lowered group gives up writes that its master has lost, or "". A
 // replica with priority 0 never becomes a holder, so it may have copied all those writes although the group stayed
 // lowered. The operator may just have raised its priority, so the group also waits for any node that is starting, or
-// that shows more data than best but cannot take part.
+// that has shown more data than best but cannot take part.
 func awaitsCopies(g *group.Group, a *Answers, sealed []sealedNode, best sealedNode, waited time.Duration) (reason string) {
 	if !lowered(g) || overruled(g, waited) != "" {
 		return ""
@@ -88,20 +88,21 @@ func awaitsCopies(g *group.Group, a *Answers, sealed []sealedNode, best sealedNo
 		switch {
 		case n.sealedDamaged(g.Epoch):
 		case n.loadsFiles(), n.starting(g.Epoch) && n.sealedEpoch != g.Epoch:
-			return waiting
-		case g.Nodes[addr].Priority == 0, n.showsMoreThan(g, best):
+			if waited <= g.Settings.FailoverTimeout {
+				return waiting
+			}
+			return waiting + forceAdvice(g) // its disk may hang
+		case g.Nodes[addr].Priority == 0, n.hasShownMoreThan(g, best):
 			return waiting + forceAdvice(g)
 		}
 	}
 	return ""
 }
 
-// showsMoreThan reports whether the node is up, and its last probe has shown more of the group's data than best has.
-func (n *node) showsMoreThan(g *group.Group, best sealedNode) bool {
-	if n.down || n.probe == nil {
-		return false
-	}
-	shown := sealedNode{SealReply: n.probe.SealReply}
+// hasShownMoreThan reports whether the node last showed this leader more of the group's data than best has. That
+// includes a node that is down, perhaps because the operator is repairing it.
+func (n *node) hasShownMoreThan(g *group.Group, best sealedNode) bool {
+	shown := sealedNode{SealReply: n.shown}
 	return compareHistory(shown, best) > 0 && !shown.foreign(g)
 }
 

@@ -91,6 +91,13 @@ func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
 			n.w.run(500)
 			n.w.neverMaster = ""
 		},
+		"with a full disk and another priority, and stopped for its repair": func(n *modelNode) {
+			n.disk.full = true
+			n.w.run(500)
+			n.w.neverMaster = ""
+			n.w.run(500)
+			stop(n)
+		},
 		"restarted with another priority, under another leader": func(n *modelNode) {
 			n.w.run(500)
 			stop(n)

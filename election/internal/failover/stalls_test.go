@@ -31,7 +31,8 @@ type stallStory struct {
 	replica func(p *protocol.ProbeReply, at time.Duration) // changes what the replicas say
 
 	replicasLeave bool
-	deaf          bool
+	deaf          bool // the leader
+	stopping      bool // the master, once it has lost its replicas
 	onTrial       bool // the master has succeeded an unreachable one at offset 0
 
 	want string // the first decision; "": there is none
@@ -43,6 +44,7 @@ func (c stallStory) say(addr string, at time.Duration, p *protocol.ProbeReply) {
 	if p.Vitals = v; !special {
 		p.Vitals.Known = true
 	}
+	p.Stopping = c.stopping && addr == "a" && at > 1900*time.Millisecond
 	if addr != "a" {
 		p.Disk = c.disk
 		if c.replica != nil {
@@ -133,6 +135,15 @@ func TestStalls(t *testing.T) {
 			}
 		}
 	}
+	onlyBMayLead := func(p *protocol.ProbeReply, _ time.Duration) {
+		if p.RunID != "b" {
+			p.Priority = 0
+		}
+	}
+	rising := func(g *group.Group) {
+		g.Next = &group.Holders{Version: 4, N: 1, Members: g.Holders.Members}
+		g.Settings.WriteAcks, g.Holders.N = 0, 0
+	}
 	wasFull := protocol.Disk{Known: true, Failed: time.Second}
 	from := func(o ...protocol.Outage) []protocol.Outage { return o }
 
@@ -146,6 +157,9 @@ func TestStalls(t *testing.T) {
 
 		"write-acks 0, idle proxies report late": {feed: silent, outages: from(cut, cut), idleFor: reportWait, proxies: 3, change: acks(0, false), replicasLeave: true, want: "seal for b, unreachable, 0s"},
 		"write-acks 0, the leader is deaf":       {feed: silent, deaf: true, change: acks(0, false), replicasLeave: true, says: "problem0:acks-stopped"},
+		"write-acks 0, the master stops":         {feed: silent, deaf: true, stopping: true, change: acks(0, false), replicasLeave: true, want: "0 of []"},
+		"write-acks 0, only priority 0 is fed":   {feed: onlyC, replica: onlyBMayLead, outages: from(cut, cut), idleFor: reportWait, proxies: 3, change: unconfirmed(0, "b"), replicasLeave: true, want: "seal for b, unreachable, 0s"},
+		"write-acks was about to rise":           {feed: silent, deaf: true, change: rising, want: "0 of [b c]"},
 		"write-acks has just been set to 0":      {feed: silent, deaf: true, onTrial: true, change: func(g *group.Group) { g.Settings.WriteAcks = 0 }, want: "0 of [b c]"},
 
 		"both links silent":          {feed: silent, want: "seal for b, unreachable, 0s"},
