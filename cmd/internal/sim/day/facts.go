@@ -125,6 +125,9 @@ func (c *chronicle) addEndpoints(f *workload.Facts) {
 		f.Delays = append(f.Delays, c.everywhere(aftermath, m.node.Spans...)...)
 		f.Disconnections = append(f.Disconnections, c.at(m.Machine, m.proxy.Spans...)...)
 		f.Disconnections = append(f.Disconnections, c.at(m.Machine, m.lapses()...)...)
+		for _, lapse := range m.lapses() {
+			f.Probations = append(f.Probations, c.at(m.Machine, workload.Span{From: lapse.To, To: lapse.To.Add(handshakeLife)})...)
+		}
 	}
 	f.Disconnections = append(f.Disconnections, c.everywhere(aftermath, slices.Concat(c.moves, c.astray)...)...)
 	f.Moves = append(f.Moves, c.everywhere(0, c.moves...)...)

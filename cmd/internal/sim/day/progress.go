@@ -42,8 +42,12 @@ func checkProgress(strikes []*strike) error {
 			addrs = except(addrs, s.farEnd.Endpoint())
 		}
 	}
+	requests := [][]string{largeWrite, plainRead}
+	if g.Spec.Settings["read-policy"] == "replica" && len(servers(g)) <= 3 && strikes[0].day.wrongHash != nil {
+		requests = requests[:1] // one replica may ail, and the other serves no reads while it differs
+	}
 	return forAll(addrs, func(addr string) error {
-		return forAll([][]string{largeWrite, plainRead}, func(request []string) error {
+		return forAll(requests, func(request []string) error {
 			for time.Since(began) < progressLimit {
 				time.Sleep(visitEvery)
 				if err := awaitService(g, addr, progressLimit-visitEvery, request); err != nil {

@@ -12,6 +12,10 @@ import (
 // nearlyTheLimit can end a session: it can include all the four times at which the proxy asks for a proof within the limit.
 const nearlyTheLimit = 3*protocol.AliveInterval - 25*time.Millisecond // less the error of two glances
 
+// handshakeLife is how long a kernel may repeat a handshake. For that long after its session has ended, a proxy refuses a
+// connection with a repeated handshake, which may be older than that end.
+const handshakeLife = 2 * time.Minute
+
 // addAbsence records when an event must have ended a session.
 func (c *chronicle) addAbsence(f *workload.Facts, s *strike) {
 	m := c.member(s.machine)

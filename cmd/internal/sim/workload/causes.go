@@ -146,6 +146,8 @@ func (c checker) explainsFailure(conn *connection) bool {
 		return false
 	case c.Disconnections.touch(conn.endpoint, heard, conn.closed):
 		return true
+	case strings.Contains(conn.failure.Error(), "while this connection was opened"):
+		return c.Probations.touch(conn.endpoint, conn.dialed, conn.closed) && c.CutOffs.touch(conn.endpoint, conn.dialed, conn.closed)
 	case errors.Is(conn.failure, net.ErrClosed): // by the balancer
 		return c.CutOffs.touch(conn.endpoint, heard, conn.closed)
 	case os.IsTimeout(conn.failure):

@@ -20,6 +20,9 @@ type Facts struct {
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
 	// were broken. They excuse the end of a connection that existed then.
 	Disconnections Spans
+	// Probations are the times after a load-balanced proxy's session may have ended. They excuse the refusal of a
+	// connection whose handshake a network fault has delayed.
+	Probations Spans
 	// Moves are the moments at which another machine took a floating address. They excuse nothing: the requests that
 	// were given up at the former holder must not take effect once the next one has answered.
 	Moves Spans
