@@ -16,13 +16,14 @@ func (a *Answers) Located(addr, ip string) {
 }
 
 // location returns the location to record for the node at addr. If only the leader has changed, another IP
-// address of the same process is no move: the name may lead to different addresses in different networks.
+// address of the same process is no move: the name may lead to different addresses in different networks. So a
+// new process must be recorded together with its location, even if the connection has been lost since.
 func (s *step) location(addr string) group.Location {
 	n, was := s.a.node(addr), s.g.Nodes[addr]
 	if s.a.Level < group.LevelMachines {
 		return group.Location{}
 	}
-	if n.hello == nil || n.sighting.ip == "" || was.Location.IP != "" && n.hello.RunID == was.RunID && n.sighting.before == "" {
+	if n.sighting.ip == "" || was.Location.IP != "" && s.runID(addr) == was.RunID && n.sighting.before == "" {
 		return was.Location
 	}
 	if was.Location.IP == "" { // the node may have moved before the raft log could record locations

@@ -33,5 +33,10 @@ func TestLocation(t *testing.T) {
 		if got := (&step{g: g, a: a}).view("n:1").Location; got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+		a.Probed("n:1", &protocol.ProbeReply{SealReply: protocol.SealReply{RunID: c.runID}}, nil, time.Time{})
+		a.Lost("n:1", false, time.Time{})
+		if got := (&step{g: g, a: a}).view("n:1"); got.RunID != c.runID || got.Location != c.want {
+			t.Errorf("%s, and then a lost connection: got %+v, want %+v", name, got, c.want)
+		}
 	}
 }
