@@ -147,7 +147,13 @@ func (s *site) await(what string, check func() error) {
 
 func (s *site) awaitWhole() {
 	s.t.Helper()
-	if s.master(); len(s.machines) == 1 {
+	if master := s.master(); len(s.machines) == 1 {
+		s.await("the master has a lease", func() error { // without one, it refuses writes that bypass the proxy
+			if left := master.info()["holdfast_lease_left_ms"]; left == "0" || left == "" {
+				return errors.New("it has none")
+			}
+			return nil
+		})
 		return
 	}
 	s.await("the group is whole", func() error {
