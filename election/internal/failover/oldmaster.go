@@ -2,6 +2,7 @@ package failover
 
 import (
 	"slices"
+	"time"
 
 	"holdfast/election/internal/group"
 )
@@ -33,4 +34,21 @@ func restartedMaster(g *group.Group, a *Answers, sealed []sealedNode) *sealedNod
 		}
 	}
 	return nil
+}
+
+// bootGrace is how long after its holders a master may start, and still count as having restarted with them.
+const bootGrace = time.Second
+
+// oldMasterGrace returns how long after the start of sealing the choice waits for the last master. A restarted holder
+// has only its files, whose end may be missing unnoticed. If the master has restarted too, it has a second copy.
+func (s *step) oldMasterGrace() time.Duration {
+	g, sealed := s.g, sealedNodes(s.g, s.a)
+	fromFiles := func(n sealedNode) bool { return n.Restarted && g.Holders.Has(n.Incarnation) }
+	switch {
+	case g.Opened.Epoch == 0 || g.Attempt.Cause == group.ForForce || lastMasterSealed(g, sealed) || !slices.ContainsFunc(sealed, fromFiles):
+		return 0
+	case s.runID(g.Opened.Addr) != g.Opened.RunID: // it has restarted, and is loading its files
+		return restartGrace
+	}
+	return bootGrace
 }

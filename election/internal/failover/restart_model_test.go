@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -118,6 +119,31 @@ func TestModelChoiceWaitsForLoadingNode(t *testing.T) {
 		w.until(1000, "a master serves", serves)
 		if w.losses > 0 || answered == 0 {
 			w.fail("%d losses were announced, of %d writes", w.losses, answered)
+		}
+	}
+}
+
+// All machines restart, and the only holder with the last writes has silently lost the end of its file. The master
+// still has them, and starts a moment later or loads for longer.
+func TestModelRestartedHoldersWaitForTheMaster(t *testing.T) {
+	for seed := range uint64(8) {
+		w := newWorld(t, seed, group.Settings{WriteAcks: 1})
+		w.durable = true
+		master, behind, truncated := w.cast()
+		behind.frozen = true
+		kept := len(truncated.history)
+		w.run(30)
+		killAll(master, behind, truncated)
+		truncated.history = slices.Clip(truncated.history[:kept])
+		serves := w.servesAfter(w.opened)
+		w.elect()
+		behind.start()
+		truncated.start()
+		w.run(700)
+		master.start()
+		master.loadUntil = w.now.Add(time.Duration(seed%2) * 800 * time.Millisecond)
+		if w.until(3000, "a master serves", serves); w.group().Master.Addr != master.addr {
+			w.fail("%s was chosen", w.group().Master.Addr)
 		}
 	}
 }
