@@ -82,6 +82,8 @@ type node struct {
 	faultSince   time.Time // when the node began to report a disk failure; zero if its disk works
 	endlessSince time.Time // when the node began to report a runaway script; zero if it has none
 	readAt       time.Time // when the node last reported a slow read
+
+	restartSeenAt time.Time // when a failover first saw that this holder has sealed with only the data from its files
 }
 
 // call tracks the latest request of one command type that was sent to a node.

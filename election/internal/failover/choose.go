@@ -50,7 +50,7 @@ type sealedNode struct {
 // A node that is loading data, or that failed to apply a replicated command, still reports its
 // replication position in its reply to SEAL. It is never chosen as master (see witness.go). Nor is a node
 // that has never had the data, while another may have it (firstcopy.go), or one with damaged files (damaged.go).
-// A holder that has restarted counts only after the old master has had a moment to answer (oldMasterGrace).
+// A holder that has restarted counts only after the old master has had a moment to answer (oldMasterGraceLeft).
 // A node with priority 0 counts for rules 1 and 2 only if the chosen node has all its data (priority.go).
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the

@@ -39,16 +39,26 @@ func restartedMaster(g *group.Group, a *Answers, sealed []sealedNode) *sealedNod
 // bootGrace is how long after its holders a master may start, and still count as having restarted with them.
 const bootGrace = time.Second
 
-// oldMasterGrace returns how long after the start of sealing the choice waits for the last master. A restarted holder
-// has only its files, whose end may be missing unnoticed. If the master has restarted too, it has a second copy.
-func (s *step) oldMasterGrace() time.Duration {
-	g, sealed := s.g, sealedNodes(s.g, s.a)
-	fromFiles := func(n sealedNode) bool { return n.Restarted && g.Holders.Has(n.Incarnation) }
-	switch {
-	case g.Opened.Epoch == 0 || g.Attempt.Cause == group.ForForce || lastMasterSealed(g, sealed) || !slices.ContainsFunc(sealed, fromFiles):
+// oldMasterGraceLeft returns how much longer the choice waits for the last master. A restarted holder has only its files,
+// whose end may be missing unnoticed. If the master has restarted too, it has a second copy. Each holder begins the
+// grace once in a phase, so that a bad connection cannot prolong it for ever.
+func (s *step) oldMasterGraceLeft() (left time.Duration) {
+	g, sealed, grace := s.g, sealedNodes(s.g, s.a), bootGrace
+	if g.Opened.Epoch == 0 || g.Attempt.Cause == group.ForForce || lastMasterSealed(g, sealed) {
 		return 0
-	case s.runID(g.Opened.Addr) != g.Opened.RunID: // it has restarted, and is loading its files
-		return restartGrace
 	}
-	return bootGrace
+	if s.runID(g.Opened.Addr) != g.Opened.RunID { // it has restarted, and is loading its files
+		grace = restartGrace
+	}
+	for _, n := range sealed {
+		if !n.Restarted || !g.Holders.Has(n.Incarnation) {
+			continue
+		}
+		since := &s.a.node(n.addr).restartSeenAt
+		if since.Before(s.a.phase.at) {
+			*since = s.now
+		}
+		left = max(left, grace-s.now.Sub(*since))
+	}
+	return left
 }

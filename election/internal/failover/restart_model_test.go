@@ -137,6 +137,7 @@ func TestModelRestartedHoldersWaitForTheMaster(t *testing.T) {
 		truncated.history = slices.Clip(truncated.history[:kept])
 		serves := w.servesAfter(w.opened)
 		w.elect()
+		w.run(int(seed/4) * 3000) // the sentinels may be back long before the nodes
 		behind.start()
 		truncated.start()
 		w.run(700)

@@ -115,7 +115,7 @@ func (s *step) sealing() {
 		s.wake(left)
 		return
 	}
-	if left := max(s.readLeaseLeft(), s.oldMasterGrace()-s.inPhase()); left > 0 {
+	if left := max(s.readLeaseLeft(), s.oldMasterGraceLeft()); left > 0 {
 		s.wake(left)
 		return
 	}

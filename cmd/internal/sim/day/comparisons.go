@@ -17,12 +17,13 @@ var observeComparisons func(*comparisons)
 
 // comparisons checks the nodes' own comparisons of their data. It knows the nodes by their addresses.
 type comparisons struct {
-	day      *day
-	wrong    func(addr string) bool // whether the node's next hash is wrong; nil while none is planted
-	skews    map[hashing]uint64     // what was added to each wrong hash
-	outvoted map[hashing]bool       // the hash was wrong, and the master's was right
-	repaired map[string]int
-	written  *deploy.Machine // the victim of directWrite
+	day       *day
+	wrong     func(addr string) bool // whether the node's next hash is wrong; nil while none is planted
+	falsified []*deploy.Machine      // whose hashes may be wrong
+	skews     map[hashing]uint64     // what was added to each wrong hash
+	outvoted  map[hashing]bool       // the hash was wrong, and the master's was right
+	repaired  map[string]int
+	written   *deploy.Machine // the victim of directWrite
 
 	verdicts, repairs, resyncs int
 }

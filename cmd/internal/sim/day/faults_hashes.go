@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"holdfast/cmd/internal/sim/deploy"
 )
 
 // wrongHash makes equal copies seem to differ, from the first event to the last.
@@ -47,6 +49,11 @@ func (d *day) plantHash() (end func()) {
 	if w.at == "master" {
 		victim = cmp.Or(g.Master(), victim)
 	}
+	if c.falsified = []*deploy.Machine{victim}; w.at == "all" {
+		for _, g := range d.sites.groups {
+			c.falsified = append(c.falsified, servers(g)...)
+		}
+	}
 	c.wrong = func(addr string) bool {
 		return (w.at == "all" || addr == victim.NodeAddr()) && !(w.sometimes && oneIn(w.r, 3))
 	}
@@ -59,7 +66,7 @@ func (d *day) plantHash() (end func()) {
 			c.fail("a wrong hash alone has caused %d full resyncs", c.resyncs-before)
 		}
 		say("the hashes are right again")
-		c.wrong = nil
+		c.wrong, c.falsified = nil, nil
 		d.awaitEqual(time.Now())
 		d.awaitWhole()
 	}

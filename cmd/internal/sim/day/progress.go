@@ -43,7 +43,8 @@ func checkProgress(strikes []*strike) error {
 		}
 	}
 	requests := [][]string{largeWrite, plainRead}
-	if g.Spec.Settings["read-policy"] == "replica" && len(servers(g)) <= 3 && strikes[0].day.wrongHash != nil {
+	differs := func(m *deploy.Machine) bool { return slices.Contains(strikes[0].day.comparisons.falsified, m) }
+	if g.Spec.Settings["read-policy"] == "replica" && len(servers(g)) <= 3 && slices.ContainsFunc(except(servers(g), ailing), differs) {
 		requests = requests[:1] // one replica may ail, and the other serves no reads while it differs
 	}
 	return forAll(addrs, func(addr string) error {
