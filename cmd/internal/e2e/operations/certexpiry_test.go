@@ -31,7 +31,10 @@ func TestCertificateExpiryIsReported(t *testing.T) {
 	awaitOutput(c, 0, "node "+node.Addr+", proxy "+c.Proxy()+`: the certificate "CN=own" in `+file+" expires in under 20 days", append(status, "--wait", "20s")...)
 	for _, admin := range []string{c.AdminOf(node), c.AdminOf(c.Leader()), harness.Local(c.Opts.AdminPort)} {
 		harness.MustGet(t, "http://"+admin+"/healthz")
-		harness.MustGet(t, "http://"+admin+"/readyz")
+		harness.Await(t, 20*time.Second, admin+" is ready", func() error { // a sentinel is not during an election
+			_, err := harness.Get("http://" + admin + "/readyz")
+			return err
+		})
 		if text := harness.MustGet(t, "http://"+admin+"/metrics"); !strings.Contains(text, `_expiry_timestamp_seconds{file="`+file+`",subject="CN=own",use="server"}`) {
 			t.Errorf("%s lacks the metric", admin)
 		}
