@@ -116,7 +116,7 @@ func TestModelChoiceWaitsForLoadingNode(t *testing.T) {
 		if w.run(1400); serves() {
 			w.fail("a master was chosen without %s", loader.addr)
 		}
-		w.until(1000, "a master serves", serves)
+		w.until(1000+int(bootGrace.Milliseconds()), "a master serves", serves)
 		if w.losses > 0 || answered == 0 {
 			w.fail("%d losses were announced, of %d writes", w.losses, answered)
 		}

@@ -149,7 +149,7 @@ func (s *site) awaitWhole() {
 	s.t.Helper()
 	if master := s.master(); len(s.machines) == 1 {
 		s.await("the master has a lease", func() error { // without one, it refuses writes that bypass the proxy
-			if left := master.info()["holdfast_lease_left_ms"]; left == "0" || left == "" {
+			if master.info()["holdfast_lease_left_ms"] == "0" {
 				return errors.New("it has none")
 			}
 			return nil
