@@ -39,7 +39,8 @@ func (m *Machine) keptReplies() map[string][]uint64 {
 	return any(m.Backend()).(keepingNode).KeptReplies()
 }
 
-// Abandoned reports whether the reply may never get a receipt: its proxy has ended, or has told an earlier master.
+// Abandoned reports whether the reply may never get a receipt: its proxy has ended, has told an earlier master, or took
+// the node for a replica.
 func (k KeptReply) Abandoned() bool {
 	g := k.machine.group
 	pid, _ := strconv.ParseInt(protocol.ProxyOfLink(k.link), 16, 0)

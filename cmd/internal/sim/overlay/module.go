@@ -17,6 +17,7 @@ var moduleEdits = []Edit{
 
 	// For Node.MayHaveMissedReceipt and replycache.Ended.
 	{File: "backend/receipts.go", Old: "n.links.announce(", New: "n.noteTaken(receipts); n.links.announce("},
+	prologue("proxy/internal/engine/receipts.go", "newReceipt", "noteLink(qc)"),
 
 	// For netio.Knobs.
 	variable("backend/internal/repl/replycache/cache.go", "maxLinks"),

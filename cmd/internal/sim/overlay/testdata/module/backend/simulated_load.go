@@ -35,8 +35,12 @@ func (n *Node) noteTaken(receipts []protocol.Receipt) {
 	}
 }
 
-// MayHaveMissedReceipt reports whether the last receipt for a request went to an earlier master than n.
+// MayHaveMissedReceipt reports whether the last receipt for a request went to an earlier master than n. A link to
+// a replica gets none, although a delayed read on it can expire a key once that replica has become the master.
 func (n *Node) MayHaveMissedReceipt(link string, seq uint64) bool {
+	if netio.ReplicaLinks[link] {
+		return true
+	}
 	for _, r := range slices.Backward(taken[link]) {
 		if r.through >= seq {
 			return r.master != n || r.epoch != n.Role.Epoch

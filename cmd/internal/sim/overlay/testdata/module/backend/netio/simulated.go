@@ -24,3 +24,6 @@ func oneIn(n int) bool { return n > 0 && rand.N(n) == 0 }
 
 // markSocket is for kernel.Impairment.Marked.
 func (c *Conn) markSocket() { _ = unix.SetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_MARK, 1) }
+
+// ReplicaLinks has the IDs of the links that any proxy has opened for reads at a replica.
+var ReplicaLinks = map[string]bool{}

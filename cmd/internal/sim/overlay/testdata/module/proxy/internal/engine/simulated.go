@@ -12,3 +12,9 @@ func init() {
 	k["receiptBytes"], k["receiptLinks"] = &receiptBytes, &receiptLinks
 	k["joinAfter"], k["minBundled"], k["busyWishes"] = &joinAfter, &minBundled, &busyWishes
 }
+
+func noteLink(qc *queueConn) {
+	if !qc.nodeQueue.leadsToMaster() {
+		netio.ReplicaLinks[qc.link.ID()] = true
+	}
+}
