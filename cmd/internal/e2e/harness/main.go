@@ -103,7 +103,8 @@ func Program() string {
 	return program
 }
 
-// dependOnSources makes go test discard cached results when the program changes.
+// dependOnSources makes go test discard cached results when the program changes. go test also tracks the
+// environment variables that a test reads.
 var dependOnSources = sync.OnceFunc(func() {
 	os.Getenv(ProgramEnv)
 	sources.DependOn(Root)

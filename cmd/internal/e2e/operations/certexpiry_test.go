@@ -31,7 +31,7 @@ func TestCertificateExpiryIsReported(t *testing.T) {
 	awaitOutput(c, 0, "node "+node.Addr+", proxy "+c.Proxy()+`: the certificate "CN=own" in `+file+" expires in under 20 days", append(status, "--wait", "20s")...)
 	for _, admin := range []string{c.AdminOf(node), c.AdminOf(c.Leader()), harness.Local(c.Opts.AdminPort)} {
 		harness.MustGet(t, "http://"+admin+"/healthz")
-		harness.Await(t, 20*time.Second, admin+" is ready", func() error { // a sentinel is not during an election
+		harness.Await(t, 20*time.Second, admin+" is ready", func() error { // during an election, a sentinel is not ready
 			_, err := harness.Get("http://" + admin + "/readyz")
 			return err
 		})

@@ -13,6 +13,7 @@ func init() {
 	k["joinAfter"], k["minBundled"], k["busyWishes"] = &joinAfter, &minBundled, &busyWishes
 }
 
+// noteLink records the links for which the proxy sends no receipts.
 func noteLink(qc *queueConn) {
 	if !qc.nodeQueue.leadsToMaster() {
 		netio.ReplicaLinks[qc.link.ID()] = true
