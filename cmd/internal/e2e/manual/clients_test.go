@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
 )
@@ -20,6 +21,7 @@ func TestClientRecipes(t *testing.T) {
 		for _, r := range recipes {
 			r.require(t)
 		}
+		testkit.RequireProgram(t, "nft")
 		s.startWithFloatingAddress()
 		host := s.newMachine(9)
 		// A machine has its own /etc, and Node's import statement ignores NODE_PATH.
@@ -72,7 +74,17 @@ func TestClientRecipes(t *testing.T) {
 var outages = []struct{ name, begin, end string }{
 	{"a time without nodes", "kill -STOP $(</run/holdfast.pid); kill -KILL $(holdfast cli -p 6379 info | sed -n 's/^process_id:\\([0-9]*\\).*/\\1/p')", "kill -CONT $(</run/holdfast.pid)"},
 	{"a stop of all machines", "systemctl stop holdfast", "systemctl start holdfast"},
+	{"resets during the login", resetLogins, "nft delete table ip logins"},
 }
+
+// resetLogins lets the applications begin a TLS handshake, and resets the connection at their next record (type 20 or 23).
+// A library then waits for the reply to AUTH, as when it has reconnected to a machine that stops too. The machine with
+// the floating address waits for its first reset.
+const resetLogins = `nft 'table ip logins { chain input { type filter hook input priority 0;
+	ip saddr 10.0.0.9 tcp dport 6381 @ih,0,8 { 20, 23 } counter reject with tcp reset; }; }'
+	holdfast cli client kill user app
+	[[ ! $(ip address show to 10.0.0.100) ]] ||
+		timeout 60 sh -c 'until nft list table ip logins | grep "packets [1-9]"; do sleep 0.1; done'`
 
 // startWithFloatingAddress starts three machines with TLS and the address. The manual's procedure would restart each.
 func (s *site) startWithFloatingAddress() {

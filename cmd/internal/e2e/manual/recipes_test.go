@@ -38,7 +38,7 @@ var recipes = []recipe{pythonRecipe, {
 	heading: "Node", feature: "node-redis", interpreter: "NODE_PATH=/usr/share/nodejs /usr/bin/node", probe: `-e 'require.resolve("redis")'`, extension: ".mjs",
 	handle: `const handle = text => console.log("handled", text);`,
 	writer: `import { createInterface } from "node:readline";
-		for await (const line of createInterface(process.stdin)) { await retry(() => client.set("greeting", line)); handle(line); }`,
+		for await (const line of createInterface(process.stdin)) { await retry(client => client.set("greeting", line)); handle(line); }`,
 }, {
 	heading: "Go",
 }, {
