@@ -19,6 +19,9 @@ const (
 	// busyFor is how long the node is reported as busy after two consecutive samples have found the
 	// engine lock held.
 	busyFor = 2 * time.Second
+	// crawlingFrom is the fraction of stalled time that shows a lack of CPU time in a process that hardly runs. It is low,
+	// because the sampler needs little time, and so suffers much less than the event loops.
+	crawlingFrom = 0.05
 	// readingFor is how long the node is reported as reading after the last sample that showed it. It bridges
 	// the gaps in a series of slow reads, and gives the node time to acknowledge after the last one.
 	readingFor = time.Second
@@ -65,7 +68,7 @@ func (g *gauge) add(l look) {
 	g.addTurn(l)
 
 	g.busyLeft = max(g.busyLeft-l.gap, 0)
-	if g.occupied && l.work != enginelock.None {
+	if g.occupied && l.work != enginelock.None && !g.crawls(l) {
 		g.busyLeft = busyFor
 	}
 	g.occupied, g.applying = l.work != enginelock.None, l.work == enginelock.Stream
@@ -75,6 +78,13 @@ func (g *gauge) add(l look) {
 	} else {
 		g.average(0, l.gap)
 	}
+}
+
+// crawls reports whether the engine lock is held for lack of CPU time, and not because of work: samples come late, and
+// the process hardly runs. Such a node must not count as busy, or the sentinels would keep a master that answers nobody.
+// A long command still counts as work, because the proxies' reports of it remain valid for a moment after its end.
+func (g *gauge) crawls(l look) bool {
+	return g.starved > crawlingFrom && l.cpu < l.gap/10 && !g.vitals(0).Blocked()
 }
 
 // addTurn measures how long a client has had the engine. A slow script releases the lock now and then, but

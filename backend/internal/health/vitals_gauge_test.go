@@ -43,6 +43,32 @@ func TestGauge(t *testing.T) {
 	}
 }
 
+func TestBusyWithoutCPUTime(t *testing.T) {
+	const ms = time.Millisecond
+	late, waits, works := look{gap: 150 * ms, late: 100 * ms}, look{gap: 50 * ms, cpu: ms}, look{gap: 50 * ms, cpu: 10 * ms}
+	after := func(first, rest look, n int) []look { return append([]look{first}, slices.Repeat([]look{rest}, n)...) }
+	for name, c := range map[string]struct {
+		cycle []look
+		want  bool
+	}{
+		"always late":                      {[]look{late}, false},
+		"sometimes late, and hardly runs":  {after(late, waits, 15), false},
+		"sometimes late, and works":        {after(late, works, 15), true},
+		"works in bursts":                  {after(works, late, 5), true},
+		"commands that wait, rarely late":  {after(late, waits, 200), true},
+		"works between long pauses":        {after(look{gap: time.Minute, late: time.Minute}, works, 1), true},
+		"has just finished a long command": {append(after(late, look{gap: 150 * ms, late: 100 * ms, same: true}, 30), late, late), true},
+	} {
+		var g gauge
+		for _, l := range slices.Repeat(c.cycle, 30) {
+			g.add(l)
+		}
+		if v := g.vitals(0); v.Busy != c.want {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}
+
 func TestReading(t *testing.T) {
 	const ms, limit = time.Millisecond, 10 * time.Second
 	free := look{gap: 50 * ms, work: enginelock.None}
