@@ -23,6 +23,7 @@ type comparisons struct {
 	skews     map[hashing]uint64     // what was added to each wrong hash
 	outvoted  map[hashing]bool       // the hash was wrong, and the master's was right
 	repaired  map[string]int
+	replaced  map[string]int  // the other full resyncs of each node since its first repair
 	written   *deploy.Machine // the victim of directWrite
 
 	verdicts, repairs, resyncs int
@@ -32,7 +33,7 @@ type comparisons struct {
 type hashing struct{ addr, round string }
 
 func newComparisons(d *day) *comparisons {
-	c := &comparisons{day: d, skews: map[hashing]uint64{}, outvoted: map[hashing]bool{}, repaired: map[string]int{}}
+	c := &comparisons{day: d, skews: map[hashing]uint64{}, outvoted: map[hashing]bool{}, repaired: map[string]int{}, replaced: map[string]int{}}
 	observeComparisons(c)
 	return c
 }
@@ -78,6 +79,8 @@ func (c *comparisons) Resynced(addr string, repaired bool) {
 	if c.resyncs++; repaired {
 		c.repairs++
 		c.repaired[addr]++
+	} else if c.repaired[addr] > 0 {
+		c.replaced[addr]++
 	}
 }
 
@@ -89,7 +92,8 @@ func (c *comparisons) ChangedOwnData(addr string) {
 	c.written.OwnChange = time.Now()
 }
 
-// checkRepairs checks the limit on a node's repairs, which only the loss of its files renews.
+// checkRepairs checks the limit on a node's repairs, which only the loss of its files renews. A former master whose
+// data is disputed also keeps a copy before any other resync, whatever the limit.
 func (c *comparisons) checkRepairs(m *deploy.Machine) {
 	limit := maxRepairs
 	for _, s := range c.day.strikes {
@@ -97,7 +101,7 @@ func (c *comparisons) checkRepairs(m *deploy.Machine) {
 			limit += maxRepairs
 		}
 	}
-	if n, kept := c.repaired[m.NodeAddr()], m.KeptCopies(); n > limit || len(kept) > maxRepairs {
+	if n, kept := c.repaired[m.NodeAddr()], m.KeptCopies(); n > limit || len(kept) > maxRepairs+c.replaced[m.NodeAddr()] {
 		c.fail("%s has been repaired %d times, and keeps %s", m.Name, n, kept)
 	}
 }
