@@ -524,6 +524,30 @@ func TestFailedSync(t *testing.T) {
 	}
 }
 
+// A node that cannot write its loaded file again serves reads, and takes writes only after a rewrite.
+func TestStartWithoutRoomToWriteAgain(t *testing.T) {
+	t.Parallel()
+	disk := disktest.New()
+	start := func() *process {
+		return beginOn(t, disk, t.TempDir(), "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always").loaded()
+	}
+	p := start()
+	p.must("SET a 1")
+	disk = disk.Crash(nil)
+	p.abandon()
+	disk.Limit(0)
+	p = start()
+	testkit.Eventually(t, "the node reports its disk", func() bool { return p.info("aof_last_write_status") == "err" })
+	if got := p.must("GET a"); got.Text != "1" {
+		t.Errorf("a is %v", got)
+	}
+	disk.Limit(-1)
+	testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, p.data, "SET", "b", "2"); return err == nil })
+	if manifest := string(disk.Read("/data/appendonlydir/appendonly.aof.manifest")); strings.Contains(manifest, "seq 1 type i") || manifest == "" {
+		t.Errorf("a write was acknowledged before the loaded file was replaced:\n%s", manifest)
+	}
+}
+
 // One sync is enough for all clients of a batch.
 func TestSyncsAreShared(t *testing.T) {
 	t.Parallel()

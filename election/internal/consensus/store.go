@@ -56,6 +56,11 @@ func (s *store) load(cfg *Config) error {
 	if err := cfg.syncNames(len(values) == 0); err != nil {
 		return err
 	}
+	if len(values) > 0 {
+		// If the last sync of the previous process has failed, its transaction is readable, but not on disk.
+		// An empty transaction stores it before this member confirms anything.
+		s.writer.add(lazyWriteDelay, nil)
+	}
 	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind, cfg}
 	return s.LogStore.StoreLogs(entries)
 }

@@ -39,6 +39,7 @@ type Dir struct {
 	size     atomic.Int64 // bytes of the base and the incremental files
 
 	keepHistory atomic.Bool // do not remove replaced files (aof-disable-auto-gc)
+	stored      atomic.Bool // this process has written all of the last file, and no sync has failed since
 
 	mu sync.Mutex // guards the fields below
 	m  Manifest
@@ -148,7 +149,8 @@ func (d *Dir) persist(next Manifest, unlisted ...string) error {
 }
 
 // Continue opens the last incremental file for writing at its end. If there is none, it creates
-// one. The files are on disk when it returns, so a Log may count their contents as durable.
+// one. The files are on disk when it returns, so a Log may count their contents as durable, except
+// after an unstoredFile.
 func (d *Dir) Continue() (File, int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -156,6 +158,15 @@ func (d *Dir) Continue() (File, int64, error) {
 	if err := d.syncLoaded(); err != nil {
 		return nil, 0, fmt.Errorf("cannot sync the append-only files in %s: %w. Repair the disk, or make room on it", d.path, err)
 	}
+	unstored := d.storeLast()
+	f, size, err := d.openLast()
+	if err == nil && unstored != nil { // a node must start on a full disk, where even an overwrite can fail
+		f = unstoredFile{f, unstored}
+	}
+	return f, size, err
+}
+
+func (d *Dir) openLast() (File, int64, error) {
 	n := len(d.m.Incr)
 	if n == 0 {
 		f, err := d.nextIncr()

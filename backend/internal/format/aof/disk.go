@@ -28,6 +28,8 @@ type Disk interface {
 	Remove(name string) error
 	// Sync makes the contents of a file durable, whoever has written them.
 	Sync(name string) error
+	// WriteAgain overwrites a file with its own contents, and syncs it. Unlike Sync, it makes up for a failed sync.
+	WriteAgain(name string) error
 	// SyncDir makes file creations, renames and removals in dir durable.
 	SyncDir(dir string) error
 }

@@ -150,6 +150,10 @@ func StartLog(cfg LogConfig) *Log {
 	if cfg.Stamped {
 		l.stamp = staleStamp
 	}
+	var failure error
+	if f, ok := cfg.File.(unstoredFile); ok {
+		failure = l.syncFailed(f.err)
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.onDisk, l.lastSync = cfg.Source.Pos(), time.Now()
 	l.pos.Store(l.onDisk)
@@ -157,7 +161,7 @@ func StartLog(cfg LogConfig) *Log {
 	cfg.Durable.attach(l)   // resets the durable offsets, which may belong to an earlier replication history
 	l.stop.Store(math.MaxUint64)
 	l.SetPolicy(cfg.Policy)
-	go l.run()
+	go l.run(failure)
 	return l
 }
 

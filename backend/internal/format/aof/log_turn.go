@@ -8,14 +8,15 @@ import (
 
 // run is the Log's goroutine. It copies the node's write commands from the replication stream to the
 // append-only file. It returns when the Log is closed, or when the node discards that stream, as a
-// replica does at a full resync.
-func (l *Log) run() {
+// replica does at a full resync. failure is the error with which the Log begins, or nil.
+func (l *Log) run(failure error) {
 	defer close(l.done)
 	defer l.cfg.Source.Close()
 	defer l.cancel()
 	if l.cfg.After != nil {
 		<-l.cfg.After
 	}
+	l.settle(failure)
 	for goOn := true; goOn; {
 		// Check whether the Log has ended before l.turn writes, not after, so that data added just
 		// before Close is still written.

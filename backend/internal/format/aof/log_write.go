@@ -129,6 +129,7 @@ func (l *Log) sync() error {
 }
 
 func (l *Log) syncFailed(err error) error {
+	l.cfg.Dir.stored.Store(false)
 	l.mu.Lock()
 	l.suspect, l.lost, l.fresh = true, true, true
 	l.mu.Unlock()

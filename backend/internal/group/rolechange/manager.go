@@ -85,6 +85,11 @@ func (m *Manager) Init(cfg *conf.NodeConfig) error {
 	if err != nil {
 		return err
 	}
+	if found { // the previous process may have renamed the file without making that durable
+		if err := conf.SyncDir(cfg.Dir); err != nil {
+			m.Log.Warn("Cannot sync the data directory: check the disk", "err", err)
+		}
+	}
 	m.InheritedCutoff, m.promisedAtStart = readCutoff(cfg.Dir), p.Epoch
 	m.Founding.Start(p.Founding, time.Now())
 	st := role.State{Promise: p, Managed: cfg.Managed == "yes" || cfg.Managed == "auto" && found && !p.HasLeft()}

@@ -91,6 +91,7 @@ var handlers = map[uintptr]handler{
 	unix.SYS_PRCTL:     succeed,
 
 	// The callers do without these.
+	unix.SYS_UTIMENSAT:         unavailable,
 	unix.SYS_SYSINFO:           unavailable,
 	unix.SYS_SCHED_GETATTR:     unavailable,
 	unix.SYS_SCHED_SETATTR:     unavailable,

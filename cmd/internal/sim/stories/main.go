@@ -21,7 +21,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"deaf-leader": deafLeader, "all-deaf": allDeaf, "deaf-leader-at-master": deafLeaderAtMaster, "hidden-idle-master": hiddenIdleMaster,
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
-	"priority-zero-after-power-cut": priorityZeroAfterPowerCut,
+	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
 }
 
 func main() {

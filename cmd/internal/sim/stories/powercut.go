@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"time"
 
 	"holdfast/cmd/internal/sim/deploy"
@@ -42,6 +43,34 @@ func laterPowerCut(g *deploy.Group, _ []*deploy.Machine) {
 		send(g, survivors[0].Endpoint(), "SET", "key", "value")
 		each(dead, (*deploy.Machine).Boot)
 		must(g.AwaitWhole(time.Minute))
+	}
+}
+
+// powerCutAfterFailedSync restarts all nodes after their syncs have failed, before any has rewritten its files. They
+// load writes that only the page cache has. A later power cut must not leave a hole before the newer writes.
+func powerCutAfterFailedSync(g *deploy.Group, _ []*deploy.Machine) {
+	endpoint := g.Master().Endpoint()
+	for _, end := range []func(*deploy.Component){func(c *deploy.Component) { c.Process().Kill() }, (*deploy.Component).Stop} {
+		send(g, endpoint, "SET", "before", strings.Repeat("v", 3<<19))
+		var repairs []func()
+		each(g.Machines(), func(m *deploy.Machine) { repairs = append(repairs, m.FailSyncs()) })
+		time.Sleep(2 * time.Second)
+		each(g.Machines(), func(m *deploy.Machine) { end(m.Node) })
+		time.Sleep(30 * time.Second)
+		for _, repair := range repairs {
+			repair()
+		}
+		each(g.Machines(), func(m *deploy.Machine) { m.Node.Start() })
+		must(g.AwaitWhole(time.Minute))
+		send(g, endpoint, "SET", "after", "value")
+		time.Sleep(3 * time.Second)
+
+		each(g.Machines(), (*deploy.Machine).PowerOff)
+		each(g.Machines(), (*deploy.Machine).Boot)
+		must(g.AwaitWhole(time.Minute))
+		send(g, endpoint, "RENAME", "before", "kept") // fails if the key is missing
+		send(g, endpoint, "RENAME", "after", "kept")
+		time.Sleep(3 * time.Second)
 	}
 }
 

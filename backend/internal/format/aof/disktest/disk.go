@@ -230,6 +230,17 @@ func (d *Disk) Remove(name string) error {
 	return d.alive()
 }
 
+// WriteAgain implements aof.Disk. On a full disk it fails, as with copy-on-write.
+func (d *Disk) WriteAgain(name string) error {
+	d.mu.Lock()
+	full := d.room == 0
+	d.mu.Unlock()
+	if full {
+		return ErrFull
+	}
+	return d.Sync(name)
+}
+
 // SyncDir implements aof.Disk.
 func (d *Disk) SyncDir(dir string) error {
 	d.mu.Lock()
