@@ -58,3 +58,21 @@ func TestNamesOfFilesAreSynced(t *testing.T) {
 		t.Errorf("got %v, want a failed sync", err)
 	}
 }
+
+// The file may show a transaction whose sync has failed, so only a new one proves that its contents are durable.
+func TestReopenedStoreWritesBeforeItConfirms(t *testing.T) {
+	t.Parallel()
+	cfg := &Config{Dir: t.TempDir(), NoSync: true, Logger: slog.New(slog.DiscardHandler)}
+	for _, reopened := range []bool{false, true} {
+		s, err := openStore(t.Context(), cfg, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if waits := s.writer.flush() != nil; waits != reopened {
+			t.Errorf("reopened is %v, but waiting for a write is %v", reopened, waits)
+		}
+		if err := errors.Join(s.file.write(map[string][]byte{termKey: bigEndian(1)}, nil), s.file.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
