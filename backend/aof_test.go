@@ -548,6 +548,35 @@ func TestStartWithoutRoomToWriteAgain(t *testing.T) {
 	}
 }
 
+// evictingDisk loses the end of a file between its load and its second writing.
+type evictingDisk struct{ *disktest.Disk }
+
+func (d evictingDisk) WriteAgain(name string) error {
+	data := d.Read(name)
+	clear(data[len(data)/2:])
+	d.Put(name, data)
+	return nil
+}
+
+func TestLoadedWritesSurviveTheirEviction(t *testing.T) {
+	t.Parallel()
+	start := func(disk aof.Disk) *process {
+		return beginOn(t, disk, t.TempDir(), "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always").loaded()
+	}
+	disk := disktest.New()
+	p := start(disk)
+	p.must("SET a 1")
+	disk = disk.Crash(nil)
+	p.abandon()
+	p = start(evictingDisk{disk})
+	testkit.Eventually(t, "writes continue", func() bool { _, err := ask(t, p.data, "SET", "b", "2"); return err == nil })
+	disk = disk.Crash(nil)
+	p.abandon()
+	if got := start(disk).must("MGET a b"); got.Elems[0].Text != "1" || got.Elems[1].Text != "2" {
+		t.Errorf("after the crash there is %v", got)
+	}
+}
+
 // One sync is enough for all clients of a batch.
 func TestSyncsAreShared(t *testing.T) {
 	t.Parallel()

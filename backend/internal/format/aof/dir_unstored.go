@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"os"
@@ -22,12 +23,29 @@ type unstoredFile struct {
 // storeLast makes the last loaded file durable, unless this process knows that it is. The caller holds mu.
 func (d *Dir) storeLast() (err error) {
 	if parts := d.m.Loaded(); len(parts) > 0 && !d.stored.Load() {
-		if last := parts[len(parts)-1].Name; filepath.Ext(last) != ".rdb" { // nobody appends to a snapshot
-			err = d.disk.WriteAgain(d.file(last))
+		last := parts[len(parts)-1]
+		if filepath.Ext(last.Name) != ".rdb" { // nobody appends to a snapshot
+			err = d.disk.WriteAgain(d.file(last.Name))
+		}
+		if err == nil && last.Kind == Incr {
+			err = d.verify(last.Name)
 		}
 	}
 	d.stored.Store(err == nil)
 	return err
+}
+
+// verify checks the format and the checksums of an incremental file. Linux may have evicted the unstored bytes since
+// the load, and the node then has the only copy of those writes in its memory.
+func (d *Dir) verify(name string) error {
+	f, size, err := d.disk.Open(d.file(name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r := newUnitReader(bufio.NewReaderSize(f, SnapshotBuffer), 0)
+	r.file, r.edited = io.NewSectionReader(f, 0, size), func(int64) bool { return true } // the load has judged any edits
+	return r.each(func(*Unit) error { return nil }, func(Place) error { return nil })
 }
 
 func (osDisk) WriteAgain(name string) error {

@@ -222,7 +222,9 @@ func (l *Log) end() {
 	l.exclusive.Store(true) // keeps event loops from ever writing to the file again
 	l.fileMu.Unlock()
 	if l.file != nil {
-		_ = l.file.Sync()
+		if l.file.Sync() != nil {
+			l.cfg.Dir.stored.Store(false)
+		}
 		_ = l.file.Close()
 	}
 }
