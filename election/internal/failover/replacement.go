@@ -114,8 +114,8 @@ func (s *step) needsMaster(f *stall) string {
 
 // mayGoUndrained reports whether a stalled master may be replaced without first stopping its writes
 // and letting a replica catch up. This is safe if replicas must acknowledge every write. Otherwise
-// writes can be lost, so it is allowed only if write-acks is configured as 0 and the master serves no
-// clients at all.
+// writes can be lost, so it is allowed only if write-acks is configured as 0 and the master is worse than
+// throttled. An unreachable master may still acknowledge writes on its old connections.
 func mayGoUndrained(g *group.Group, kind group.StallKind) bool {
 	return g.Holders.N > 0 || g.Settings.WriteAcks == 0 && kind != group.Throttled
 }

@@ -149,8 +149,8 @@ func (d *Dir) persist(next Manifest, unlisted ...string) error {
 }
 
 // Continue opens the last incremental file for writing at its end. If there is none, it creates
-// one. The files are on disk when it returns, so a Log may count their contents as durable, except
-// after an unstoredFile.
+// one. The files are on disk when it returns, so a Log may count their contents as durable. If the last
+// file could not be written again, the result is an unstoredFile, and nothing is durable before a rewrite.
 func (d *Dir) Continue() (File, int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
