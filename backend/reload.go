@@ -101,6 +101,14 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 		return nil, nil, err
 	}
 	changes = slices.DeleteFunc(changes, func(p conf.Pair) bool { return n.setup.Holds(p.Name) })
+	if !n.life.started.Load() || n.Loading.Load() {
+		for _, p := range changes {
+			if touchesFiles(p) {
+				fixed = append(fixed, p.Name)
+			}
+		}
+		changes = slices.DeleteFunc(changes, touchesFiles)
+	}
 	if len(changes) > 0 {
 		if err := n.changeSettings(changes, true, conf.FromFile); err != nil {
 			return nil, nil, err
