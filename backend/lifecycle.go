@@ -46,7 +46,11 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-n.ports.server.Done():
 	case err = <-n.life.fatal:
 	}
-	return errors.Join(err, n.Close())
+	closing := n.Close()
+	if errors.Is(err, ErrStartAnew) && errors.Is(closing, persist.ErrStillOpen) {
+		return closing // a new node in this process would be the file's second writer
+	}
+	return errors.Join(err, closing)
 }
 
 // Start opens the listeners. Clients can connect when it returns.
@@ -142,13 +146,18 @@ func (n *Node) logReady(cfg *conf.NodeConfig) {
 	}
 }
 
-// Close ends everything that the node has started and frees its memory.
-func (n *Node) Close() error {
-	defer n.dirs.Unlock()
+// Close ends everything that the node has started and frees its memory. If the disk hangs while it closes the
+// append-only file, the directories stay locked until the process ends, so that no other node opens that file.
+func (n *Node) Close() (err error) {
+	defer func() {
+		if !errors.Is(err, persist.ErrStillOpen) {
+			n.dirs.Unlock()
+		}
+	}()
 	n.shutdown.mu.Lock() // taking this lock waits for a shutdown that is still writing a file
 	n.Tasks.Cancel()
 	n.shutdown.mu.Unlock()
-	err := n.ports.close()
+	err = n.ports.close()
 	n.disk.Wait(persist.CloseTimeout)
 	n.Mu.LockDuringScript()
 	n.abandonScript() // the event loops have stopped, so a paused script could never resume

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"holdfast/backend/internal/format/aof"
+	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/store"
 )
@@ -221,11 +222,12 @@ func (s *rewind) freeBefore() {
 	}
 }
 
-// closeLog stops writing the append-only files, which already contain all the data.
+// closeLog stops writing the append-only files, which already contain all the data. If the disk hangs, the node must
+// exit: the pending sync may yet fail, and a second writer would then append after a hole.
 func (s *rewind) closeLog() error {
 	n := s.n
 	if err := n.aof.Suspend(); err != nil {
-		s.broken = n.aof.Continue(nil) != nil
+		s.broken = errors.Is(err, persist.ErrStillOpen) || n.aof.Continue(nil) != nil
 		return err
 	}
 	return nil

@@ -2,6 +2,7 @@ package persist
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -277,10 +278,17 @@ func (a *AOF) Stop() {
 // CloseTimeout is how long it may take to close a file.
 const CloseTimeout = 30 * time.Second
 
+// ErrStillOpen means that a writer has not closed the append-only file in time. It may still write, or fail to sync,
+// so nothing else may open the file until that writer or the process has ended.
+var ErrStillOpen = fmt.Errorf("the append-only file could not be closed within %v: check the disk", CloseTimeout)
+
 func closeLog(log *aof.Log) error {
 	ctx, cancel := context.WithTimeout(context.Background(), CloseTimeout)
 	defer cancel()
-	return log.Close(ctx)
+	if err := log.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return ErrStillOpen
 }
 
 // EnsureBase writes the base file if it is still missing, so that a shutdown loses no data. The node has
@@ -325,13 +333,14 @@ func (a *AOF) Flush() {
 	}
 }
 
-// Close writes and syncs the rest of the stream and closes the file.
+// Close writes and syncs the rest of the stream and closes the file. It also waits for a writer that was stopped.
 func (a *AOF) Close() error {
 	a.Mu.Lock()
 	log := a.log
 	a.Mu.Unlock()
 	if log == nil {
-		return nil
+		_, err := a.awaitStopped(context.Background())
+		return err
 	}
 	a.Log.Info("Calling fsync() on the AOF file.")
 	return closeLog(log)

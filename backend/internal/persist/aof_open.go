@@ -43,7 +43,7 @@ func (a *AOF) awaitStopped(ctx context.Context) (stopped bool, err error) {
 	case <-ctx.Done():
 		return false, ctx.Err()
 	case <-time.After(CloseTimeout):
-		return false, errors.New("timed out closing the previous append-only file: check the disk")
+		return false, ErrStillOpen
 	}
 }
 
@@ -139,7 +139,8 @@ func (a *AOF) BeginReload() error {
 	}
 }
 
-// Suspend closes the file until Continue is called. The caller must not hold the engine lock.
+// Suspend closes the file until Continue is called, which is not allowed after ErrStillOpen. The caller must not hold
+// the engine lock.
 func (a *AOF) Suspend() error {
 	a.Mu.Lock()
 	log := a.log
