@@ -249,9 +249,10 @@ func TestFailureAfterTheFirstChangeSaysHowToFinish(t *testing.T) {
 	s := startNode(t)
 	s.fill("a", 400, 10000)
 	snapshot := s.snapshot()
+	const room = 2 << 20 // the backlog takes up to 1 MB, which no eviction frees
 	for want, trouble := range map[string]func(){
-		"has evicted":             func() { s.do("FLUSHALL SYNC"); s.limitMemory(1<<20, "allkeys-lru") },
-		"OOM":                     func() { s.do("FLUSHALL SYNC"); s.limitMemory(1<<20, "noeviction") },
+		"has evicted":             func() { s.do("FLUSHALL SYNC"); s.limitMemory(room, "allkeys-lru") },
+		"OOM":                     func() { s.do("FLUSHALL SYNC"); s.limitMemory(room, "noeviction") },
 		"missing 400 keys, such ": func() { s.do("ACL SETUSER default -mset") },
 	} {
 		s.do("ACL SETUSER default +@all; CONFIG SET maxmemory 0; SET k v")
