@@ -167,23 +167,33 @@ func TestAppendOnlyDoesNotChangeDuringALoad(t *testing.T) {
 				t.Errorf("CONFIG SET: %s", got)
 			}
 			reload("during the load", 7)
+			p.stop()
+			if err := backend.Reload(n); err == nil || n.Config().AppendOnly != (from == "yes") {
+				t.Errorf("a reload after the end: appendonly %v, error %v", n.Config().AppendOnly, err)
+			}
 		})
 	}
 }
 
+// An edit that a reload has skipped stays pending, also if the running value came from a command.
 func TestSecondReloadAppliesAppendOnly(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.conf")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := unstarted(t, t.TempDir(), file)
-	if err := errors.Join(os.WriteFile(file, []byte("appendonly yes\n"), 0o600), backend.Reload(n)); err != nil {
+	p := beginFile(t, t.TempDir(), file)
+	p.must("CONFIG SET appendonly yes")
+	p.rewritten()
+	p.node.Loading.Store(true)
+	if err := errors.Join(os.WriteFile(file, []byte("appendonly no\n"), 0o600), backend.Reload(p.node)); err != nil {
 		t.Fatal(err)
 	}
-	p := runNode(t, n, n.Config())
-	p.data = p.dial(p.port)
-	if err := backend.Reload(n); err != nil || p.info("aof_enabled") != "1" {
-		t.Errorf("the second reload has not turned appendonly on (%v)", err)
+	if left, _ := backend.Unapplied(p.node); !slices.Equal(left, []string{"appendonly"}) {
+		t.Errorf("the first reload has left %q", left)
+	}
+	p.node.Loading.Store(false)
+	if err := backend.Reload(p.node); err != nil || p.info("aof_enabled") != "0" {
+		t.Errorf("the second reload has not turned appendonly off (%v)", err)
 	}
 }

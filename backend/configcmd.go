@@ -79,8 +79,8 @@ func (n *Node) changeSettings(changes []conf.Pair, mayProtected bool, from conf.
 }
 
 // touchesFiles reports whether a setting affects where the data files are or how they are loaded.
-// These settings must not change during a load, which ends by opening the append-only file: that file
-// could get a second writer, or one that nothing closes. CONFIG SET refuses them, and a reload skips them.
+// These settings must not change while the node starts or loads, because the append-only file could get
+// a second writer, or one that nothing closes. CONFIG SET refuses them during a load, and a reload skips them.
 func touchesFiles(p conf.Pair) bool {
 	return slices.Contains([]string{"dir", "appendonly", "repl-diskless-load"}, strings.ToLower(p.Name))
 }

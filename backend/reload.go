@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -66,6 +67,9 @@ var userSources = []string{"user", "aclfile", "password", "password-file", "pass
 // applyReload atomically applies a reloaded configuration. It returns the directives that it changed and
 // those that need a restart. The engine lock is held.
 func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
+	if n.Tasks.Canceled() { // Close may already have closed the append-only file and freed the store
+		return nil, nil, errors.New("the node is stopping")
+	}
 	next := *n.Config()
 	next.MasterUser = read.MasterUser
 	if slices.ContainsFunc(changes, func(p conf.Pair) bool { return p.Name == "requirepass" }) {

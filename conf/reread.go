@@ -61,7 +61,7 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 		switch o, commanded := s.origins.of(d, ""); {
 		case now.text(d) != s.now.Load().text(d):
 			s.origins.put(d, o, commanded && is.text(d) != s.now.Load().text(d))
-		case commanded && !slices.Contains(fixed, d.Name): // the group's value stays, as it would at a restart
+		case commanded && !slices.Contains(fixed, d.Name) && (s.part != Node || d.OfGroup): // the group's value stays, as it would at a restart
 		default:
 			field(&taken, d).Set(field(was.cfg, d))
 			s.unapplied, o.Pending = append(s.unapplied, d.Name), new(is.text(d))
