@@ -108,11 +108,13 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 				}
 				before, _ := os.ReadFile(s.Log)
 				_, outcome := reload.Ask(t.Context(), s.Process.PID)
-				after, _ := os.ReadFile(s.Log)
 				named := `(?m:^|[ "=(])` + regexp.QuoteMeta(name) + `\b`
-				applied := regexp.MustCompile(`changed.*` + named + `.*needs-restart`).Match(after[len(before):])
-				if part == conf.Proxy { // its new process has read the whole file, but is the child of the first
-					applied = !slices.Contains([]string{"pidfile", "daemonize", "supervised"}, name)
+				applied := func() bool {
+					if part == conf.Proxy { // its new process has read the whole file, but is the child of the first
+						return !slices.Contains([]string{"pidfile", "daemonize", "supervised"}, name)
+					}
+					after, _ := os.ReadFile(s.Log)
+					return regexp.MustCompile(`changed.*` + named + `.*needs-restart`).Match(after[len(before):])
 				}
 				switch note, isNote := errors.AsType[reload.Note](outcome); {
 				case outcome != nil && !isNote:
@@ -120,8 +122,8 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 					if !ofProxy && !slices.Contains([]string{"monitor.quorum", "sentinels", "cluster", "auth-user"}, d.Name) { // these contradict the other lines
 						t.Errorf("%s %s is refused: %v", d.Name, change.Text, outcome)
 					}
-				case !applied && !regexp.MustCompile(named).MatchString(string(note)):
-					t.Errorf("%s %s is neither applied nor reported: %q", d.Name, change.Text, note)
+				case !regexp.MustCompile(named).MatchString(string(note)): // the log's line may come after the answer
+					testkit.Eventually(t, fmt.Sprintf("%s %s is applied, since %q does not report it", d.Name, change.Text, note), applied)
 				}
 				file(filepath.Base(s.File), string(text))
 				if part == conf.Proxy && outcome == nil {

@@ -58,7 +58,9 @@ func TestRemedyForAnotherGroupsFence(t *testing.T) {
 	m.await(m.server.Addr, "CONFIG REWRITE", "OK")
 	m.obey(m.advice("promote", 1, "does not name this group"), 0)
 	m.checkServerLeads("write")
-	m.repair()
+	// Until the group has seen that the fence is gone, status advises to finish the switch, and repair would obey.
+	testkit.Eventually(t, "status reports no problem", func() bool { return m.checkSides() == "" })
+	m.awaitCopy(m.server.Addr, m.node)
 	m.run("promote --no-way-back", 0, "is the primary now")
 	m.run("promote --no-way-back", 0, "primary already")
 	other.run("promote --force", 1, "the source runs")
