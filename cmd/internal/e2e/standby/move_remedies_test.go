@@ -58,9 +58,9 @@ func TestRemedyForAnotherGroupsFence(t *testing.T) {
 	m.await(m.server.Addr, "CONFIG REWRITE", "OK")
 	m.obey(m.advice("promote", 1, "does not name this group"), 0)
 	m.checkServerLeads("write")
-	// Until the group has seen that the fence is gone, status advises to finish the switch, and repair would obey.
-	testkit.Eventually(t, "status reports no problem", func() bool { return m.checkSides() == "" })
-	m.awaitCopy(m.server.Addr, m.node)
+	// Until the group gives up the killed command's switch, status advises to finish it, and repair would obey.
+	testkit.Eventually(t, "no switch is pending", func() bool { return resp.ParseInfo(m.do(m.node, "INFO"))["holdfast_site_switching"] == "0" })
+	m.repair()
 	m.run("promote --no-way-back", 0, "is the primary now")
 	m.run("promote --no-way-back", 0, "primary already")
 	other.run("promote --force", 1, "the source runs")
