@@ -50,6 +50,13 @@ func (n *Node) AnnounceSetup() {
 	n.setup.AnnounceIfDue()
 }
 
+// ResendSetup makes the master's next record of the setup a whole one, as after a failover.
+func (n *Node) ResendSetup() {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.setup.ScheduleResend()
+}
+
 // SetBatchTime replaces the time limit of a batch. With 0, a batch ends after each executed command.
 func (n *Node) SetBatchTime(limit time.Duration) {
 	n.Mu.Lock()

@@ -238,15 +238,26 @@ func TestNoticeEndsWhenANodeHasMoved(t *testing.T) {
 	}
 }
 
-func TestUsersOfASourcesFiles(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	source, standby := newFiledGroup(t, "users.acl"), newFiledGroup(t, "users.acl")
+func newFiledPair(t *testing.T) (source, standby *filedGroup) {
+	source, standby = newFiledGroup(t, "users.acl"), newFiledGroup(t, "users.acl")
 	peer := func(g *filedGroup) protocol.SitePeer {
 		return protocol.SitePeer{Group: "g", Nodes: []string{g.lead.addr()}}
 	}
 	source.lead.putSite(protocol.Site{Pair: "p", Peer: peer(standby)})
 	standby.lead.putSite(protocol.Site{Pair: "p", Peer: peer(source), State: protocol.SiteCopying})
+	standby.lead.caughtUpWith(source.lead.process)
+	return source, standby
+}
+
+func (g *filedGroup) becomePrimary() {
+	g.lead.node.ChangeSite(func(s *protocol.Site) { s.Pending = s.Turn + 1 })
+	g.lead.reportWhen("the standby has taken over", func(r protocol.SiteReport) bool { return r.State == protocol.SitePrimary })
+}
+
+func TestUsersOfASourcesFiles(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	source, standby := newFiledPair(t)
 	for _, step := range [][2]string{
 		{"012 reload a:1 b:1", "= a:1 b:1 user-kept"},
 		{"012 reload a:1", "= a:1; 012 reload; = a:1 user-kept"},
@@ -258,9 +269,100 @@ func TestUsersOfASourcesFiles(t *testing.T) {
 		standby.lead.caughtUpWith(source.lead.process)
 		standby.tell(step[1])
 	}
-	standby.lead.node.ChangeSite(func(s *protocol.Site) { s.Pending = 1 })
-	standby.lead.reportWhen("the standby has taken over", func(r protocol.SiteReport) bool { return r.State == protocol.SitePrimary })
+	standby.becomePrimary()
 	standby.tell("= a:1 b:1 user-kept; 012 reload; = b:1 user-kept; ACL DELUSER b; =; 012 reload b:1; = b:1")
+}
+
+// A source resends all its users after a failover or a restart. Only a change at the source may undo a standby's command.
+func TestCommandAtAStandbyOutlastsAResend(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	const (
+		create, remove = "ACL SETUSER b on +@all >1", "ACL DELUSER b"
+		with, without  = "= a:1 b:1", "= a:1"
+	)
+	for name, c := range map[string]struct{ before, atStandby, kept, atSource, then string }{
+		"a new password":     {create, "ACL SETUSER b resetpass >2", without, "ACL SETUSER b -keys", with},
+		"a deletion":         {create, remove, without, create, with},
+		"both":               {create, "ACL SETUSER b off; " + remove, without, create, with},
+		"a reused name":      {create + "; " + remove, create, with, create + "; " + remove, without},
+		"a later deletion":   {create, "ACL SETUSER b -keys", with, remove, without},
+		"its own failover":   {create, remove + "; 1 lead", without, create, with},
+		"its own restart":    {create, remove + "; 1 stop; 1 start; 1 lead", without, create, with},
+		"an equal command":   {create, "ACL SETUSER b off", without, "ACL SETUSER b off; " + create, with},
+		"equal to its line":  {create, "012 reload a:1 b:2; ACL SETUSER b resetpass >2", without, "ACL SETUSER b -keys", with + " not-in-force"},
+		"a line that is cut": {create, "012 reload a:1 b:2; ACL SETUSER b off; 012 reload a:1", without + " user-kept", create, with},
+	} {
+		for _, switched := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", switched ", switched), func(t *testing.T) {
+				t.Parallel()
+				source, standby := newFiledPair(t)
+				source.tell(c.before)
+				if standby.lead.caughtUpWith(source.lead.process); switched {
+					standby.becomePrimary()
+					source, standby = standby, source
+					standby.lead.caughtUpWith(source.lead.process)
+				}
+				standby.tell(c.atStandby + "; " + c.kept)
+
+				source.lead.node.ResendSetup()
+				source.lead.node.AnnounceSetup()
+				standby.lead.caughtUpWith(source.lead.process)
+				standby.tell(c.kept)
+
+				source.lead.node.ResendSetup() // the change must not get lost in the resend
+				source.tell(c.atSource)
+				standby.lead.caughtUpWith(source.lead.process)
+				standby.tell(c.then)
+			})
+		}
+	}
+}
+
+// When a user's last line goes, the source deletes the user, or keeps it if a command has changed it.
+func TestCommandAtAStandbyAndTheSourcesFiles(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	for name, c := range map[string]struct{ before, atStandby string }{
+		"from all files": {"012 reload a:1 b:1", "ACL SETUSER b -keys"},
+		"from ACL LOAD":  {"0 edit a:1 b:1; ACL LOAD", "ACL SETUSER b -keys"},
+		"from a command": {"012 reload a:1 b:1; ACL SETUSER b -keys", "ACL SETUSER b off"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			source, standby := newFiledPair(t)
+			source.tell(c.before)
+			testkit.Eventually(t, "the standby has the user", func() bool { return slices.Contains(standby.lead.must("ACL USERS").Strings(), "b") })
+			standby.lead.caughtUpWith(source.lead.process)
+			standby.tell(c.atStandby)
+			source.tell("12 reload a:1")
+			source.lead.node.ResendSetup()
+			source.tell("0 reload a:1")
+			testkit.Eventually(t, "the lines are gone", func() bool { return !slices.Contains(source.lead.node.UserNotices(), "users-differ") })
+			standby.lead.caughtUpWith(source.lead.process)
+			if _, err := standby.lead.dial(standby.lead.port).Do(t.Context(), "AUTH", "b", "1"); err == nil {
+				t.Error("the user can log in at the standby")
+			}
+		})
+	}
+}
+
+// After a switch, the former standby's commands reach the other site, and count as those of any primary.
+func TestCommandAtAStandbyAfterASwitch(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	a, b := newFiledPair(t)
+	b.tell("ACL SETUSER b on +@all >1")
+	b.becomePrimary()
+	a.tell("= a:1 b:1")
+	a.lead.caughtUpWith(b.lead.process)
+	a.becomePrimary()
+	b.lead.caughtUpWith(a.lead.process)
+	b.tell("ACL DELUSER b")
+	a.lead.node.ResendSetup()
+	a.lead.node.AnnounceSetup()
+	b.lead.caughtUpWith(a.lead.process)
+	b.tell("= a:1")
 }
 
 // reloadWith replaces the node's configuration file, and reloads it.

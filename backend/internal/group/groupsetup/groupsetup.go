@@ -169,9 +169,9 @@ func scriptChange(text string, stays bool) Change {
 }
 
 // Announce appends changes of scripts, users or settings to the replication stream. If g.due is set,
-// it appends all shared scripts, users and settings instead of only the changes. The current command's
-// reply waits until replicas have acknowledged the appended data. If a replica runs a Holdfast release
-// that cannot read this data, Announce appends nothing and sets g.due.
+// it appends all shared scripts, users and settings instead, and then the changes that a standby needs
+// too. The current command's reply waits until replicas have acknowledged the appended data. If a replica
+// runs a Holdfast release that cannot read this data, Announce appends nothing and sets g.due.
 func (g *Setup) Announce(changes ...Change) {
 	g.kept.outdated = g.kept.outdated || g.due
 	g.kept.note(changes)
@@ -179,10 +179,18 @@ func (g *Setup) Announce(changes ...Change) {
 		g.due = true
 		return
 	}
-	content := g.encode(changes)
-	if g.due {
-		g.due, content = false, g.EncodeAll()
+	if !g.due {
+		g.record(g.encode(changes))
+		return
 	}
+	g.due = false
+	g.record(g.EncodeAll())
+	if news := g.newsForStandby(changes); news != nil {
+		g.record(g.encode(news))
+	}
+}
+
+func (g *Setup) record(content string) {
 	g.Unit.Record(func() bool { return g.Stream.AnnounceSetup(content) })
 	g.last = g.Stream.Offset()
 	g.HoldReply(g.last)

@@ -56,6 +56,9 @@ func (g *Setup) endOverride(name string) {
 	if rules == "" || !g.Leads() || !listing.Same(rules, f.own.Users[name]) {
 		return
 	}
+	if v := g.userValue(name); v != nil && v.origin == overSource { // the source's value would return
+		return
+	}
 	g.ReviewFiles()
 	_, members := g.Addrs()
 	reporting := slices.DeleteFunc(g.Feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.Files == "" })

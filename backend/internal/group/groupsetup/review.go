@@ -20,6 +20,7 @@ func (g *Setup) ReviewFiles() {
 		return
 	}
 	g.adoptSourceUsers()
+	g.endStandbyCommands()
 	before, next := maps.Clone(f.stored), g.currentListings()
 	changes := slices.Concat(g.keepDeleted(next), differences(before, next))
 	if known := f.outcome; changes != nil || g.notices.outdated && len(next) > 0 {
@@ -125,7 +126,7 @@ func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Chang
 		case g.files.merged[name] != "":
 		case v == nil:
 			changes = append(changes, g.deletions.next(name))
-		case v.text != "" && (v.origin == FromCommand || v.origin == FromSource):
+		case v.text != "" && (v.origin.isCommand() || v.origin == FromSource):
 			changes = append(changes, g.setUser(name, v.text, v.origin+unlisted)...)
 		}
 	}
@@ -133,7 +134,7 @@ func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Chang
 }
 
 // dropValues drops the tombstones and the values from files that have done their job, and reports whether there were
-// any. It returns the changes that end the tombstones. The replicas learn the rest from the whole setup, because a
+// any. It returns the changes that end tombstones or users. The replicas learn the rest from the whole setup, because a
 // standby or a node of 0.3.0 would take such a change for the deletion of a user that stays.
 func (g *Setup) dropValues() (ended []Change, dropped bool) {
 	if !g.notices.outdated {
@@ -144,7 +145,7 @@ func (g *Setup) dropValues() (ended []Change, dropped bool) {
 		if k.Kind == User && v.text == "" && v.origin == FromUnknown { // only nodes with the line have kept it
 			v.origin, g.due, dropped = FromCommand, true, true
 		}
-		if k.Kind != User || v.text != "" && !v.origin.IsFile() {
+		if k.Kind != User || v.text != "" && !v.origin.IsFile() || v.origin == overSource {
 			continue
 		}
 		agreeing, listed := files.Count(k.Name, v.text), g.files.merged[k.Name] != ""
@@ -152,7 +153,7 @@ func (g *Setup) dropValues() (ended []Change, dropped bool) {
 			continue
 		}
 		if v.text != "" && !listed {
-			g.deletions.next(k.Name)
+			ended = append(ended, g.deletions.next(k.Name))
 		}
 		delete(g.values, k)
 		g.settleUser(k.Name)

@@ -3,7 +3,12 @@ package groupsetup
 import (
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/group/groupsetup/listing"
+	"holdfast/backend/protocol"
 )
+
+// A source resends all its users after a failover or a restart. That must not undo a command at the standby, such as
+// the deletion of a user. So the value of such a command has an origin of its own, and only a new copy or a later
+// change at the source replaces it.
 
 // Import makes the scripts and users among the changes of a standby's source this group's own, so that clients can
 // continue here after a promotion. It leaves out a change of a user that would lock out a component. The node
@@ -19,6 +24,7 @@ func (g *Setup) Import(changes []Change) {
 			if g.values.Put(c) {
 				g.Announce(c)
 			}
+		case c.Kind == User && c.Origin.isUnlisted() && !whole && g.changedAtStandby(c.Name): // only the origin is new
 		case c.Kind == User && g.imports(c):
 			users[c.Name] = c.Text
 		case isDeletion:
@@ -37,10 +43,15 @@ func (g *Setup) Import(changes []Change) {
 			users[name] = ""
 		}
 	}
+	resend := whole && g.Site.State.HasCopy()
 	for name, rules := range users {
+		v := g.userValue(name)
+		if resend && g.changedAtStandby(name) && v.text != rules {
+			continue
+		}
 		if err := g.LocksOut(replacing(name, rules)); err != nil {
 			g.Log.Warn("Not applying the source's change of a user", "user", name, "error", err)
-		} else if v := g.userValue(name); v == nil || v.text != rules {
+		} else if v == nil || v.text != rules || g.changedAtStandby(name) {
 			g.announceAny(g.setUser(name, rules, FromSource))
 		}
 	}
@@ -63,6 +74,58 @@ func (g *Setup) imports(c Change) bool {
 		return true
 	}
 	return !c.Origin.IsFile() && (c.Origin != FromSource+unlisted || !g.files.nodes().Have(c.Name))
+}
+
+// newsForStandby returns the changes that a source repeats after a resend, in which a standby would not notice them.
+func (g *Setup) newsForStandby(changes []Change) (news []Change) {
+	if g.Site.Pair == "" {
+		return nil
+	}
+	for _, c := range changes {
+		_, isDeletion := deletionIn(c)
+		v := g.values[c.Key] // it may have been dropped or replaced since the change was made
+		if isDeletion || c.Kind == User && (v == nil && c.Origin == forgotten || v != nil && v.text == c.Text && v.origin == c.Origin) {
+			news = append(news, c)
+		}
+	}
+	return news
+}
+
+// followsGroup reports whether this group takes users from another group, or may after a switch in progress.
+func (g *Setup) followsGroup() bool {
+	return g.Site.State != protocol.SitePrimary && !g.Site.Peer.IsServer()
+}
+
+func (g *Setup) changedAtStandby(name string) bool {
+	v := g.userValue(name)
+	return v != nil && v.origin.isAtStandby()
+}
+
+// commandOrigin returns the origin of the value that a command is about to give a user.
+func (g *Setup) commandOrigin(name string) Origin {
+	switch v := g.userValue(name); {
+	case !g.followsGroup():
+		return FromCommand
+	case v == nil || v.origin == atStandby:
+		return atStandby
+	}
+	return overSource
+}
+
+// endStandbyCommands makes the commands that the group ran as a standby ordinary ones, once it no longer follows.
+func (g *Setup) endStandbyCommands() {
+	if !g.notices.outdated || g.followsGroup() {
+		return
+	}
+	for k, v := range g.values {
+		if v.origin.isAtStandby() {
+			from := FromCommand
+			if v.origin.isUnlisted() {
+				from += unlisted
+			}
+			g.announceAny(g.setUser(k.Name, v.text, from))
+		}
+	}
 }
 
 // adoptSourceUsers turns the users that only the source's files have into values, once the group no longer follows.

@@ -12,7 +12,7 @@ import (
 )
 
 // A user has the group's value if there is one, and otherwise what the files define (fileusers.go). A value without
-// rules is a tombstone: it hides the lines of a deleted user.
+// rules is a tombstone: it hides the lines of a deleted user, or at a standby the source's value.
 
 // Origin says why the group has a value for a user.
 type Origin string
@@ -27,13 +27,18 @@ const (
 	fromReload Origin = "file, for 0.3.0" // takes a reload of the master to nodes that know no listings
 	unlisted   Origin = ", in no file"    // is appended when the files cease to define a user that stays
 	forgotten  Origin = "forgotten"       // marks a deletion that needs no tombstone
+
+	atStandby  Origin = "command at the standby"        // no value of the source is known; see source.go
+	overSource Origin = atStandby + ", over the source" // the source may have one
 )
 
 // IsFile reports whether the value only stands in for a line of a file.
 func (o Origin) IsFile() bool { return o == FromFile || o == fromReload }
 
-func (o Origin) isSource() bool   { return strings.HasPrefix(string(o), string(FromSource)) }
-func (o Origin) isUnlisted() bool { return strings.HasSuffix(string(o), string(unlisted)) }
+func (o Origin) isCommand() bool   { return o == FromCommand || o == atStandby || o == overSource }
+func (o Origin) isAtStandby() bool { return strings.HasPrefix(string(o), string(atStandby)) }
+func (o Origin) isSource() bool    { return strings.HasPrefix(string(o), string(FromSource)) }
+func (o Origin) isUnlisted() bool  { return strings.HasSuffix(string(o), string(unlisted)) }
 
 func (g *Setup) userValue(name string) *value { return g.values[Key{User, name}] }
 
@@ -55,14 +60,14 @@ func (g *Setup) settleUser(name string) {
 // setUser gives the group a value for a user at the master, and returns the changes for the replicas.
 func (g *Setup) setUser(name, rules string, from Origin) []Change {
 	c, existed := Change{Key{User, name}, rules, from}, g.dueRules(name) != ""
-	if rules == "" && g.files.merged[name] == "" && (existed || g.userValue(name) == nil) {
+	if rules == "" && g.files.merged[name] == "" && from != overSource && (existed || g.userValue(name) == nil) {
 		c.Origin = forgotten
 	}
 	changed := g.values.Put(c)
 	switch g.settleUser(name); {
 	case rules == "" && existed:
 		return []Change{c, g.deletions.next(name)}
-	case changed || from == FromCommand: // a command also ends the replicas' local changes
+	case changed || from.isCommand(): // a command also ends the replicas' local changes
 		return []Change{c}
 	}
 	return nil
@@ -74,7 +79,7 @@ func (g *Setup) ShareUsers(names ...string) {
 	for _, name := range names {
 		switch rules := g.currentText(Key{User, name}); {
 		case g.Leads():
-			changes = append(changes, g.setUser(name, rules, FromCommand)...)
+			changes = append(changes, g.setUser(name, rules, g.commandOrigin(name))...)
 		case rules == g.dueRules(name):
 			g.settleUser(name)
 		default:
