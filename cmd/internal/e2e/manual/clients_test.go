@@ -75,6 +75,8 @@ var outages = []struct{ name, begin, end string }{
 	{"a time without nodes", "kill -STOP $(</run/holdfast.pid); kill -KILL $(holdfast cli -p 6379 info | sed -n 's/^process_id:\\([0-9]*\\).*/\\1/p')", "kill -CONT $(</run/holdfast.pid)"},
 	{"a stop of all machines", "systemctl stop holdfast", "systemctl start holdfast"},
 	{"resets during the login", resetLogins, "nft delete table ip logins"},
+	// An outage that begins just after a login also answers these commands with an error, but only after hold-timeout.
+	{"error replies", "holdfast cli acl setuser app -subscribe -blpop; holdfast cli client kill user app", "holdfast cli acl setuser app +subscribe +blpop"},
 }
 
 // resetLogins lets the applications begin a TLS handshake, and resets the connection at their next record (type 20 or 23).
