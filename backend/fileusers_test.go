@@ -365,6 +365,23 @@ func TestCommandAtAStandbyAfterASwitch(t *testing.T) {
 	b.tell("= a:1")
 }
 
+// A promoted standby keeps the users of the former primary's files, and so resends them to that site.
+func TestDeletionAtAFormerPrimaryOutlastsTheLines(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	a, b := newFiledPair(t)
+	a.tell("012 reload a:1 b:1; = a:1 b:1")
+	b.tell("= a:1 b:1 user-kept")
+	b.becomePrimary()
+	b.tell("= a:1 b:1 user-kept")
+	a.lead.caughtUpWith(b.lead.process)
+	a.tell("ACL DELUSER b; 012 reload a:1; = a:1")
+	b.lead.node.ResendSetup()
+	b.lead.node.AnnounceSetup()
+	a.lead.caughtUpWith(b.lead.process)
+	a.tell("= a:1")
+}
+
 // reloadWith replaces the node's configuration file, and reloads it.
 func (n *savingNode) reloadWith(text string) {
 	n.edit("redis.conf", text)

@@ -101,11 +101,13 @@ func (g *Setup) changedAtStandby(name string) bool {
 	return v != nil && v.origin.isAtStandby()
 }
 
-// commandOrigin returns the origin of the value that a command is about to give a user.
-func (g *Setup) commandOrigin(name string) Origin {
+// commandOrigin returns the origin for the rules that a command is about to give a user.
+func (g *Setup) commandOrigin(name, rules string) Origin {
 	switch v := g.userValue(name); {
 	case !g.followsGroup():
 		return FromCommand
+	case rules == "" && g.files.merged[name] != "": // the lines may hide a value of the source: see imports
+		return overSource
 	case v == nil || v.origin == atStandby:
 		return atStandby
 	}

@@ -79,7 +79,7 @@ func (g *Setup) ShareUsers(names ...string) {
 	for _, name := range names {
 		switch rules := g.currentText(Key{User, name}); {
 		case g.Leads():
-			changes = append(changes, g.setUser(name, rules, g.commandOrigin(name))...)
+			changes = append(changes, g.setUser(name, rules, g.commandOrigin(name, rules))...)
 		case rules == g.dueRules(name):
 			g.settleUser(name)
 		default:
