@@ -8,7 +8,7 @@ import (
 )
 
 // The group takes writes and keeps them while each of the three is cut off in turn: both machines as the master, and
-// then the witness.
+// then the witness. It also keeps them when all three sentinels lose their logs.
 func TestTwoMachinesAndAWitness(t *testing.T) {
 	story(t, func(t *testing.T, s *site) {
 		s.startStore()
@@ -29,6 +29,16 @@ func TestTwoMachinesAndAWitness(t *testing.T) {
 			c.lost.host.AttachTo(s.network)
 			s.whole()
 		}
+
+		recovery := docpage.Procedure(t, "recovery.md", "Most sentinels are lost")
+		onWitness := recovery.With("stop holdfast", "stop holdfast-sentinel", "start holdfast", "start holdfast-sentinel", "/data/", "/")
+		for i := range 2 {
+			s.do(recovery[i : i+1])
+			witness.run(onWitness[i].Type())
+		}
+		a.await(`[[ $(holdfast status) =~ "no answer from 10.0.0.3:6379."|"serving: yes" ]] && echo decided`, "decided")
+		a.expect("1", "-p 26379 sentinel reset mymaster")
+		wants(t, s.do(recovery[2:]), "10.0.0.3:26379", "whole: yes")
 		a.expect("hahahahah 3", "mget abc losses")
 	})
 }

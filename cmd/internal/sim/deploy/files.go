@@ -79,6 +79,11 @@ func (m *Machine) lose(name string) {
 // ForgetLog prepares a stopped group for "Most sentinels are lost" of docs/recovery.md.
 func (g *Group) ForgetLog() {
 	g.Remove(LogFiles...)
+	for _, m := range g.machines {
+		if m.Node == nil {
+			m.RemoveAll(m.Sentinel.file()) // the witness gets a new one, whose join names a current machine
+		}
+	}
 	g.forgotten = g.seen.opened
 	g.resized = false // peers lists the current machines
 }
