@@ -40,6 +40,7 @@ type fakeNode struct {
 	priority int
 	info     string // additional lines of INFO
 	capa     string // capabilities in the reply to HELLO
+	refusal  string // if set, the error reply to every HOLDFAST command
 
 	// what does not
 	up          bool
@@ -253,6 +254,8 @@ func (n *fakeNode) answer(words []string) []byte {
 		return []byte("+PONG\r\n")
 	case name == "INFO":
 		return resp.AppendBulkString(nil, "# Server\r\nrun_id:"+n.runID+"\r\nrole:"+map[bool]string{true: "master", false: "slave"}[n.role == "master"]+"\r\n"+n.info)
+	case name == "HOLDFAST" && n.refusal != "":
+		return []byte("-" + n.refusal + "\r\n")
 	case name == "HOLDFAST" && len(words) > 1:
 		return n.holdfast(strings.ToUpper(words[1]), words[2:])
 	}

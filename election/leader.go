@@ -228,6 +228,9 @@ func (l *loop) reset(matches func(name string) bool, only string, done func(erro
 			l.listProxies(state, g, m, time.Now())
 			m.proxies.Reset()
 		}
+		if g.Opened.Epoch == 0 && only == "" { // a new log does not say which silent node has the newest data
+			addrs = slices.DeleteFunc(addrs, func(addr string) bool { return !l.isPlain(g.Name, addr) })
+		}
 		if g.Phase == group.Sealing || g.Phase == group.Promoting { // a node that has restarted is not up yet, but may have the best data
 			addrs = slices.DeleteFunc(addrs, func(addr string) bool { return l.reaches(g.Name, addr) })
 		}
@@ -239,6 +242,12 @@ func (l *loop) reset(matches func(name string) bool, only string, done func(erro
 		})
 	}
 	return len(matched)
+}
+
+// isPlain reports whether this leader has last found a plain Redis server at addr.
+func (l *loop) isPlain(name, addr string) bool {
+	m := l.groups[name]
+	return m != nil && m.answers != nil && m.answers.IsPlain(addr)
 }
 
 // hasDisconnectedReplica reports whether a replica of a group whose name matches has no connection to this sentinel.

@@ -27,21 +27,58 @@ func waitingFailover(t *testing.T) (c *cluster, returned *fakeNode) {
 	return c, returned
 }
 
+// keptByReset sends SENTINEL RESET with further arguments, and reports whether the leader still knows the node.
+func (c *cluster) keptByReset(n *fakeNode, args ...string) bool {
+	testkit.Eventually(c.t, "SENTINEL RESET succeeds", func() bool {
+		_, err := c.do(c.other(), append([]string{"SENTINEL", "RESET", "mymaster"}, args...)...)
+		return err == nil
+	})
+	_, known := c.leader().group().Nodes[n.addr]
+	return known
+}
+
 func TestResetKeepsANodeThatTakesPartInAFailover(t *testing.T) {
 	c, returned := waitingFailover(t)
-	keptByReset := func() bool {
-		testkit.Eventually(t, "SENTINEL RESET succeeds", func() bool {
-			_, err := c.do(c.other(), "SENTINEL", "RESET", "mymaster", returned.addr)
-			return err == nil
-		})
-		_, known := c.leader().group().Nodes[returned.addr]
-		return known
-	}
-	if !keptByReset() {
+	if !c.keptByReset(returned, returned.addr) {
 		t.Error("a running node is forgotten")
 	}
 	returned.kill()
-	testkit.Eventually(t, "the stopped node is forgotten", func() bool { return !keptByReset() })
+	testkit.Eventually(t, "the stopped node is forgotten", func() bool { return !c.keptByReset(returned, returned.addr) })
+}
+
+// Sentinels with a new log cannot tell whether a node that does not answer was the last master.
+func TestResetBeforeTheFirstMaster(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		refusal, reason string
+		kept            bool // unless the command names the node
+	}{
+		"a stopped node":       {"", "no answer from", true},
+		"a refused login":      {"NOAUTH Authentication required.", "refuses the sentinels' login", true},
+		"a plain Redis server": {"ERR unknown command 'HOLDFAST'", "is a plain Redis server", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var n *fakeNode
+			c := newCluster(t, 3, func(c *cluster) {
+				n = c.nodes.nodes[c.nodes.order[2]]
+				n.kill()
+				if n.refusal = tt.refusal; n.refusal != "" {
+					n.start()
+				}
+			})
+			c.waitsFor(tt.reason)
+			n.kill()
+			if kept := c.keptByReset(n); kept != tt.kept {
+				t.Fatalf("kept is %v, want %v", kept, tt.kept)
+			}
+			if c.keptByReset(n, n.addr) {
+				t.Fatal("the named node is kept")
+			}
+			c.whole(1)
+		})
+	}
 }
 
 // An operator's entry can overtake the leader's choice.

@@ -289,6 +289,13 @@ func (a *Answers) Rechecked(sentinel, runID string, down bool) {
 // Probe returns a node's last PROBE reply, nil before the first.
 func (a *Answers) Probe(addr string) *protocol.ProbeReply { return a.node(addr).probe }
 
+// IsPlain reports whether the last connection to addr has found a plain Redis server. A node that refuses the
+// login may be a Holdfast node.
+func (a *Answers) IsPlain(addr string) bool {
+	n := a.node(addr)
+	return n.plain && n.authRejected == ""
+}
+
 // LinkBroke reports whether a replica has said, since this sentinel lost the master, that it has
 // lost the master too.
 func (a *Answers) LinkBroke(g *group.Group) bool {

@@ -58,7 +58,8 @@ func (s *step) born() {
 	}
 	switch obstacle := s.dataObstacle(last); {
 	case len(missing) > 0 && !s.enough(last, missing):
-		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + recoveryAdvice(s.g, s.a, missing))
+		s.explain("the first master is chosen once every configured node has answered; no answer from " + strings.Join(missing, ", ") + recoveryAdvice(s.g, s.a, missing) +
+			". If an address has never had a node of this group, run SENTINEL RESET " + s.g.Name + " ADDRESS")
 	case len(loading) > 0 && !s.enough(last, slices.Concat(missing, loading)):
 		s.explain("the first master is chosen once " + loading[0] + " has loaded its files")
 	case obstacle != "":
