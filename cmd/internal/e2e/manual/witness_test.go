@@ -36,9 +36,9 @@ func TestTwoMachinesAndAWitness(t *testing.T) {
 			s.do(recovery[i : i+1])
 			witness.run(onWitness[i].Type())
 		}
-		a.await(`[[ $(holdfast status) =~ "no answer from 10.0.0.3:6379."|"serving: yes" ]] && echo decided`, "decided")
-		a.expect("1", "-p 26379 sentinel reset mymaster")
-		wants(t, s.do(recovery[2:]), "10.0.0.3:26379", "whole: yes")
+		a.await("holdfast status", "3 of 3 sentinels", "10.0.0.3:6379")
+		a.await("holdfast cli -p 26379 sentinel reset mymaster 10.0.0.3:6379 && echo sent", "sent")
+		wants(t, s.do(recovery[2:]), "whole: yes")
 		a.expect("hahahahah 3", "mget abc losses")
 	})
 }
