@@ -21,6 +21,7 @@ type plantedFault struct {
 	Invariant int    // of docs/internals/safety.md that it breaks; 0 for another promise
 	Check     string // that must fail, or one of a list with commas; if empty, any but a crash
 	Match     string // skips the seeds in which it is unlikely to show, like the flag
+	Seed      int    // that has found it before, and is tried first
 	Edit      []overlay.Edit
 }
 
@@ -81,9 +82,18 @@ func TestPlanted(t *testing.T) {
 	forEachPlanted(t, *planted, func(t *testing.T, f plantedFault) {
 		faulty := build(t, "day", f.Edit...)
 		all := trials(t, "1-5000", f.Match)
-		for o := range faulty.tryAll(all) {
-			if f.explains(o) && sound.try(trial{seed: o.seed}).violation == "" {
+		finds := func(o outcome) bool {
+			found := f.explains(o) && sound.try(trial{seed: o.seed}).violation == ""
+			if found {
 				t.Logf("found by seed %d: %s", o.seed, o.headline())
+			}
+			return found
+		}
+		if f.Seed != 0 && finds(faulty.try(trial{seed: f.Seed})) {
+			return
+		}
+		for o := range faulty.tryAll(all) {
+			if finds(o) {
 				return
 			}
 		}
