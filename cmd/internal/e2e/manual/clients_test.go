@@ -112,7 +112,12 @@ const (
 // holder waits until the group is whole, and returns the machine that has the floating address.
 func (s *site) holder() *machine {
 	s.t.Helper()
-	_, holder, _ := strings.Cut(s.whole(), heldBy)
+	var holder string
+	harness.Await(s.t, 20*time.Second, "a machine holds the floating address", func() error {
+		status := s.whole()
+		_, holder, _ = strings.Cut(status, heldBy)
+		return harness.CheckText(status, heldBy)
+	})
 	return s.machineIn(holder)
 }
 

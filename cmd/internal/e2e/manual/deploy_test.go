@@ -78,7 +78,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		app.await("holdfast cli "+local+"get abc", "hahahahah")
 
 		lost := loseHolder(app)
-		app.expect("written", local+"get "+pythonRecipe.key())
+		app.await("holdfast cli "+local+"get "+pythonRecipe.key(), "written")
 		app.run("systemctl reload holdfast-proxy")
 
 		other := s.machines[lost.number%3+1]

@@ -47,6 +47,7 @@ func story(t *testing.T, play func(*testing.T, *site)) {
 	defer func() { <-playing }()
 	harness.Sandboxed(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir(), machines: map[int]*machine{}, members: []int{1, 2, 3}}
+		s.values = []string{"--wait 5m", "--wait 100s"} // status explains a failure only if it ends before the test kills it
 		t.Cleanup(func() { t.Logf("the commands were:\n%s", &s.transcript) })
 		s.network = harness.NewNetworkAt(t, "lan", "10.0.0")
 		s.script(`install -D --target-directory="$1/bin" testdata/*`, s.dir)
