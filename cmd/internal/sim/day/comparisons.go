@@ -23,8 +23,9 @@ type comparisons struct {
 	skews     map[hashing]uint64     // what was added to each wrong hash
 	outvoted  map[hashing]bool       // the hash was wrong, and the master's was right
 	repaired  map[string]int
-	replaced  map[string]int  // the other full resyncs of each node since its first repair
-	written   *deploy.Machine // the victim of directWrite
+	repairing map[string]time.Time // when each unfinished repair began
+	replaced  map[string]int       // the other full resyncs of each node since its first repair
+	written   *deploy.Machine      // the victim of directWrite
 
 	verdicts, repairs, resyncs int
 }
@@ -33,7 +34,8 @@ type comparisons struct {
 type hashing struct{ addr, round string }
 
 func newComparisons(d *day) *comparisons {
-	c := &comparisons{day: d, skews: map[hashing]uint64{}, outvoted: map[hashing]bool{}, repaired: map[string]int{}, replaced: map[string]int{}}
+	c := &comparisons{day: d, skews: map[hashing]uint64{}, outvoted: map[hashing]bool{}, repaired: map[string]int{}, replaced: map[string]int{},
+		repairing: map[string]time.Time{}}
 	observeComparisons(c)
 	return c
 }
@@ -69,6 +71,7 @@ func (c *comparisons) Judged(master, finding string) {
 
 // Repairing is called when a replica is told to copy its master's data.
 func (c *comparisons) Repairing(addr, round string) {
+	c.repairing[addr] = time.Now()
 	if !c.outvoted[hashing{addr, round}] {
 		c.fail("%s is repaired, although its hash is right or its master's is wrong", addr)
 	}
@@ -76,6 +79,7 @@ func (c *comparisons) Repairing(addr, round string) {
 
 // Resynced is called after each full resync.
 func (c *comparisons) Resynced(addr string, repaired bool) {
+	delete(c.repairing, addr)
 	if c.resyncs++; repaired {
 		c.repairs++
 		c.repaired[addr]++

@@ -51,12 +51,21 @@ func checkProgress(strikes []*strike) error {
 		return forAll(requests, func(request []string) error {
 			for time.Since(began) < progressLimit {
 				time.Sleep(visitEvery)
-				if err := awaitService(g, addr, progressLimit-visitEvery, request); err != nil {
+				if err := awaitService(g, addr, progressLimit-visitEvery, request); err != nil && !interruptsRepair(strikes[0]) {
 					return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
 				}
 			}
 			return nil
 		})
+	})
+}
+
+// interruptsRepair reports whether a size limit at the master keeps a replica loading the snapshot of a repair. That
+// replica ails too, and the sentinels keep the master, because the other may lack an acknowledged write.
+func interruptsRepair(s *strike) bool {
+	return s.kind.name == sizeLimit && s.machine == s.group.Master() && slices.ContainsFunc(servers(s.group), func(m *deploy.Machine) bool {
+		began, unfinished := s.day.comparisons.repairing[m.NodeAddr()]
+		return unfinished && began.Before(s.from)
 	})
 }
 

@@ -39,7 +39,7 @@ var searchable = []string{
 	`\|-- ([\d.]+)\n(?: +/.*\n)*? +/32 host LOCAL`,
 
 	// Directives, stored formats, and an error code of two words.
-	"read-policy master", "sentinel known-sentinel", "sentinel myid", ", in no file", "UNKNOWN outcome",
+	"read-policy master", "sentinel known-sentinel", "sentinel myid", ", in no file", "command at the standby", "UNKNOWN outcome",
 	"# holdfast serve and the component update this file.", `^(.*) \[crc32 (\w{8}) of (\d+) bytes in file ([\d.]+)\]`,
 
 	// Constants of package conf that only choose the wording of its own warnings.
