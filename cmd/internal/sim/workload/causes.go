@@ -144,7 +144,7 @@ func (c checker) explainsFailure(conn *connection) bool {
 	switch {
 	case errors.As(conn.failure, new(unexpectedReply)):
 		return false
-	case c.Disconnections.touch(conn.endpoint, heard, conn.closed):
+	case c.Disconnections.touch(conn.endpoint, heard, conn.closed), c.loginFoundNoMaster(conn):
 		return true
 	case strings.Contains(conn.failure.Error(), "while this connection was opened"):
 		return c.Probations.touch(conn.endpoint, conn.dialed, conn.closed) && c.CutOffs.touch(conn.endpoint, conn.dialed, conn.closed)
@@ -158,6 +158,13 @@ func (c checker) explainsFailure(conn *connection) bool {
 	heard = c.CutOffs.reachBack(conn.endpoint, heard) // it may have subscribed at a master that was cut off
 	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) || c.sourceLacksMessages(conn, heard) ||
 		slices.ContainsFunc(c.newMasters(conn.endpoint, heard, conn.closed), func(m Reign) bool { return m.loadedAfter(heard) }))
+}
+
+// loginFoundNoMaster reports whether the proxy had to close conn, so that nothing behind AUTH runs as the wrong user.
+func (c checker) loginFoundNoMaster(conn *connection) bool {
+	return slices.ContainsFunc(c.operations, func(o *operation) bool {
+		return o.conn == conn && o.name() == "AUTH" && o.errorCode() == "UNAVAILABLE"
+	})
 }
 
 // sourceLacksMessages reports whether conn was at a standby while a master took over that may have sent it a filler.

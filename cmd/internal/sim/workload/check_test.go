@@ -151,6 +151,8 @@ func TestCheck(t *testing.T) {
 		{"large reply lost", failover, "a1 0 1 SET k u*9999 = +OK | a1 2 3 GETDEL k = -APPLIED | a1 4 5 GET k = nil", ""},
 		{"small reply lost", failover, "a1 0 1 SET k u = +OK | a1 2 3 GETDEL k = -APPLIED", noCause},
 		{"disconnected by a failover", failover, "a1 0 1 EOF", noCause},
+		{"disconnected after a login without a master", failover, "a1 0 15000 AUTH p = -UNAVAILABLE | a1 15000 15000 EOF", ""},
+		{"disconnected after a write without a master", failover, "a1 0 15000 SET k u = -UNAVAILABLE | a1 15000 15000 EOF", noCause},
 		{"timeout in a failover", failover, "a1 0 900 TIMEOUT", ""},
 		{"timeout after the recovery", failover, "a1 9000 29000 TIMEOUT", noCause},
 		{"late pop", calm, "a1 0 3000 BLPOP k 1 = nil", "late"},
