@@ -89,7 +89,7 @@ func TestPlanted(t *testing.T) {
 			}
 			return found
 		}
-		if f.Seed != 0 && finds(faulty.try(trial{seed: f.Seed})) {
+		if f.Seed != 0 && *seeds == "" && finds(faulty.try(trial{seed: f.Seed})) {
 			return
 		}
 		for o := range faulty.tryAll(all) {

@@ -23,7 +23,7 @@ type comparisons struct {
 	skews     map[hashing]uint64     // what was added to each wrong hash
 	outvoted  map[hashing]bool       // the hash was wrong, and the master's was right
 	repaired  map[string]int
-	repairing map[string]time.Time // when each unfinished repair began
+	repairing map[string]time.Time // when the latest repair began that no resync has followed
 	replaced  map[string]int       // the other full resyncs of each node since its first repair
 	written   *deploy.Machine      // the victim of directWrite
 

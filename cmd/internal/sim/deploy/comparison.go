@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cmd/internal/view"
+	"holdfast/conf"
 )
 
 // comparingNode is what the overlay adds to backend.Node.
@@ -31,6 +32,16 @@ func (g *Group) AwaitEqual(since time.Time, limit time.Duration) error {
 // KeptCopies returns the files in which repairs have saved the node's data.
 func (m *Machine) KeptCopies() []string {
 	return slices.DeleteFunc(m.Files(Dir), func(file string) bool { return !strings.Contains(file, "/unused-differing-") })
+}
+
+// ReceivesSnapshot reports whether a node says that it is in the middle of a full resync.
+func (g *Group) ReceivesSnapshot(m *Machine) (receives bool) {
+	err := g.Operate(actionLimit, func(ctx context.Context) error {
+		v, err := view.Do(ctx, conf.Node, m.NodeAddr(), "INFO", "replication")
+		receives = strings.Contains(v.Text, "master_sync_in_progress:1")
+		return err
+	})
+	return err == nil && receives
 }
 
 // WriteDirectly makes a node writable for one transaction, which creates a key and deletes it. So the data stays equal.

@@ -144,7 +144,7 @@ func (c checker) explainsFailure(conn *connection) bool {
 	switch {
 	case errors.As(conn.failure, new(unexpectedReply)):
 		return false
-	case c.Disconnections.touch(conn.endpoint, heard, conn.closed), c.loginFoundNoMaster(conn):
+	case c.Disconnections.touch(conn.endpoint, heard, conn.closed):
 		return true
 	case strings.Contains(conn.failure.Error(), "while this connection was opened"):
 		return c.Probations.touch(conn.endpoint, conn.dialed, conn.closed) && c.CutOffs.touch(conn.endpoint, conn.dialed, conn.closed)
@@ -154,6 +154,9 @@ func (c checker) explainsFailure(conn *connection) bool {
 		return c.Delays.cover(conn.endpoint, conn.closed) || slices.ContainsFunc(c.operations, func(o *operation) bool {
 			return o.conn == conn && o.reply == "" && c.explainsWait(o)
 		})
+	}
+	if c.loginFoundNoMaster(conn) {
+		return true
 	}
 	heard = c.CutOffs.reachBack(conn.endpoint, heard) // it may have subscribed at a master that was cut off
 	return conn.subscription != nil && (c.lossBetween(conn.dialed, conn.closed) || c.sourceLacksMessages(conn, heard) ||

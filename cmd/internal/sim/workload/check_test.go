@@ -152,6 +152,7 @@ func TestCheck(t *testing.T) {
 		{"small reply lost", failover, "a1 0 1 SET k u = +OK | a1 2 3 GETDEL k = -APPLIED", noCause},
 		{"disconnected by a failover", failover, "a1 0 1 EOF", noCause},
 		{"disconnected after a login without a master", failover, "a1 0 15000 AUTH p = -UNAVAILABLE | a1 15000 15000 EOF", ""},
+		{"left open after a login without a master", failover, "a1 0 15000 AUTH p = -UNAVAILABLE | a1 15000 35000 TIMEOUT", noCause},
 		{"disconnected after a write without a master", failover, "a1 0 15000 SET k u = -UNAVAILABLE | a1 15000 15000 EOF", noCause},
 		{"timeout in a failover", failover, "a1 0 900 TIMEOUT", ""},
 		{"timeout after the recovery", failover, "a1 9000 29000 TIMEOUT", noCause},
