@@ -61,14 +61,15 @@ func checkProgress(strikes []*strike) error {
 }
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.
-// That replica ails too, and the sentinels keep the master, because the other may lack an acknowledged write.
+// That replica ails too. With write-acks 1 the other may lack an acknowledged write, so the sentinels keep the master.
 func interruptsRepair(s *strike) bool {
 	replicas := except(servers(s.group), s.machine)
 	stillLoads := func(m *deploy.Machine) bool {
 		began, unfinished := s.day.comparisons.repairing[m.NodeAddr()]
 		return unfinished && began.Before(s.from) && s.group.ReceivesSnapshot(m)
 	}
-	return s.kind.name == sizeLimit && s.machine == s.group.Master() && len(replicas) == 2 && slices.ContainsFunc(replicas, stillLoads)
+	return s.kind.name == sizeLimit && s.machine == s.group.Master() && s.day.writeAcks == 1 &&
+		len(replicas) == 2 && slices.ContainsFunc(replicas, stillLoads)
 }
 
 // survivesLossOf reports whether a whole group promises to take writes without a machine.
