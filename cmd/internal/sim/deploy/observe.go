@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -32,7 +33,9 @@ type observations struct {
 	served      topology.Topology   // the last one with a master
 	beforeLoss  []topology.Topology // served, at each of losses
 	switchBegan time.Time
-	discarded   string // see Group.Discarded
+	discarded   string   // see Group.Discarded
+	ended       []uint64 // the epoch that each of changes has ended
+	revealed    []time.Time
 }
 
 func (o *observations) see(t *topology.Topology) {
@@ -42,7 +45,7 @@ func (o *observations) see(t *topology.Topology) {
 	if t.Serves() && t.Epoch != o.opened {
 		if o.opened != 0 {
 			o.changes, o.masters = append(o.changes, time.Now()), append(o.masters, t.Master.Addr)
-			o.deposed = append(o.deposed, o.served.Master.Addr)
+			o.deposed, o.ended = append(o.deposed, o.served.Master.Addr), append(o.ended, o.opened)
 			if time.Since(o.switchBegan) < switchLimit && o.forced <= o.opened {
 				o.deposed[len(o.deposed)-1] = ""
 			}
@@ -62,6 +65,10 @@ func (o *observations) seeEvent(epoch uint64, name, text string) {
 		o.forced = max(o.forced, epoch)
 	} else if strings.Contains(text, "discarded acknowledged writes") {
 		o.discarded = text
+		isNamed := func(ended uint64) bool { return strings.Contains(text, fmt.Sprintf("writes of epoch %d ", ended)) }
+		if i := slices.IndexFunc(o.ended, isNamed); i >= 0 {
+			o.revealed = append(o.revealed, o.changes[i])
+		}
 	} else if epoch > o.lossy {
 		o.lossy, o.losses = epoch, append(o.losses, time.Now())
 		o.beforeLoss = append(o.beforeLoss, o.served)
@@ -107,6 +114,9 @@ func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losse
 
 // Discarded returns the last +possible-loss that a node has caused after a failover that announced none, or "".
 func (g *Group) Discarded() string { return g.seen.discarded }
+
+// RevealedLosses returns the times of the failovers that announced no loss, but whose loss a node has reported since.
+func (g *Group) RevealedLosses() []time.Time { return slices.Clone(g.seen.revealed) }
 
 // BeforeLoss returns the address and the write-acks of the last master before one of AnnouncedLosses.
 func (g *Group) BeforeLoss(announced time.Time) (master string, writeAcks int) {

@@ -102,6 +102,6 @@ func (r *Record) Excuses(offset uint64, from, to time.Time) bool {
 func (r *Record) excuses(from, to time.Time, lacks func(duty) bool) bool {
 	r.observe()
 	within := func(t time.Time) bool { return t.After(from.Add(-deposedLimit)) && !t.After(to.Add(watchEvery)) }
-	return slices.ContainsFunc(r.group.AnnouncedLosses(), within) ||
+	return slices.ContainsFunc(slices.Concat(r.group.AnnouncedLosses(), r.group.RevealedLosses()), within) ||
 		slices.ContainsFunc(r.duties, func(d duty) bool { return within(d.at) && lacks(d) })
 }
