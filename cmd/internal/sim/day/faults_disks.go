@@ -72,6 +72,7 @@ func (s *strike) damage(eligible func(file string) bool, how kernel.Damage) (end
 	if s.machine.Damage(file, how, s.r) {
 		s.describe("%s", how)
 		s.rollsBack = deploy.IsIncremental(file) && (how == kernel.Older || how == kernel.Cut || how == kernel.Empty)
+		s.group.RolledBack = s.group.RolledBack || s.rollsBack
 	}
 	return end
 }

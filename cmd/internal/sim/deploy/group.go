@@ -46,7 +46,8 @@ func (s Spec) writeAcks() int {
 
 // Group is a running group.
 type Group struct {
-	Spec Spec
+	Spec       Spec
+	RolledBack bool // a fault has left a node a valid file of an earlier time
 
 	operator  *kernel.Machine
 	report    func(error)

@@ -116,7 +116,13 @@ func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losse
 func (g *Group) Discarded() string { return g.seen.discarded }
 
 // RevealedLosses returns the times of the failovers that announced no loss, but whose loss a node has reported since.
-func (g *Group) RevealedLosses() []time.Time { return slices.Clone(g.seen.revealed) }
+// Only a file that was rolled back may hide a loss from the sentinels, so a group without one has none.
+func (g *Group) RevealedLosses() []time.Time {
+	if !g.RolledBack {
+		return nil
+	}
+	return slices.Clone(g.seen.revealed)
+}
 
 // BeforeLoss returns the address and the write-acks of the last master before one of AnnouncedLosses.
 func (g *Group) BeforeLoss(announced time.Time) (master string, writeAcks int) {
