@@ -33,9 +33,9 @@ type observations struct {
 	served      topology.Topology   // the last one with a master
 	beforeLoss  []topology.Topology // served, at each of losses
 	switchBegan time.Time
-	discarded   string   // see Group.Discarded
-	ended       []uint64 // the epoch that each of changes has ended
-	revealed    []time.Time
+	discarded   string      // see Group.Discarded
+	ended       []uint64    // the epoch that each of changes has ended
+	revealed    []time.Time // see Group.RevealedLosses
 }
 
 func (o *observations) see(t *topology.Topology) {
@@ -116,7 +116,7 @@ func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losse
 func (g *Group) Discarded() string { return g.seen.discarded }
 
 // RevealedLosses returns the times of the failovers that announced no loss, but whose loss a node has reported since.
-// Only a file that was rolled back may hide a loss from the sentinels, so a group without one has none.
+// Checks use them as excuses, so it returns none unless a fault has rolled back a file.
 func (g *Group) RevealedLosses() []time.Time {
 	if !g.RolledBack {
 		return nil
