@@ -50,6 +50,9 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	p.Differs = n.copy.Status().Differs
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	p.HoldersReady = p.HoldersReady && n.alone.Ready(p.HoldersPending)
+	if st.Managed && st.Serving {
+		p.Confirmed = min(n.Confirm.Reached(), n.aof.Durable.Releasable())
+	}
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes
 		p.Holders, p.TellHolders = n.knownHolders(), true
 		n.lastCopy.noteWatched()

@@ -89,6 +89,10 @@ type ProbeReply struct {
 	HoldersPending uint64 // version of an uncommitted change to the set of acknowledging replicas; 0 if there is none
 	HoldersReady   bool   // whether the sentinels can now commit the pending change to the set of acknowledging replicas
 
+	// Confirmed is the offset up to which a serving master's holders have confirmed its stream, and which its own files
+	// keep too if they must. It is 0 from other nodes, and from releases up to 0.4.0.
+	Confirmed uint64
+
 	Nonce    string
 	Addr     string // the node's announced host:port; if the host is empty, use the host that was probed
 	NodeID   string // ID of the node, which persists across restarts
@@ -244,6 +248,9 @@ func (p *ProbeReply) AppendTo(b []byte) []byte {
 	w.number("holders-version", int64(p.HoldersVersion))
 	w.number("holders-pending", int64(p.HoldersPending))
 	w.flag("holders-ready", p.HoldersReady)
+	if p.Confirmed > 0 {
+		w.number("confirmed", int64(p.Confirmed))
+	}
 	w.text("nonce", p.Nonce)
 	w.text("addr", p.Addr)
 	w.text("node-id", p.NodeID)
@@ -312,6 +319,7 @@ func ParseProbeReply(v resp.Value) (*ProbeReply, error) {
 	if r.has("endless-script-for") {
 		p.ScriptFor = r.milliseconds("endless-script-for")
 	}
+	p.Confirmed, _ = strconv.ParseUint(r.optional("confirmed"), 10, 64)
 	p.WriteAcks, _ = strconv.Atoi(r.optional("write-acks"))
 	for _, e := range r.fields["replicas"].Elems {
 		replica, err := parseReplica(e)

@@ -62,6 +62,7 @@ type node struct {
 	probe        *protocol.ProbeReply
 	probedAt     time.Time
 	shown        protocol.SealReply // the last position that the node reported after loading; unlike probe, it outlasts a restart
+	confirmed    protocol.Position  // the last ProbeReply.Confirmed of the node as a master; it outlasts a restart too
 	probing      bool               // a probe that Step has asked for is in progress
 	promised     uint64             // the node rejects epochs below this one, according to PROBE or a -STALE error
 	probeRefusal string             // the node's -WRONGGROUP or -OTHERSENTINELS error reply to PROBE
@@ -208,6 +209,9 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	if !p.Loading || p.Link == protocol.LinkSync {
 		n.shown = p.SealReply
 	}
+	if p.Confirmed > 0 {
+		n.confirmed = protocol.Position{Epoch: p.DataEpoch, Offset: p.Confirmed}
+	}
 	n.noteDisk(now)
 	n.noteReading(now)
 	n.noteAvailable()
@@ -225,7 +229,7 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 // itself.
 func sameStatus(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
-		p.Offset, p.Nonce, p.Progress = 0, "", ""
+		p.Offset, p.Confirmed, p.Nonce, p.Progress = 0, 0, "", ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
 		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck, Reading: p.Vitals.Reading}
 		p.Replicas = slices.Clone(p.Replicas)

@@ -51,6 +51,7 @@ type sealedNode struct {
 // replication position in its reply to SEAL. It is never chosen as master (see witness.go). Nor is a node
 // that has never had the data, while another may have it (firstcopy.go), or one with damaged files (damaged.go).
 // A holder that has restarted counts only after the old master has had a moment to answer (oldMasterGraceLeft).
+// Neither holders nor a restarted master count if the sealed nodes lack data that was confirmed (rollback.go).
 // A node with priority 0 counts for rules 1 and 2 only if the chosen node has all its data (priority.go).
 //
 // The sealed nodes with a priority other than 0 are ranked by these criteria, in order: data from the
@@ -200,18 +201,18 @@ func mayChoose(g *group.Group, a *Answers, sealed []sealedNode, waited time.Dura
 	need := needed(h)
 	members := countMembers(g, a, sealed)
 	have := members.count(h)
-	all := len(sealed) == len(g.Nodes)
+	all, complete := len(sealed) == len(g.Nodes), hasConfirmedData(g, a, sealed)
 	loading := slices.ContainsFunc(unsealed(g, sealed), func(addr string) bool { return a.node(addr).starting(g.Epoch) })
 	switch {
 	case len(sealed) == 0 && lowered(g):
 		return "", loweredWait(g, a, sealed)
 	case len(sealed) == 0:
 		return "", "no node has answered"
-	case h.N >= 1 && len(h.Members) > 0 && have >= need:
+	case h.N >= 1 && len(h.Members) > 0 && have >= need && complete:
 		return "", ""
 	case oldSealed(g, sealed) != nil, lowered(g) && a.drainedInto(g, sealed):
 		return "", ""
-	case restartedMaster(g, a, sealed) != nil && !moreMayCome(g, a, sealed, waited):
+	case restartedMaster(g, a, sealed) != nil && complete && !moreMayCome(g, a, sealed, waited):
 		return "", "" // the restarted master has its data; in case its disk was restored from a backup, the other nodes were given time to report newer data
 	case all && g.Opened.Epoch == 0 && (h.N == 0 || len(h.Members) == 0):
 		return "", ""
@@ -274,6 +275,10 @@ func needed(h group.Holders) int { return max(1, len(h.Members)-h.N+1) }
 func waitsFor(g *group.Group, a *Answers, sealed []sealedNode, have, need int) string {
 	if g.Opened.Epoch == 0 {
 		return "the first master is chosen once every known node has answered" + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
+	}
+	if trusted := g.Holders.N > 0 && have >= need || restartedMaster(g, a, sealed) != nil; trusted && !hasConfirmedData(g, a, sealed) {
+		return "promotion = safe: waiting for the other nodes, because a restarted node's files lack writes that it had acknowledged" +
+			missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
 	if lowered(g) {
 		return loweredWait(g, a, sealed)

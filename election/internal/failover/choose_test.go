@@ -104,7 +104,7 @@ func TestChoose(t *testing.T) {
 		"but not against a longer history": {h: both, change: func(g *group.Group) { g.Attempt.Prefer = "c" },
 			answers: []sealedAs{{addr: "b", epoch: 4, offset: 11}, {addr: "c", epoch: 4, offset: 10}}, want: "b"},
 		"never one of priority 0":        {h: both, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10, priority: -1}, {addr: "c", epoch: 4, offset: 10}, {addr: "a", run: "a2"}}, want: "c"},
-		"nobody may be promoted":         {h: both, answers: []sealedAs{{addr: "b", priority: -1}, {addr: "c", priority: -1}}, want: "priority 0"},
+		"nobody may be promoted":         {h: both, answers: []sealedAs{{addr: "b", epoch: 4, priority: -1}, {addr: "c", epoch: 4, priority: -1}}, want: "priority 0"},
 		"too few to confirm the barrier": {h: group.Holders{Version: 3, N: 1, Members: []string{"b"}}, answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}}, want: "write-acks 1 needs 1 replicas, and only 0 have answered"},
 		"unless fewer will do, and nobody else may come": {h: group.Holders{Version: 3, N: 1, Members: []string{"b"}}, change: degrade, down: "ac",
 			answers: []sealedAs{{addr: "b", epoch: 4, offset: 10}}, want: "b"},

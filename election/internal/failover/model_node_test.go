@@ -277,6 +277,10 @@ func (n *modelNode) probe(epoch, version uint64, l Lease) *protocol.ProbeReply {
 	if heard {
 		p.HoldersVersion = version
 	}
+	// The offset can make up for a broken rule, which must be tested without it because a new leader lacks it.
+	if n.serving && n.inForce.n > 0 && n.w.fault == "" {
+		p.Confirmed = uint64(n.released)
+	}
 	if n.pending != nil {
 		p.HoldersPending, p.HoldersReady = n.pending.version, n.confirmed(*n.pending, n.pending.noted) && n.recorded() || n.w.fault == readyAtOnce
 	}

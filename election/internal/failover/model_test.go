@@ -670,8 +670,8 @@ func TestModelAnything(t *testing.T) {
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to continue from there.
-var catchingSeeds = map[fault]uint64{saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43, recordsWithoutSync: 52,
-	feedsPastCutoff: 2, omitsOffset: 270, omitsReceivers: 8, hidesLaterRoles: 9, trustsCopiedDirs: 25}
+var catchingSeeds = map[fault]uint64{readyAtOnce: 1097, saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43,
+	recordsWithoutSync: 52, feedsPastCutoff: 2, omitsOffset: 270, omitsReceivers: 8, hidesLaterRoles: 9, trustsCopiedDirs: 25}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {

@@ -52,10 +52,11 @@ func (d *day) rollbacks(g *deploy.Group) []*strike {
 	return slices.DeleteFunc(slices.Clone(d.strikes), func(s *strike) bool { return s.group != g || !s.rollsBack })
 }
 
-// checkDiscarded fails if only a node has noticed a loss. Unless a file was rolled back, either the failover or the
-// node was wrong.
+// checkDiscarded fails if only a node has noticed a loss, or if a failover has missed confirmed data. Unless a file was
+// rolled back, either the failover or the node was wrong.
 func (d *day) checkDiscarded() {
 	for _, g := range d.sites.groups {
+		d.report(g.CheckRollback())
 		if text := g.Discarded(); text != "" && !d.acceptsLoss() && len(d.rollbacks(g)) == 0 {
 			d.report(fmt.Errorf("losses: +possible-loss after a failover that announced none: %s", text))
 		}

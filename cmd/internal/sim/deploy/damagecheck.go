@@ -37,6 +37,14 @@ func (g *Group) CheckDamage() error {
 	return nil
 }
 
+// CheckRollback checks that no failover has waited because of a rolled-back file, unless a fault has damaged a file.
+func (g *Group) CheckRollback() error {
+	if g.seen.rollback == "" || slices.ContainsFunc(g.machines, func(m *Machine) bool { return len(m.damaged) > 0 }) {
+		return nil
+	}
+	return fmt.Errorf("losses: no fault explains +waiting %s", g.seen.rollback)
+}
+
 func (c *Component) wasDamaged() bool {
 	return slices.ContainsFunc(c.machine.damaged, func(file string) bool { return strings.HasPrefix(file, c.Dir()) })
 }

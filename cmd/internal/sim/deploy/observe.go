@@ -34,6 +34,7 @@ type observations struct {
 	beforeLoss  []topology.Topology // served, at each of losses
 	switchBegan time.Time
 	discarded   string      // see Group.Discarded
+	rollback    string      // the last +waiting that blames a rolled-back file
 	ended       []uint64    // the epoch that each of changes has ended
 	revealed    []time.Time // see Group.RevealedLosses
 }
@@ -63,6 +64,10 @@ func (o *observations) see(t *topology.Topology) {
 func (o *observations) seeEvent(epoch uint64, name, text string) {
 	if name == "+odown" {
 		o.forced = max(o.forced, epoch)
+	} else if name == "+waiting" {
+		if strings.Contains(text, "files lack writes") {
+			o.rollback = text
+		}
 	} else if strings.Contains(text, "discarded acknowledged writes") {
 		o.discarded = text
 		isNamed := func(ended uint64) bool { return strings.Contains(text, fmt.Sprintf("writes of epoch %d ", ended)) }

@@ -22,6 +22,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
+	"rolled-back-file": rolledBackFile,
 }
 
 func main() {
@@ -30,7 +31,7 @@ func main() {
 		operator.Run("story", func() {
 			g := deploy.Start(deploy.Spec{
 				Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story",
-				Settings: map[string]string{"sentinel.write-acks": os.Args[2], "node.event-loops": "1", "proxy.event-loops": "2"},
+				Settings: settings(os.Args[1], os.Args[2]),
 			}, operator, must)
 			must(g.AwaitWhole(time.Minute))
 			stories[os.Args[1]](g, slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m == g.Master() }))
@@ -38,6 +39,14 @@ func main() {
 		})
 		return 0
 	})
+}
+
+func settings(story, writeAcks string) map[string]string {
+	s := map[string]string{"sentinel.write-acks": writeAcks, "node.event-loops": "1", "proxy.event-loops": "2"}
+	if story == "rolled-back-file" {
+		s["appendfsync"], s["write-acks-durable"] = "always", "yes"
+	}
+	return s
 }
 
 // lostReset ends the links of blocked clients at the master, while their proxy cannot hear of it.

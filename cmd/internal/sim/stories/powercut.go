@@ -60,7 +60,7 @@ func powerCutAfterFailedSync(g *deploy.Group, _ []*deploy.Machine) {
 		for _, repair := range repairs {
 			repair()
 		}
-		each(g.Machines(), func(m *deploy.Machine) { m.Node.Start() })
+		each(g.Machines(), startNode)
 		must(g.AwaitWhole(time.Minute))
 		send(g, endpoint, "SET", "after", "value")
 		time.Sleep(3 * time.Second)

@@ -19,7 +19,7 @@ type eventObserver struct {
 }
 
 func (o *eventObserver) Event(group, name, text string) {
-	if name == "+possible-loss" || name == "+odown" {
+	if name == "+possible-loss" || name == "+odown" || name == "+waiting" {
 		o.see(o.sentinel.machine.State().Groups[group].Epoch, name, text)
 	}
 }

@@ -1,0 +1,29 @@
+package failover
+
+import (
+	"slices"
+
+	"holdfast/backend/protocol"
+	"holdfast/election/internal/group"
+)
+
+// A node with the durable settings keeps its incarnation after a crash, and cannot tell if its append-only file has been
+// truncated or replaced by an older version. It would then count for writes that it no longer has. So the leader counts
+// holders, or a restarted master, only if a sealed node has all the data that is known to be confirmed.
+
+// confirmedPosition returns a position that every successor of the last master must have. The raft log shows that the
+// holders had that master's epoch record. The offset is known only to a leader that has probed the master.
+func confirmedPosition(g *group.Group, a *Answers) protocol.Position {
+	if reported := a.node(g.Opened.Addr).confirmed; reported.Epoch == g.Opened.Epoch {
+		return reported
+	}
+	return protocol.Position{Epoch: g.Opened.Epoch}
+}
+
+// hasConfirmedData reports whether one of the sealed nodes has reached confirmedPosition.
+func hasConfirmedData(g *group.Group, a *Answers, sealed []sealedNode) bool {
+	confirmed := confirmedPosition(g, a)
+	return g.Opened.Epoch == 0 || slices.ContainsFunc(sealed, func(n sealedNode) bool {
+		return !protocol.Position{Epoch: n.DataEpoch, Offset: uint64(n.Offset)}.Before(confirmed)
+	})
+}
