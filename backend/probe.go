@@ -50,7 +50,7 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	p.Differs = n.copy.Status().Differs
 	p.HoldersVersion, p.HoldersPending, p.HoldersReady = n.Confirm.Version()
 	p.HoldersReady = p.HoldersReady && n.alone.Ready(p.HoldersPending)
-	if st.Managed && st.Serving {
+	if st.Managed && st.Serving && n.Confirm.N() > 0 { // a master that is alone may lose the unsynced end of its file
 		p.Confirmed = min(n.Confirm.Reached(), n.aof.Durable.Releasable())
 	}
 	if r.Epoch == 0 { // the sentinels know of no master yet because their raft log is new, so tell them which replicas had to acknowledge writes

@@ -89,8 +89,8 @@ type ProbeReply struct {
 	HoldersPending uint64 // version of an uncommitted change to the set of acknowledging replicas; 0 if there is none
 	HoldersReady   bool   // whether the sentinels can now commit the pending change to the set of acknowledging replicas
 
-	// Confirmed is the offset up to which a serving master's holders have confirmed its stream, and which its own files
-	// keep too if they must. It is 0 from other nodes, and from releases up to 0.4.0.
+	// Confirmed is the offset up to which a serving master's holders have confirmed its stream. With the durable
+	// settings, it is on the master's disk too. It is 0 while writes need no acknowledgement, and from releases up to 0.4.0.
 	Confirmed uint64
 
 	Nonce    string

@@ -171,5 +171,5 @@ func mayReplace(g *group.Group, a *Answers, rest []sealedNode, next sealedNode) 
 	for _, addr := range unsealed(g, rest) {
 		members.away = append(members.away, a.incarnation(g, addr))
 	}
-	return members.count(g.Holders) >= needed(g.Holders)
+	return members.count(g.Holders) >= needed(g.Holders) && hasConfirmedData(g, a, []sealedNode{next})
 }

@@ -20,10 +20,13 @@ func confirmedPosition(g *group.Group, a *Answers) protocol.Position {
 	return protocol.Position{Epoch: g.Opened.Epoch}
 }
 
-// hasConfirmedData reports whether one of the sealed nodes has reached confirmedPosition.
+// hasConfirmedData reports whether the best of the sealed nodes has reached confirmedPosition. As in the ranking, data
+// that seems to be another group's counts only if no node has any other.
 func hasConfirmedData(g *group.Group, a *Answers, sealed []sealedNode) bool {
 	confirmed := confirmedPosition(g, a)
+	hasOwn := slices.ContainsFunc(sealed, func(n sealedNode) bool { return n.DataEpoch > 0 && !n.foreign(g) })
 	return g.Opened.Epoch == 0 || slices.ContainsFunc(sealed, func(n sealedNode) bool {
-		return !protocol.Position{Epoch: n.DataEpoch, Offset: uint64(n.Offset)}.Before(confirmed)
+		reached := protocol.Position{Epoch: n.DataEpoch, Offset: uint64(n.Offset)}
+		return !reached.Before(confirmed) && !(hasOwn && n.foreign(g))
 	})
 }

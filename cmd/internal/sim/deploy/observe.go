@@ -34,7 +34,7 @@ type observations struct {
 	beforeLoss  []topology.Topology // served, at each of losses
 	switchBegan time.Time
 	discarded   string      // see Group.Discarded
-	rollback    string      // the last +waiting that blames a rolled-back file
+	rollback    string      // see Group.BlamedRollback
 	ended       []uint64    // the epoch that each of changes has ended
 	revealed    []time.Time // see Group.RevealedLosses
 }
@@ -119,6 +119,9 @@ func (g *Group) AnnouncedLosses() []time.Time { return slices.Clone(g.seen.losse
 
 // Discarded returns the last +possible-loss that a node has caused after a failover that announced none, or "".
 func (g *Group) Discarded() string { return g.seen.discarded }
+
+// BlamedRollback returns the last +waiting that blames a rolled-back file, or "".
+func (g *Group) BlamedRollback() string { return g.seen.rollback }
 
 // RevealedLosses returns the times of the failovers that announced no loss, but whose loss a node has reported since.
 // Checks use them as excuses, so it returns none unless a fault has rolled back a file.

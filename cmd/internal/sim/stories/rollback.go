@@ -35,6 +35,9 @@ func rolledBackFile(g *deploy.Group, _ []*deploy.Machine) {
 		}
 		each(append(stale, victim), startNode)
 		time.Sleep(15 * time.Second)
+		if g.BlamedRollback() == "" || g.Master() != nil {
+			panic("the group does not wait because of the older file")
+		}
 		startNode(away)
 		must(g.AwaitWhole(time.Minute))
 		send(g, victim.Endpoint(), "RENAME", "last", "kept") // fails if the key is lost
