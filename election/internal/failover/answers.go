@@ -35,6 +35,7 @@ type Answers struct {
 	lease          leasing
 	phase          seenPhase
 	drained        drained
+	confirmed      protocol.Position // the newest master's last ProbeReply.Confirmed (rollback.go)
 	progress       progress
 	onTrial        bool // the master has succeeded an unreachable one, and has not shown yet that it does better (stream.go)
 	backoff        backoff
@@ -62,7 +63,6 @@ type node struct {
 	probe        *protocol.ProbeReply
 	probedAt     time.Time
 	shown        protocol.SealReply // the last position that the node reported after loading; unlike probe, it outlasts a restart
-	confirmed    protocol.Position  // the last ProbeReply.Confirmed of the node as a master; it outlasts a restart too
 	probing      bool               // a probe that Step has asked for is in progress
 	promised     uint64             // the node rejects epochs below this one, according to PROBE or a -STALE error
 	probeRefusal string             // the node's -WRONGGROUP or -OTHERSENTINELS error reply to PROBE
@@ -209,8 +209,8 @@ func (a *Answers) Probed(addr string, p *protocol.ProbeReply, err error, now tim
 	if !p.Loading || p.Link == protocol.LinkSync {
 		n.shown = p.SealReply
 	}
-	if p.Confirmed > 0 {
-		n.confirmed = protocol.Position{Epoch: p.DataEpoch, Offset: p.Confirmed}
+	if p.Confirmed > 0 && p.DataEpoch >= a.confirmed.Epoch {
+		a.confirmed = protocol.Position{Epoch: p.DataEpoch, Offset: p.Confirmed}
 	}
 	n.noteDisk(now)
 	n.noteReading(now)

@@ -277,8 +277,7 @@ func waitsFor(g *group.Group, a *Answers, sealed []sealedNode, have, need int) s
 		return "the first master is chosen once every known node has answered" + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 	}
 	if trusted := g.Holders.N > 0 && have >= need || restartedMaster(g, a, sealed) != nil; trusted && !hasConfirmedData(g, a, sealed) {
-		return "promotion = safe: waiting for the other nodes, because a restarted node's files lack writes that it had acknowledged" +
-			missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
+		return rollbackWait(g, a, sealed)
 	}
 	if lowered(g) {
 		return loweredWait(g, a, sealed)

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"slices"
+	"strings"
 
 	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
@@ -14,13 +15,13 @@ import (
 // confirmedPosition returns a position that every successor of the last master must have. The raft log shows that the
 // holders had that master's epoch record. The offset is known only to a leader that has probed the master.
 func confirmedPosition(g *group.Group, a *Answers) protocol.Position {
-	if reported := a.node(g.Opened.Addr).confirmed; reported.Epoch == g.Opened.Epoch {
-		return reported
+	if a.confirmed.Epoch == g.Opened.Epoch {
+		return a.confirmed
 	}
 	return protocol.Position{Epoch: g.Opened.Epoch}
 }
 
-// hasConfirmedData reports whether the best of the sealed nodes has reached confirmedPosition. As in the ranking, data
+// hasConfirmedData reports whether one of the sealed nodes has reached confirmedPosition. As in the ranking, data
 // that seems to be another group's counts only if no node has any other.
 func hasConfirmedData(g *group.Group, a *Answers, sealed []sealedNode) bool {
 	confirmed := confirmedPosition(g, a)
@@ -29,4 +30,16 @@ func hasConfirmedData(g *group.Group, a *Answers, sealed []sealedNode) bool {
 		reached := protocol.Position{Epoch: n.DataEpoch, Offset: uint64(n.Offset)}
 		return !reached.Before(confirmed) && !(hasOwn && n.foreign(g))
 	})
+}
+
+// rollbackWait tells the operator why the choice waits, and whose disks to check.
+func rollbackWait(g *group.Group, a *Answers, sealed []sealedNode) string {
+	var suspects []string
+	for _, n := range sealed {
+		if n.addr == g.Opened.Addr || g.Holders.Has(n.Incarnation) {
+			suspects = append(suspects, n.addr)
+		}
+	}
+	return "promotion = safe: waiting for the other nodes, because after a restart the files lack writes that were acknowledged (check the disk of " +
+		strings.Join(suspects, " and ") + ")" + missing(g, a, sealed) + recoveryAdvice(g, a, unsealed(g, sealed))
 }

@@ -20,7 +20,7 @@ func TestRolledBackHolderIsNotPromoted(t *testing.T) {
 		want    string // the chosen node, or a part of the reason to wait
 		loss    bool
 	}{
-		"as a holder":                 {answers: []sealedAs{holder, stale}, want: "files lack writes"},
+		"as a holder":                 {answers: []sealedAs{holder, stale}, want: "check the disk of b)"},
 		"beside another group's data": {answers: []sealedAs{holder, {addr: "c", epoch: 9, offset: 99}}, want: "files lack writes"},
 		"for a stalled master": {answers: []sealedAs{master, holder, stale}, want: "a",
 			change: func(g *group.Group, _ *Answers) { g.Stall = &group.Stall{Kind: group.Stuck} }},
@@ -33,7 +33,7 @@ func TestRolledBackHolderIsNotPromoted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, a := sealedGroup(group.Holders{Version: 3, N: 1, Members: []string{"b"}}, []string{"a"}, c.answers...)
-			g.Settings.Strict, a.node("a").confirmed = false, protocol.Position{Epoch: 4, Offset: 10}
+			g.Settings.Strict, a.confirmed = false, protocol.Position{Epoch: 4, Offset: 10}
 			if c.change != nil {
 				c.change(g, a)
 			}
