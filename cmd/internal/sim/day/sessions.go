@@ -68,7 +68,7 @@ func (c *chronicle) glanceAtSessions(strikes []*strike) {
 	now := silence(slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { return !c.isFelt(s) }))
 	g := c.group
 	sentinels := slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return now.hides(m, m.Sentinel) })
-	nodes := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool { return now.hides(m, m.Node) })
+	nodes := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool { return now.hides(m, m.Node) || !m.HasRole() })
 	resyncs := slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { // each keeps one replica from confirming
 		return s.group != g || s.kind.name != fullResync || !s.to.IsZero()
 	})

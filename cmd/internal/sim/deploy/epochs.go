@@ -5,6 +5,7 @@ import "fmt"
 // promisingNode is what the overlay adds to backend.Node.
 type promisingNode interface {
 	Epochs() (promised, led uint64)
+	HasRole() bool
 }
 
 // Promised returns the epoch that the machine's node has promised, or 0 if it does not run.
@@ -22,6 +23,12 @@ func (m *Machine) Leads() bool {
 		_, led = any(n).(promisingNode).Epochs()
 	}
 	return led != 0
+}
+
+// HasRole reports whether the machine's node is a master or a replica. After a restart, it waits for a leading sentinel.
+func (m *Machine) HasRole() bool {
+	n := m.Backend()
+	return n != nil && any(n).(promisingNode).HasRole()
 }
 
 // CheckEpochs checks invariant 1 of docs/internals/safety.md against what earlier calls have seen.

@@ -49,6 +49,9 @@ func (n *Node) Epochs() (promised, led uint64) {
 	return st.Epoch, led
 }
 
+// HasRole reports whether the node is a master or a replica. It takes no lock.
+func (n *Node) HasRole() bool { return n.SharedRole.Load().Kind != role.None }
+
 // MessageLogID changes when the node has restarted, taken a new copy, discarded the end of its stream or caught up with
 // a restarted node. It is 0 until the log begins.
 func (n *Node) MessageLogID() uint64 { return uint64(n.hub.cursors.log.ID()) }
