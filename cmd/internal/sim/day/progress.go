@@ -43,9 +43,8 @@ func checkProgress(strikes []*strike) error {
 		}
 	}
 	requests := [][]string{largeWrite, plainRead}
-	differs := func(m *deploy.Machine) bool { return slices.Contains(strikes[0].day.comparisons.falsified, m) }
-	if g.Spec.Settings["read-policy"] == "replica" && len(servers(g)) <= 3 && slices.ContainsFunc(except(servers(g), ailing), differs) {
-		requests = requests[:1] // one replica may ail, and the other serves no reads while it differs
+	if g.Spec.Settings["read-policy"] == "replica" && leavesNoReplica(strikes[0]) {
+		requests = requests[:1]
 	}
 	return forAll(addrs, func(addr string) error {
 		return forAll(requests, func(request []string) error {
@@ -58,6 +57,16 @@ func checkProgress(strikes []*strike) error {
 			return nil
 		})
 	})
+}
+
+// leavesNoReplica reports whether a proxy may have neither of two replicas for reads, although only one ails. The other
+// serves no reads while it differs, or while the leader cannot reach it and therefore lists it as down.
+func leavesNoReplica(s *strike) bool {
+	g, ends := s.group, []*deploy.Machine{s.machine, s.farEnd}
+	differs := func(m *deploy.Machine) bool { return slices.Contains(s.day.comparisons.falsified, m) }
+	betweenReplicas := s.farEnd != nil && !slices.Contains(ends, g.Master())
+	hidesHolder := betweenReplicas && g.Holder() != nil && slices.Contains(ends, g.Holder()) && slices.Contains(except(ends, g.Holder()), g.Leader())
+	return len(servers(g)) <= 3 && (slices.ContainsFunc(except(servers(g), s.machine), differs) || hidesHolder)
 }
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.
