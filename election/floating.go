@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,11 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 func (f *floatingAddress) view(l *loop, state *group.State, g *group.Group, now time.Time) floating.View {
 	v := floating.View{Floating: g.Floating, Machines: f.machines, Members: state.SentinelIDs(), DownAfter: g.Settings.DownAfter, Now: now, Deaf: l.isDeaf(now)}
 	v.Master, _, _ = net.SplitHostPort(g.Master.Addr) // holdfast serve names a machine by its host
+	v.Nodeless = slices.Clone(v.Members)
+	for addr := range g.Nodes {
+		host, _, _ := net.SplitHostPort(addr)
+		v.Nodeless = slices.DeleteFunc(v.Nodeless, func(id string) bool { return id == host })
+	}
 	for _, r := range l.reports {
 		served, is := r.Served[g.Name]
 		v.Vouched = v.Vouched || is && served == g.Floating.Generation && now.Sub(r.at) < reportLasts

@@ -15,7 +15,7 @@ import (
 // back. The leader's rules:
 //
 //  1. The group's address is the committed one while a machine still has that setting. Otherwise it is the one that a
-//     majority of the machines has.
+//     majority of the machines has, not counting witnesses.
 //  2. A successor has that address and is able to take it, and no stranger answers for the address. Only the best
 //     count: those that pass (fitness.go), and among them those that have not lately failed as the holder.
 //  3. The address moves if the holder stops, or has another setting now.
@@ -109,7 +109,7 @@ func (v View) groupAddress() (addr netip.Addr) {
 		if m.Address == v.Address {
 			return v.Address
 		}
-		if votes[m.Address]++; votes[m.Address] > len(v.Members)/2 {
+		if votes[m.Address]++; votes[m.Address] > v.voters()/2 {
 			addr = m.Address
 		}
 	}

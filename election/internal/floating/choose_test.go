@@ -70,6 +70,25 @@ func TestSettingsAndObstacles(t *testing.T) {
 	}
 }
 
+func TestWitnessesHaveNoSayInTheAddress(t *testing.T) {
+	for _, c := range []struct {
+		members, nodeless string // a, b and c report different settings, and the others report nothing
+		held              bool
+	}{
+		{"a w", "w", true},
+		{"a w x", "w x", true},
+		{"a w", "", false},
+		{"a b w", "w", false},
+		{"a b c", "b c", false},
+	} {
+		v := viewOf("", func(r *reports) { r[1].Address, r[2].Address = address.Next(), address.Next().Next() })
+		v.Members, v.Nodeless = strings.Fields(c.members), strings.Fields(c.nodeless)
+		if move := v.Choose(); (move != nil) != c.held || (v.Refusal("a") == "") != c.held {
+			t.Errorf("%+v: the move is %v, and the refusal %q", c, move, v.Refusal("a"))
+		}
+	}
+}
+
 func TestRemovedHolderHandsOver(t *testing.T) {
 	v := viewOf("a", func(r *reports) { r[1].Answering = []string{"mac-a"} })
 	v.Members = v.Members[1:]

@@ -22,7 +22,7 @@ func (v View) Refusal(id string) string {
 		for _, other := range v.live() {
 			all = append(all, other.Machine+" has "+other.Address.String())
 		}
-		return fmt.Sprintf("the setting differs between the %d machines (%s): give all of them the same floating-address", len(v.Members), strings.Join(all, ", "))
+		return fmt.Sprintf("the setting differs between the %d machines (%s): give all of them the same floating-address", v.voters(), strings.Join(all, ", "))
 	case stranger != "":
 		return "another host, with the hardware address " + stranger + ", already answers for it: remove the address there, or choose a free floating-address"
 	}
@@ -78,7 +78,7 @@ func (v View) Unserved(gone map[string]bool) string {
 	switch {
 	case v.IsHeld() && holder.isLive(v.Now) && why != "":
 		return fmt.Sprintf("the machine %s holds the floating address %s, and cannot serve: %s", v.Holder, v.Address, why)
-	case !v.IsHeld() && (len(live) > len(v.Members)/2 || v.groupAddress().IsValid() || v.Holder != "" && gone[v.Holder]):
+	case !v.IsHeld() && (len(live) > v.voters()/2 || v.groupAddress().IsValid() || v.Holder != "" && gone[v.Holder]):
 		return "no machine holds the floating address: if this lasts, see the notices and the proxies' logs"
 	}
 	return ""

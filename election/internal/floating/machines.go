@@ -45,6 +45,7 @@ type View struct {
 	topology.Floating // as committed
 	Machines          Machines
 	Members           []string // raft IDs, sorted
+	Nodeless          []string // the members whose machines have no node in the group
 	Master            string   // raft ID of the master's machine
 	DownAfter         time.Duration
 	Now               time.Time
@@ -52,6 +53,17 @@ type View struct {
 	// Only the leader knows these.
 	Deaf    bool // it lacks the reports of a majority of the sentinels
 	Vouched bool // another sentinel reports that the holder serves
+}
+
+// voters returns how many machines have a say in the group's address. A witness has none, because it runs no proxy that
+// could report a setting. A machine whose proxy reports is no witness, even if its node has not joined yet.
+func (v View) voters() (n int) {
+	for _, id := range v.Members {
+		if !slices.Contains(v.Nodeless, id) || v.Machines[id].isLive(v.Now) {
+			n++
+		}
+	}
+	return n
 }
 
 // live returns the machines whose proxies report, in the order of the members.
