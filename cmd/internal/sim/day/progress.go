@@ -64,7 +64,7 @@ func checkProgress(strikes []*strike) error {
 func leavesNoReplica(s *strike) bool {
 	g, ends := s.group, []*deploy.Machine{s.machine, s.farEnd}
 	differs := func(m *deploy.Machine) bool { return slices.Contains(s.day.comparisons.falsified, m) }
-	betweenReplicas := s.farEnd != nil && !slices.Contains(ends, g.Master())
+	betweenReplicas := len(servers(g)) == 3 && len(except(except(servers(g), s.machine), s.farEnd)) == 1 && !slices.Contains(ends, g.Master())
 	hidesHolder := betweenReplicas && g.Holder() != nil && slices.Contains(ends, g.Holder()) && slices.Contains(except(ends, g.Holder()), g.Leader())
 	return len(servers(g)) <= 3 && (slices.ContainsFunc(except(servers(g), s.machine), differs) || hidesHolder)
 }
