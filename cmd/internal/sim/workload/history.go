@@ -138,6 +138,9 @@ func (c *connection) sharesProxy(other *connection) bool {
 	return max(c.id-other.id, other.id-c.id) < 100_000
 }
 
+// isDirect reports whether a node serves the connection. Unlike a proxy, it counts its clients from 1.
+func (c *connection) isDirect() bool { return 0 < c.id && c.id < 100_000 }
+
 // byKey returns the keys in the order of their first use, and the operations on each.
 func (h history) byKey() (keys []key, operations map[key][]*operation) {
 	operations = map[key][]*operation{}

@@ -39,6 +39,7 @@ type encounter struct {
 	scene, want             string
 	lag                     time.Duration
 	needsLinks              bool // the witness may see a write that a failover delays, or its replica may fail to recall the lease
+	toldEarly               bool // the witness subscribed at a node, which sends a message before its write is confirmed
 }
 
 // Admit runs the encounters until Stop.
@@ -176,6 +177,7 @@ func (v *Visitors) play(e *encounter, stay time.Duration, scene string) {
 	e.lag = 10*time.Millisecond + upTo(e.writer.r, 30*time.Millisecond)
 	change, learn := e.arrange()
 	if scene == "pop" || scene == "message" || scene == "notification" {
+		e.toldEarly = scene != "pop" && e.witness.conn.isDirect()
 		v.sleep(stay + 10*time.Millisecond)
 	}
 	endLag := sync.OnceFunc(v.Lag(e.lag))
@@ -272,9 +274,14 @@ func (e *encounter) inAnyForm(c command) *operation {
 func (c checker) checkEncounter(e *encounter) error {
 	whole := &operation{conn: e.read.conn, sent: e.setup.sent, ended: e.read.ended}
 	if e.read.reply == e.want || c.earliestEffect(e.read) < e.read.sent || c.mayHaveLost(whole) || c.Standby.during(whole) ||
-		e.needsLinks && c.LostLinks.during(e.read) {
+		e.needsLinks && c.LostLinks.during(e.read) || e.toldEarly && c.masterChangedDuring(e.read) {
 		return nil
 	}
 	related := slices.DeleteFunc(slices.Clone(c.visits), func(o *operation) bool { return !slices.Contains(slices.Concat(o.commands...), e.key.name) })
 	return violation(fmt.Sprintf("a resident's read is stale after the %s: want %s", e.scene, e.want), related...)
+}
+
+// masterChangedDuring reports whether a new master began to serve while o waited. A Reign is noticed a little late.
+func (c checker) masterChangedDuring(o *operation) bool {
+	return slices.ContainsFunc(c.Masters, func(m Reign) bool { return o.sent <= m.start() && m.start() <= o.ended.add(50*time.Millisecond) })
 }
