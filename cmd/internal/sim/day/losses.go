@@ -48,6 +48,23 @@ func (d *day) rollbackLosses(c *chronicle) (losses []workload.Loss) {
 	return losses
 }
 
+// loneCrashes returns the restarts of a master without replicas whose disk had just failed. Such a master keeps serving
+// reads, which show the writes that its file lacks. With appendfsync always, these reads wait instead.
+func (d *day) loneCrashes(c *chronicle) (crashes []workload.Loss) {
+	for _, s := range d.strikes {
+		m, failed := c.member(s.machine), c.spanOf(s)
+		if s.group != c.group || !s.hitsNode(fills) || d.tuning["appendfsync"] == "always" || m == nil || !m.reigning.Overlap(failed) || !c.leased.Overlap(failed) {
+			continue
+		}
+		for _, end := range d.strikes {
+			if end.machine == s.machine && end.hitsNode(stops|kills) && !end.from.Before(s.from) && end.from.Before(failed.To.Add(aftermath)) {
+				crashes = append(crashes, workload.Loss{Span: workload.Span{From: end.from, To: c.nextMaster(end.from)}, Since: s.from})
+			}
+		}
+	}
+	return crashes
+}
+
 func (d *day) rollbacks(g *deploy.Group) []*strike {
 	return slices.DeleteFunc(slices.Clone(d.strikes), func(s *strike) bool { return s.group != g || !s.rollsBack })
 }

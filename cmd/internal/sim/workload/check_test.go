@@ -78,6 +78,7 @@ func TestCheck(t *testing.T) {
 		overwritten  = "a1 0 1 SET k u = +OK | a1 100 101 SET k v = +OK | "
 		watching     = "a1 0 1 WATCH k = +OK | a1 2 3 GET k = nil | "
 		watchingLate = "a1 70 71 WATCH k = +OK | a1 72 73 GET k = nil | a1 80 81 GET k; SET k u = nil"
+		unwritten    = "a1 0 1 SET k u = +OK | a1 100 101 SET k v = -NOACKS not confirmed by the append-only file | a1 102 103 GET k = v | "
 		published    = "b1 0 1 SUBSCRIBE k | a1 2 3 PUBLISH k u = :1 | a1 4 5 PUBLISH k v = :1 | "
 	)
 	var (
@@ -89,6 +90,8 @@ func TestCheck(t *testing.T) {
 		alone    = checker{Facts: Facts{CutOffs: span(10, 20000), Masters: []Reign{{Span: Span{From: at(50)}}}}}
 		strong   = checker{Facts: cutOff.Facts, target: Target{Consistency: "strong"}}
 		loss     = checker{Facts: Facts{Losses: []Loss{{Span: span(200, 300)[0], Since: at(50)}}}}
+		fullDisk = checker{Facts: Facts{FullDisks: span(50, 150)}}
+		crashed  = checker{Facts: Facts{FullDisks: span(50, 150), LoneCrashes: loss.Losses}}
 		silent   = checker{Facts: Facts{SilentMasters: span(500, 5000)}, target: session.target}
 		moved    = checker{Facts: Facts{Moves: span(1, 1)}}
 		reloaded = checker{Facts: Facts{Masters: []Reign{{Span: Span{From: at(50)}, Loaded: at(40)}}}}
@@ -143,6 +146,11 @@ func TestCheck(t *testing.T) {
 		{"announced loss", loss, overwritten + "a1 400 401 GET k = u", ""},
 		{"loss of an old write", loss, overwritten + "a1 400 401 GET k = nil", noOrder},
 		{"loss after the announced one", loss, overwritten + "a1 400 401 GET k = v | a1 402 403 GET k = u", noOrder},
+		{"shown write is undone", fullDisk, unwritten + "a1 400 401 GET k = u", noOrder},
+		{"lone crash undoes a shown write", crashed, unwritten + "a1 400 401 GET k = u", ""},
+		{"lone crash undoes an earlier write", crashed, unwritten + "a1 400 401 GET k = nil", noOrder},
+		{"lone crash undoes an acknowledged write", crashed, overwritten + "a1 400 401 GET k = u", noOrder},
+		{"lone crash after the disk has recovered", crashed, unwritten + "a1 160 161 SET k w = +OK | a1 400 401 GET k = v", noOrder},
 
 		{"error without a fault", calm, "a1 0 15000 SET k u = -UNAVAILABLE", noCause},
 		{"error before hold-timeout", failover, "a1 0 900 SET k u = -UNKNOWN", noCause},

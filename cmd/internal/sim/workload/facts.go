@@ -49,6 +49,9 @@ type Facts struct {
 	WrongClock bool
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
+	// LoneCrashes are the restarts of a master that had no replica, and could not write its file. They excuse the
+	// disappearance of a write that got NOACKS, although a read has shown it.
+	LoneCrashes []Loss
 }
 
 // Reign is the time from the start of one master to that of the next.

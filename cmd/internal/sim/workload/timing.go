@@ -41,6 +41,9 @@ func (c checker) steps(operations []*operation) []*step {
 	for _, l := range c.Losses {
 		steps = append(steps, lossSteps(l, operations)...)
 	}
+	for _, l := range c.LoneCrashes {
+		steps = append(steps, loneCrashSteps(l, operations)...)
+	}
 	slices.SortStableFunc(steps, func(a, b *step) int { return cmp.Compare(a.latest, b.latest) })
 	return steps
 }
@@ -54,6 +57,24 @@ func lossSteps(l Loss, operations []*operation) []*step {
 		}
 	}
 	return append(slices.Clone(loss.after), loss)
+}
+
+// loneCrashSteps returns a loss that undoes no acknowledged write, or nothing if no write to the key got NOACKS.
+func loneCrashSteps(l Loss, operations []*operation) []*step {
+	loss, unconfirmed := &step{lostSince: instantOf(l.Since), earliest: l.start(), latest: l.end(), optional: true}, false
+	for _, o := range operations {
+		switch {
+		case o.isRead() || o.sent > l.end():
+		case o.applied() && o.ended <= l.start():
+			loss.lostSince = max(loss.lostSince, o.ended+1)
+		case o.errorCode() == "NOACKS" && instantOf(l.Since) <= o.ended:
+			unconfirmed = true
+		}
+	}
+	if !unconfirmed {
+		return nil
+	}
+	return []*step{loss}
 }
 
 // earliestEffect returns the time of the oldest state that o may see.
