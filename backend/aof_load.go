@@ -241,7 +241,7 @@ func (s *logSink) Unit(u *aof.Unit) error {
 	if s.placed {
 		n.Stream.Replay(u.Raw, u.Omitted, u.DB, records...)
 		s.counted += uint64(len(u.Raw))
-		if executed {
+		if executed || u.Selects {
 			n.Stream.Stamps().NoteWrite(n.Stream.Offset())
 		}
 	}

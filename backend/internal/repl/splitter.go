@@ -218,7 +218,7 @@ func (s *splitter) command(args [][]byte, at int) error {
 	case isReceived:
 		s.receipts = append(s.receipts, ReceiptsOf(args[1])...)
 	case isSelect:
-		if s.multi || s.mark.to > 0 {
+		if s.writing = true; s.multi || s.mark.to > 0 {
 			return nil
 		}
 	case isExec:
@@ -291,7 +291,7 @@ func (s *splitter) endUnit() {
 		s.setups[len(s.setups)-1].Mark = bytes.Clone(s.buf[s.mark.from:s.mark.to])
 	}
 	s.unitSetups = nil
-	if s.writing || s.db != s.wholeDB {
+	if s.writing {
 		s.writing, s.writeEnd = false, s.base+uint64(s.parsed)
 	}
 	s.replies = span{}

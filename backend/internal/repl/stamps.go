@@ -14,8 +14,9 @@ const clockTolerance = 10
 // Stamps writes and follows the hf:backup records of a Stream. Every node does so, because any node may be
 // the next master and continue the backup. The rules:
 //
-//  1. A write is a unit that changes data, the setup or the selected database. Messages, heartbeats and
-//     other records are not writes.
+//  1. A write is a unit that changes data or the setup, or has a SELECT. Messages, heartbeats and other records are
+//     not writes. Every SELECT counts, because a node that has loaded a snapshot or a file cannot tell whether it
+//     changes the database. If an Excerpt left it out, a restore would apply the next writes to the wrong one.
 //  2. A master that backs up appends a record before its first write, and before the first write of each second.
 //  3. A write is untimed if no record precedes it in its master's term. The backup cannot continue across it.
 //  4. The backlog keeps the stream from the offset in the last record on (see retention).

@@ -54,7 +54,8 @@ func TestRecordPrecedesTheFirstWriteOfEachSecond(t *testing.T) {
 			command     string
 			record      bool
 		}{
-			{0, 0, "PUBLISH", false}, {0, 0, "SET", true}, {0, 999 * time.Millisecond, "SET", false}, {0, time.Millisecond, "SET", true},
+			{0, 0, "PUBLISH", true}, // the first command has a SELECT
+			{time.Second, 0, "PUBLISH", false}, {0, 0, "SET", true}, {0, 999 * time.Millisecond, "SET", false}, {0, time.Millisecond, "SET", true},
 			{0, 5 * time.Second, "SET", true}, {time.Hour, 0, "PUBLISH", false}, {0, 0, "SET", true}, {0, 0, "SET", false},
 		} {
 			time.Sleep(step.pause)
@@ -160,6 +161,40 @@ func TestExcerptReplacesOnlyWhatHasNoWrite(t *testing.T) {
 	}
 	if got, want := m.text(written), spaces[:len(pingCommand)]+pingCommand; got != want {
 		t.Errorf("two heartbeats are replaced by %q, want %q", got, want)
+	}
+}
+
+// The snapshot names database 0, but the backup ends in database 5. Without the SELECT before the message, a restore
+// would apply the last write there.
+func TestExcerptKeepsASelectThatSeemsToChangeNothing(t *testing.T) {
+	for _, promoted := range []string{"before the message", "after the message"} {
+		m, r := newStamping(), newStamping()
+		m.Append(5, [][]byte{[]byte("DEL"), []byte("a")})
+		uploaded := m.Offset()
+		m.Ping()
+		m.Cut()
+		cut := m.Cut()
+		r.Reset(m.History(), cut.Offset, cut.DB)
+		r.stamps.Restore(cut.Backup)
+		if promoted == "before the message" {
+			r.Lead()
+			r.do(0, "PUBLISH", "c", "m")
+			r.do(time.Second, "PUBLISH", "c", "m")
+			r.do(0, "DEL", "b")
+		} else {
+			r.Follow()
+			in := &splitter{maxUnit: 1 << 20, base: cut.Offset}
+			_ = in.makeRoom()
+			in.filled(copy(in.space(), m.do(0, "PUBLISH", "c", "m")+m.do(time.Second, "DEL", "b")))
+			b, _ := in.next()
+			r.Relay(b)
+			r.Publish()
+		}
+		text := r.text(uploaded)
+		text += r.text(uploaded + uint64(len(text)))
+		if before, _, ok := strings.Cut(text, "DEL"); !ok || !strings.Contains(before, "SELECT") {
+			t.Errorf("%s: the backup continues with %q", promoted, text)
+		}
 	}
 }
 

@@ -26,7 +26,6 @@ type Stream struct {
 	active  atomic.Bool
 	relays  bool // the node follows a master, and must not add a SELECT of its own
 	db      int  // database selected at the end of the stream; noDB: unknown
-	lastDB  int  // database that was selected before db became noDB
 	unit    openUnit
 	stamps  Stamps
 	commits CommitInfo
@@ -141,17 +140,10 @@ func (s *Stream) Lead() {
 	s.Activate()
 	s.rename(NewID())
 	s.relays = false
-	s.deselect()
+	s.db = noDB
 	s.stamps.noteTerm(s.log.Written())
 	s.commits.follows = false
 	s.moved(false)
-}
-
-// deselect makes a SELECT precede the next command.
-func (s *Stream) deselect() {
-	if s.db != noDB {
-		s.lastDB, s.db = s.db, noDB
-	}
 }
 
 // rename changes the replication ID at the current offset and disconnects the replicas. They can
@@ -223,15 +215,13 @@ func (s *Stream) add(db int, args [][]byte, borrow bool) {
 		s.unit.messages = true
 		if s.db != noDB {
 			db = s.db // a message belongs to no database, and a SELECT would go to the append-only file
-		} else if db != s.lastDB {
-			s.unit.writes = true // later writes depend on its SELECT
 		}
 	} else {
 		s.unit.writes = true
 	}
 	if db != s.db {
 		s.unit.text = appendSelect(s.unit.text, db)
-		s.db = db
+		s.db, s.unit.writes = db, true
 	}
 	s.unit.add(args, borrow)
 }
@@ -415,9 +405,6 @@ func (s *Stream) Replay(raw []byte, omitted uint64, db int, records ...[]byte) {
 	} else {
 		s.log.Append(raw)
 	}
-	if db != max(s.db, 0) {
-		s.stamps.NoteWrite(s.log.Written())
-	}
 	s.db = db
 	s.Publish()
 	for _, payload := range records {
@@ -496,7 +483,7 @@ func (s *Stream) Cut() Cut {
 	s.Publish()
 	here := s.Here()
 	if !s.relays {
-		s.deselect()
+		s.db = noDB
 		s.stamps.renew()
 	}
 	return here

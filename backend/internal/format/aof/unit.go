@@ -19,6 +19,7 @@ type Unit struct {
 	Raw      []byte // the bytes in the file, without annotations
 	Commands []Command
 	DB       int    // database that is selected after these commands
+	Selects  bool   // Raw has a SELECT, which Commands omits
 	File     string // name of the file in the directory; "" for a standalone file
 	Start    int64  // file offset at which the unit begins
 	End      int64  // file offset just after these commands
@@ -132,7 +133,7 @@ func (r *unitReader) parse() (*Unit, Annotation, error) {
 		r.raw = nil
 	}
 	before, multi := r.db, false
-	r.unit.Start, r.unit.Omitted = r.at, 0
+	r.unit.Start, r.unit.Omitted, r.unit.Selects = r.at, 0, false
 	for {
 		first, err := r.in.Peek(1)
 		switch {
@@ -235,7 +236,7 @@ func (r *unitReader) command() (commandKind, error) {
 		if err != nil || db < 0 {
 			return 0, r.badly(start)
 		}
-		r.db, kind = db, isSelect
+		r.db, r.unit.Selects, kind = db, true, isSelect
 	case len(args) == 1 && bytes.EqualFold(name, []byte("multi")):
 		kind = isMulti
 	case len(args) == 1 && bytes.EqualFold(name, []byte("exec")):

@@ -1,13 +1,11 @@
 package backend
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/role"
@@ -37,7 +35,6 @@ func (n *Node) Compare(master *Node) (compared bool, difference error) {
 		compareLines(n.Store.Describe(), master.Store.Describe()),
 		compareLines(n.describeSetup(), master.describeSetup()),
 		compareLines(n.describeStream(), master.describeStream()),
-		n.compareLastWrite(master),
 		n.links.replies.Compare(&master.links.replies),
 		compareLines(n.hub.cursors.log.Describe(&master.hub.cursors.log), master.hub.cursors.log.Describe(&n.hub.cursors.log)),
 	)
@@ -83,41 +80,10 @@ func (n *Node) describeSetup() []string {
 func (n *Node) describeStream() []string {
 	_, holders, _ := strings.Cut(n.Stream.Here().CommitInfo, ":")
 	lines := []string{"holders " + holders}
-	if n.keepsStamps() {
-		lines = append(lines, fmt.Sprint("last stamp ", n.Stream.Stamps().TimeAt(repl.Everything)))
+	if stamps := n.Stream.Stamps(); n.Config().BackupURL != "" && n.Config().AOFUseRDBPreamble { // only a preamble keeps them
+		lines = append(lines, fmt.Sprint("last write ", stamps.WriteEnd(), stamps.TimeAt(repl.Everything)))
 	}
 	return lines
-}
-
-// keepsStamps reports whether the node has the backup's records, and a preamble in which they survive a restart.
-func (n *Node) keepsStamps() bool { return n.Config().BackupURL != "" && n.Config().AOFUseRDBPreamble }
-
-// compareLastWrite lets the nodes disagree only about the SELECT before a message, which counts as a write if it changes
-// the database. While a master's next command needs a SELECT anyway, its snapshots name database 0, whichever one the
-// stream had selected. A replica that loads one therefore judges that SELECT differently.
-func (n *Node) compareLastWrite(master *Node) error {
-	got, want := n.Stream.Stamps().WriteEnd(), master.Stream.Stamps().WriteEnd()
-	if !n.keepsStamps() || got == want || master.onlySelects(min(got, want), max(got, want)) {
-		return nil
-	}
-	return fmt.Errorf("the replica's last write ends at %d, the master's at %d", got, want)
-}
-
-// onlySelects reports whether no data has changed since the offset from, and a unit with a SELECT ends at the offset to.
-func (n *Node) onlySelects(from, to uint64) bool {
-	tail := n.Stream.Tail(from)
-	if tail == nil {
-		return false
-	}
-	defer tail.Close()
-	end, selects, writes := tail.From, false, false
-	err := aof.Units(tail, tail.DB, func(u *aof.Unit) error {
-		end += u.Size()
-		selects = selects || end == to && bytes.Contains(u.Raw, []byte("\r\nSELECT\r\n"))
-		writes = writes || end > from && u.Writes()
-		return nil
-	})
-	return err == nil && tail.From <= from && selects && !writes
 }
 
 // compareLines ignores their order.
