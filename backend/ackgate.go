@@ -93,13 +93,10 @@ func (s *session) expirePending(before time.Time, text string) {
 	}
 }
 
-// failPending replaces the oldest queued replies with the given error text. It stops at the first
-// reply that waits for the given offset or a lower one.
+// failPending replaces the queued replies with the given error text if one of them waits for more than offset. Replies
+// are sent in order, so the earlier ones fail too.
 func (s *session) failPending(offset uint64, text string) {
-	for !s.pending.Empty() {
-		if _, waitsFor, _, _ := s.pending.First(); waitsFor <= offset {
-			return
-		}
+	for s.pending.WaitsFor() > offset {
 		s.failFirst(text)
 	}
 }
@@ -293,6 +290,9 @@ func (g *ackGate) abandon(f func(*session)) {
 // and clients would take MISCONF for a refusal.
 func (g *ackGate) failUnsynced(err error) {
 	synced := g.durable.Releasable()
-	text := "NOACKS not confirmed by the append-only file (" + err.Error() + "); the outcome of a write is unknown"
-	g.abandon(func(s *session) { s.failPending(synced, text) })
+	g.abandon(func(s *session) { s.failPending(synced, unsyncedText(err)) })
+}
+
+func unsyncedText(err error) string {
+	return "NOACKS not confirmed by the append-only file (" + err.Error() + "); the outcome of a write is unknown"
 }

@@ -1,6 +1,7 @@
 package backend_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -150,4 +151,59 @@ func TestAMasterThatIsAloneHasAFullDisk(t *testing.T) {
 	if lag := field(m.must("INFO persistence").Text, "aof_buffer_length"); lag != "0" {
 		t.Errorf("%s bytes were not in the file after the first reply", lag)
 	}
+}
+
+// Reads stop waiting for a file that has failed. No reply that acknowledges a write may pass with them.
+func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
+	t.Parallel()
+	for name, request := range map[string]func(t *testing.T, m *process, fill func()) (reply string){
+		"behind a write that is in the file": func(t *testing.T, m *process, fill func()) string {
+			m.group("", "HOLDERS g 1 2 1 "+strings.Repeat("a", 40)) // replies wait for a replica that never comes
+			w := m.wire()
+			w.command("SET written v")
+			w.silent()
+			fill()
+			w.command("SET k v")
+			awaitFailure(t, m)
+			m.degrade(3)
+			w.Reply()
+			return w.Reply()
+		},
+		"asked for by a proxy": func(t *testing.T, m *process, fill func()) string {
+			lost, other := m.counted("aa", 2), m.counted("bb", 2)
+			lost.ask("SET", "written", "v")
+			fill()
+			lost.post("SET", "k", "v")
+			awaitFailure(t, m)
+			_, replies, _ := other.position("aa", 1, lost.at, field(m.must("INFO server").Text, "run_id"))
+			return replies[2]
+		},
+		"MIGRATE": func(t *testing.T, m *process, fill func()) string {
+			target, w := beginOn(t, disktest.New(), t.TempDir()), m.wire()
+			target.must("CLIENT PAUSE 60000 WRITE")
+			m.must("SET moved v")
+			w.command(fmt.Sprintf("MIGRATE 127.0.0.1 %d moved 0 60000", target.port))
+			w.silent()
+			fill()
+			m.wire().command("SET k v")
+			awaitFailure(t, m)
+			target.must("CLIENT UNPAUSE")
+			return w.Reply()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			disk := disktest.New()
+			m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes").loadedAsMember().serveAlone()
+			if reply := request(t, m, func() { disk.Limit(0) }); reply != "" && !strings.HasPrefix(reply, "-NOACKS") {
+				t.Errorf("a write that the file lacks is answered %q", reply)
+			}
+			disk.Limit(1 << 20)
+		})
+	}
+}
+
+func awaitFailure(t *testing.T, m *process) {
+	t.Helper()
+	testkit.Eventually(t, "the file fails", func() bool { return field(m.must("INFO persistence").Text, "aof_last_write_status") == "err" })
 }

@@ -208,7 +208,8 @@ func closeDeadLinks(ip string, links []*session) {
 // lost entries since that position. OVERTAKEN adds the reports of the link's replycache.Keeper.
 //
 // The reply is delayed until enough replicas have acknowledged the current offset, so that every later
-// master gives the same answer.
+// master gives the same answer. A master that acknowledges writes alone, and cannot write its file, may lose
+// these writes in a restart. It answers null instead of their replies.
 func nativeLinkPos(s *session, x *commands.Ctx) {
 	n := s.node
 	l, ok := protocol.ParseLinkPosArgs(x.Args[2:])
@@ -225,7 +226,7 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 	}
 	s.batch.waitsFor = max(s.batch.waitsFor, n.Stream.Offset())
 	replies, missing, known := n.links.replies.After(l.ID, l.After, l.At)
-	if !known || n.unrelated(l.At, l.RunID) {
+	if !known || n.unrelated(l.At, l.RunID) || n.aof.Bypassed() && (len(replies) > 0 || missing > l.After) {
 		x.Null()
 		return
 	}

@@ -90,6 +90,10 @@ func (a *AOF) AwaitWrites(on bool) {
 	}
 }
 
+// Bypassed reports whether replies should wait for the file, but pass because it cannot be written. A request that
+// acknowledges an earlier write must then check this itself.
+func (a *AOF) Bypassed() bool { return a.awaited && a.failed != nil }
+
 // failReplies fails the replies that wait for a file that cannot be written, and then lets the others pass.
 func (a *AOF) failReplies() {
 	if a.failed != nil {

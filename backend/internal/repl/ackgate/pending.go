@@ -43,12 +43,18 @@ func (p *PendingReplies) UseBuffer(buf []byte) { p.out = buf[:0] }
 // parameter is the number of replies in b. Add returns the offset that they actually wait for: replies
 // are sent in order, so it is never lower than the offset of earlier replies.
 func (p *PendingReplies) Add(b []byte, offset uint64, replies int) uint64 {
-	if n := len(p.batches); n > 0 {
-		offset = max(offset, p.batches[n-1].offset)
-	}
+	offset = max(offset, p.WaitsFor())
 	p.out = append(bufpool.Grow(p.out, len(b)), b...)
 	p.batches = append(p.batches, batch{len(p.out), offset, replies, time.Now()})
 	return offset
+}
+
+// WaitsFor returns the highest offset that a reply waits for, or 0 if none waits.
+func (p *PendingReplies) WaitsFor() uint64 {
+	if p.Empty() {
+		return 0
+	}
+	return p.batches[len(p.batches)-1].offset
 }
 
 // Ready returns the queued replies that wait for the given confirmed replication offset or a lower

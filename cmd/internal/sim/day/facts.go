@@ -70,7 +70,7 @@ func (d *day) facts() (f workload.Facts) {
 			}
 		}
 		f.Losses = append(f.Losses, d.losses(c, f.Delays)...)
-		f.LoneCrashes = append(f.LoneCrashes, d.loneCrashes(c)...)
+		d.addLoneFullDisks(&f, c)
 	}
 	return f
 }

@@ -48,21 +48,21 @@ func (d *day) rollbackLosses(c *chronicle) (losses []workload.Loss) {
 	return losses
 }
 
-// loneCrashes returns the restarts of a master without replicas whose disk had just failed. Such a master keeps serving
-// reads, which show the writes that its file lacks. With appendfsync always, these reads wait instead.
-func (d *day) loneCrashes(c *chronicle) (crashes []workload.Loss) {
+// addLoneFullDisks adds the disk failures of a master without replicas, and its restarts during them. Such a master keeps
+// serving reads, which show the writes that its file lacks. With appendfsync always, these reads wait instead.
+func (d *day) addLoneFullDisks(f *workload.Facts, c *chronicle) {
 	for _, s := range d.strikes {
 		m, failed := c.member(s.machine), c.spanOf(s)
 		if s.group != c.group || !s.hitsNode(fills) || d.tuning["appendfsync"] == "always" || m == nil || !m.reigning.Overlap(failed) || !c.leased.Overlap(failed) {
 			continue
 		}
+		f.LoneFullDisks = append(f.LoneFullDisks, c.everywhere(aftermath, failed)...)
 		for _, end := range d.strikes {
 			if end.machine == s.machine && end.hitsNode(stops|kills) && !end.from.Before(s.from) && end.from.Before(failed.To.Add(aftermath)) {
-				crashes = append(crashes, workload.Loss{Span: workload.Span{From: end.from, To: c.nextMaster(end.from)}, Since: s.from})
+				f.LoneCrashes = append(f.LoneCrashes, workload.Loss{Span: workload.Span{From: end.from, To: c.nextMaster(end.from)}, Since: s.from})
 			}
 		}
 	}
-	return crashes
 }
 
 func (d *day) rollbacks(g *deploy.Group) []*strike {

@@ -88,6 +88,9 @@ func (c checker) explainsUnknown(o *operation, sameKey []*operation) bool {
 	if o.isRead() && c.FullDisks.during(o) && c.followedBy(o, func(w *operation) bool { return w.errorCode() == "MISCONF" }) {
 		return true // the proxy decides before it learns that the write was refused
 	}
+	if !o.isRead() && c.LoneFullDisks.during(o) {
+		return true
+	}
 	if overtaken && c.LostLinks.during(o) && largestReply(o, sameKey) > keptOvertakenReply {
 		return true
 	}

@@ -91,7 +91,7 @@ func TestCheck(t *testing.T) {
 		strong   = checker{Facts: cutOff.Facts, target: Target{Consistency: "strong"}}
 		loss     = checker{Facts: Facts{Losses: []Loss{{Span: span(200, 300)[0], Since: at(50)}}}}
 		fullDisk = checker{Facts: Facts{FullDisks: span(50, 150)}}
-		crashed  = checker{Facts: Facts{FullDisks: span(50, 150), LoneCrashes: loss.Losses}}
+		crashed  = checker{Facts: Facts{FullDisks: span(50, 150), LoneFullDisks: span(50, 150), LoneCrashes: loss.Losses}}
 		silent   = checker{Facts: Facts{SilentMasters: span(500, 5000)}, target: session.target}
 		moved    = checker{Facts: Facts{Moves: span(1, 1)}}
 		reloaded = checker{Facts: Facts{Masters: []Reign{{Span: Span{From: at(50)}, Loaded: at(40)}}}}
@@ -150,6 +150,10 @@ func TestCheck(t *testing.T) {
 		{"lone crash undoes a shown write", crashed, unwritten + "a1 400 401 GET k = u", ""},
 		{"lone crash undoes an earlier write", crashed, unwritten + "a1 400 401 GET k = nil", noOrder},
 		{"lone crash undoes an acknowledged write", crashed, overwritten + "a1 400 401 GET k = u", noOrder},
+		{"lone crash undoes a write whose reply is late", crashed, unwritten + "a1 190 210 SET k w = +OK | a1 400 401 GET k = u", noOrder},
+		{"write after a lone crash", crashed, unwritten + "a1 190 310 SET k w GET = u", ""},
+		{"unknown at a full disk", fullDisk, "a1 100 101 SET k u = -UNKNOWN", noCause},
+		{"unknown at a lone master's full disk", crashed, "a1 100 101 SET k u = -UNKNOWN", ""},
 		{"lone crash after the disk has recovered", crashed, unwritten + "a1 160 161 SET k w = +OK | a1 400 401 GET k = v", noOrder},
 
 		{"error without a fault", calm, "a1 0 15000 SET k u = -UNAVAILABLE", noCause},

@@ -49,8 +49,11 @@ type Facts struct {
 	WrongClock bool
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
-	// LoneCrashes are the restarts of a master that had no replica, and could not write its file. They excuse the
-	// disappearance of a write that got NOACKS, although a read has shown it.
+	// LoneFullDisks are the times in which a master that acknowledges writes alone may not have written its file. They
+	// excuse UNKNOWN for a write, which that master does not confirm to a proxy that has lost its connection.
+	LoneFullDisks Spans
+	// LoneCrashes are the restarts of that master in those times. They excuse the disappearance of a write that was
+	// not acknowledged, although a read has shown it.
 	LoneCrashes []Loss
 }
 

@@ -42,7 +42,7 @@ func (c checker) steps(operations []*operation) []*step {
 		steps = append(steps, lossSteps(l, operations)...)
 	}
 	for _, l := range c.LoneCrashes {
-		steps = append(steps, loneCrashSteps(l, operations)...)
+		steps = append(steps, loneCrashSteps(l, steps)...)
 	}
 	slices.SortStableFunc(steps, func(a, b *step) int { return cmp.Compare(a.latest, b.latest) })
 	return steps
@@ -59,20 +59,21 @@ func lossSteps(l Loss, operations []*operation) []*step {
 	return append(slices.Clone(loss.after), loss)
 }
 
-// loneCrashSteps returns a loss that undoes no acknowledged write, or nothing if no write to the key got NOACKS.
-func loneCrashSteps(l Loss, operations []*operation) []*step {
-	loss, unconfirmed := &step{lostSince: instantOf(l.Since), earliest: l.start(), latest: l.end(), optional: true}, false
-	for _, o := range operations {
-		switch {
-		case o.isRead() || o.sent > l.end():
-		case o.applied() && o.ended <= l.start():
-			loss.lostSince = max(loss.lostSince, o.ended+1)
-		case o.errorCode() == "NOACKS" && instantOf(l.Since) <= o.ended:
-			unconfirmed = true
-		}
-	}
-	if !unconfirmed {
+// loneCrashSteps returns a loss that undoes no acknowledged write, or nothing if no write to the key is in doubt. A write
+// that is acknowledged after the crash began must follow the loss, or else the file has recovered and nothing is lost.
+func loneCrashSteps(l Loss, steps []*step) []*step {
+	loss := &step{lostSince: instantOf(l.Since), earliest: l.start(), latest: l.end(), optional: true}
+	if !slices.ContainsFunc(steps, func(st *step) bool { return st.op != nil && st.op.inDoubt() && !st.op.isRead() }) {
 		return nil
+	}
+	for _, st := range steps {
+		switch o := st.op; {
+		case o == nil || o.isRead() || !o.applied():
+		case o.ended <= l.start():
+			loss.lostSince = max(loss.lostSince, o.ended+1)
+		default:
+			st.after = append(st.after, loss)
+		}
 	}
 	return []*step{loss}
 }
