@@ -25,8 +25,9 @@ type openUnit struct {
 	loans []loan
 	count int // number of commands
 
-	messages bool // one of the commands publishes a message
-	writes   bool // the unit is a write (see Stamps)
+	messages  bool // one of the commands publishes a message
+	writes    bool // one of them changes data or the setup
+	selectEnd int  // the length of text after its last SELECT; 0 if it has none
 }
 
 // loan is an argument that is referenced instead of copied, and its offset in openUnit.text.
@@ -87,7 +88,7 @@ func (u *openUnit) moveTo(log *Backlog) {
 
 func (u *openUnit) reset() {
 	clear(u.loans)
-	u.text, u.loans, u.count, u.messages, u.writes = u.text[:0], u.loans[:0], 0, false, false
+	u.text, u.loans, u.count, u.messages, u.writes, u.selectEnd = u.text[:0], u.loans[:0], 0, false, false, 0
 }
 
 func appendSelect(b []byte, db int) []byte {

@@ -198,6 +198,26 @@ func TestExcerptKeepsASelectThatSeemsToChangeNothing(t *testing.T) {
 	}
 }
 
+func TestReplicaAgreesOnTheSelectBeforeAMessage(t *testing.T) {
+	for _, messages := range []int{1, 2} { // without and with MULTI
+		m, r, in := newStamping(), NewStream(minChunk), &splitter{maxUnit: 1 << 20}
+		m.Begin()
+		for range messages {
+			m.Add(0, [][]byte{[]byte("PUBLISH"), []byte("c"), []byte("m")})
+		}
+		m.End()
+		m.Publish()
+		r.Follow()
+		_ = in.makeRoom()
+		in.filled(copy(in.space(), m.text(0)))
+		b, _ := in.next()
+		r.Relay(b)
+		if got, want := r.stamps.WriteEnd(), m.stamps.WriteEnd(); got != want || want == 0 {
+			t.Errorf("%d messages: the last write ends at %d on the replica, and at %d on the master", messages, got, want)
+		}
+	}
+}
+
 func TestWriteWithoutRecordAfterASnapshotIsNoGap(t *testing.T) {
 	m := newStamping()
 	m.do(0, "SET", "a", "1")

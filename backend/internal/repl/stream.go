@@ -221,7 +221,7 @@ func (s *Stream) add(db int, args [][]byte, borrow bool) {
 	}
 	if db != s.db {
 		s.unit.text = appendSelect(s.unit.text, db)
-		s.db, s.unit.writes = db, true
+		s.db, s.unit.selectEnd = db, len(s.unit.text)
 	}
 	s.unit.add(args, borrow)
 }
@@ -273,13 +273,18 @@ func (s *Stream) End() {
 			s.stamps.grown()
 		}
 	}
-	messages, writes := s.unit.messages, s.unit.writes
-	if writes {
+	u := &s.unit
+	messages, writes, selectEnd, alone := u.messages, u.writes, uint64(u.selectEnd), u.count == 1
+	if writes || selectEnd > 0 {
 		s.stamps.beforeWrite()
 	}
-	s.unit.moveTo(s.log)
-	if writes {
+	start := s.log.Written()
+	u.moveTo(s.log)
+	switch {
+	case writes, selectEnd > 0 && !alone:
 		s.stamps.NoteWrite(s.log.Written())
+	case selectEnd > 0: // without MULTI, the replicas take the SELECT and the message for two units
+		s.stamps.NoteWrite(start + selectEnd)
 	}
 	if messages {
 		s.messagesEnd.Store(s.log.Written())
