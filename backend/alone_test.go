@@ -156,6 +156,17 @@ func TestAMasterThatIsAloneHasAFullDisk(t *testing.T) {
 // Reads stop waiting for a file that has failed. No reply that acknowledges a write may pass with them.
 func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
 	t.Parallel()
+	afterFailure := func(command string) func(*testing.T, *process, func()) string {
+		return func(t *testing.T, m *process, fill func()) string {
+			w := m.wire()
+			fill()
+			m.wire().command("SET k v")
+			awaitFailure(t, m)
+			m.mustAll("CONFIG SET auto-aof-rewrite-percentage 50", "SCRIPT LOAD return", "EVAL return 0") // these promise nothing
+			w.command(command)
+			return w.Reply()
+		}
+	}
 	for name, request := range map[string]func(t *testing.T, m *process, fill func()) (reply string){
 		"behind a write that is in the file": func(t *testing.T, m *process, fill func()) string {
 			m.group("", "HOLDERS g 1 2 1 "+strings.Repeat("a", 40)) // replies wait for a replica that never comes
@@ -178,6 +189,15 @@ func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
 			_, replies, _ := other.position("aa", 1, lost.at, field(m.must("INFO server").Text, "run_id"))
 			return replies[2]
 		},
+		"FLUSHALL": func(t *testing.T, m *process, fill func()) string {
+			w := m.wire()
+			m.must("SET k v")
+			fill()
+			w.command("FLUSHALL") // its reply waits for a snapshot
+			return w.Reply()
+		},
+		"ACL":        afterFailure("ACL SETUSER alice on"),
+		"CONFIG SET": afterFailure("CONFIG SET maxmemory 1gb"),
 		"MIGRATE": func(t *testing.T, m *process, fill func()) string {
 			target, w := beginOn(t, disktest.New(), t.TempDir()), m.wire()
 			target.must("CLIENT PAUSE 60000 WRITE")
@@ -194,7 +214,7 @@ func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			disk := disktest.New()
-			m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes").loadedAsMember().serveAlone()
+			m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes", "--save", "3600 1").loadedAsMember().serveAlone()
 			if reply := request(t, m, func() { disk.Limit(0) }); reply != "" && !strings.HasPrefix(reply, "-NOACKS") {
 				t.Errorf("a write that the file lacks is answered %q", reply)
 			}

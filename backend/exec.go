@@ -145,7 +145,12 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	x.Begin(args)
 	x.Store, x.DBNum, x.DB, x.User = n.Store, s.db, n.Store.DB(s.db), s.user
 	if h.session != nil {
+		waitsFor := s.batch.waitsFor
 		h.session(s, x)
+		if s.batch.waitsFor > waitsFor && n.aof.Bypassed() && storesSetup(h.cmd) {
+			x.Truncate(before)
+			x.Err(unsyncedText(n.aof.Err()))
+		}
 	} else {
 		touches := x.Store.Touches()
 		h.data(x)
@@ -179,6 +184,12 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 		n.countFailed(h, x.Out[before:], n.Counters.Errors == counted)
 	}
 	n.timing.countCall(s, h, args, n.timing.elapsed(began))
+}
+
+// storesSetup reports whether c may change users or settings. These commands run although the append-only file fails,
+// because the repair may need them. SCRIPT LOAD is left out, since reads need it and clients expect NOSCRIPT.
+func storesSetup(c *command.Command) bool {
+	return strings.HasPrefix(c.Full, "acl|") || strings.HasPrefix(c.Full, "config|")
 }
 
 // countFailed counts a command that returned an error. isNew is false if a script passed on the error

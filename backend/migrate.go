@@ -81,10 +81,7 @@ func migrateKeys(s *session, x *commands.Ctx) {
 		if s.waiting == w {
 			s.unblock()
 			s.lastWrite = max(s.lastWrite, m.committed)
-			if m.committed > 0 && n.aof.Bypassed() {
-				reply = resp.AppendError(nil, unsyncedText(n.aof.Err()))
-			}
-			s.reply(reply, m.committed)
+			s.acknowledge(reply, m.committed)
 			s.conn.Loop().Post(s.resume)
 		}
 	})

@@ -26,6 +26,15 @@ func (s *session) reply(b []byte, gate uint64) {
 	}
 }
 
+// acknowledge is like reply, for a request whose write is already in the stream and ends at the given offset. If the
+// append-only file has failed since, the gate no longer holds the reply back.
+func (s *session) acknowledge(b []byte, end uint64) {
+	if aof := &s.node.aof; end > 0 && aof.Bypassed() {
+		b = resp.AppendError(nil, unsyncedText(aof.Err()))
+	}
+	s.reply(b, end)
+}
+
 // push sends the client an unsolicited message, such as a Pub/Sub message. The caller holds the engine
 // lock.
 func (s *session) push(b []byte) {

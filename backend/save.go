@@ -149,7 +149,7 @@ func (n *Node) replyAfterSave(s *session, reply []byte) {
 		defer n.Mu.Unlock()
 		if s.waiting == w {
 			s.unblock()
-			s.reply(reply, s.lastWrite)
+			s.acknowledge(reply, s.lastWrite)
 			s.conn.Loop().Post(s.resume)
 		}
 	})

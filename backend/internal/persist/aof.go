@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -92,7 +93,9 @@ func (a *AOF) AwaitWrites(on bool) {
 
 // Bypassed reports whether replies should wait for the file, but pass because it cannot be written. A request that
 // acknowledges an earlier write must then check this itself.
-func (a *AOF) Bypassed() bool { return a.awaited && a.failed != nil }
+func (a *AOF) Bypassed() bool {
+	return a.awaited && a.failed != nil && a.Durable.Releasable() == math.MaxUint64 // with appendfsync always, they still wait
+}
 
 // failReplies fails the replies that wait for a file that cannot be written, and then lets the others pass.
 func (a *AOF) failReplies() {

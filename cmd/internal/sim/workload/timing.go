@@ -63,7 +63,10 @@ func lossSteps(l Loss, operations []*operation) []*step {
 // that is acknowledged after the crash began must follow the loss, or else the file has recovered and nothing is lost.
 func loneCrashSteps(l Loss, steps []*step) []*step {
 	loss := &step{lostSince: instantOf(l.Since), earliest: l.start(), latest: l.end(), optional: true}
-	if !slices.ContainsFunc(steps, func(st *step) bool { return st.op != nil && st.op.inDoubt() && !st.op.isRead() }) {
+	unwritten := func(st *step) bool {
+		return st.op != nil && st.op.inDoubt() && !st.op.isRead() && loss.lostSince <= st.op.ended && st.op.sent <= l.end()
+	}
+	if !slices.ContainsFunc(steps, unwritten) {
 		return nil
 	}
 	for _, st := range steps {
