@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/format/aof/disktest"
+	"holdfast/backend/internal/format/snapshot"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/protocol"
 )
@@ -156,14 +158,17 @@ func TestAMasterThatIsAloneHasAFullDisk(t *testing.T) {
 // Reads stop waiting for a file that has failed. No reply that acknowledges a write may pass with them.
 func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
 	t.Parallel()
-	afterFailure := func(command string) func(*testing.T, *process, func()) string {
+	afterFailure := func(commands ...string) func(*testing.T, *process, func()) string {
 		return func(t *testing.T, m *process, fill func()) string {
 			w := m.wire()
 			fill()
 			m.wire().command("SET k v")
 			awaitFailure(t, m)
 			m.mustAll("CONFIG SET auto-aof-rewrite-percentage 50", "SCRIPT LOAD return", "EVAL return 0") // these promise nothing
-			w.command(command)
+			w.command(commands...)
+			for range commands[1:] {
+				w.Reply()
+			}
 			return w.Reply()
 		}
 	}
@@ -192,12 +197,20 @@ func TestAFullDiskLetsNoAcknowledgementPass(t *testing.T) {
 		"FLUSHALL": func(t *testing.T, m *process, fill func()) string {
 			w := m.wire()
 			m.must("SET k v")
+			pipe := snapshot.TempFile(m.dir) // the reply waits for a snapshot, and that for a reader of this pipe
+			if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+				t.Fatal(err)
+			}
 			fill()
-			w.command("FLUSHALL") // its reply waits for a snapshot
+			w.command("FLUSHALL")
+			awaitFailure(t, m)
+			_, _ = os.ReadFile(pipe)
 			return w.Reply()
 		},
-		"ACL":        afterFailure("ACL SETUSER alice on"),
-		"CONFIG SET": afterFailure("CONFIG SET maxmemory 1gb"),
+		"ACL":                 afterFailure("ACL SETUSER alice on"),
+		"CONFIG SET":          afterFailure("CONFIG SET maxmemory 1gb"),
+		"repeated CONFIG SET": afterFailure("CONFIG SET maxmemory 1gb", "CONFIG SET maxmemory 1gb"),
+		"reset":               afterFailure("CONFIG SET maxmemory 1gb", "HOLDFAST CONFIG RESET maxmemory"),
 		"MIGRATE": func(t *testing.T, m *process, fill func()) string {
 			target, w := beginOn(t, disktest.New(), t.TempDir()), m.wire()
 			target.must("CLIENT PAUSE 60000 WRITE")

@@ -145,12 +145,7 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	x.Begin(args)
 	x.Store, x.DBNum, x.DB, x.User = n.Store, s.db, n.Store.DB(s.db), s.user
 	if h.session != nil {
-		waitsFor := s.batch.waitsFor
-		h.session(s, x)
-		if s.batch.waitsFor > waitsFor && n.aof.Bypassed() && storesSetup(h.cmd) {
-			x.Truncate(before)
-			x.Err(unsyncedText(n.aof.Err()))
-		}
+		s.runCommand(x, h)
 	} else {
 		touches := x.Store.Touches()
 		h.data(x)
@@ -186,10 +181,31 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	n.timing.countCall(s, h, args, n.timing.elapsed(began))
 }
 
-// storesSetup reports whether c may change users or settings. These commands run although the append-only file fails,
-// because the repair may need them. SCRIPT LOAD is left out, since reads need it and clients expect NOSCRIPT.
+// runCommand runs a command that needs the session. Changes of users and settings run although the append-only file
+// fails, because the repair may need them, but one whose reply would wait for that file is not acknowledged.
+// SCRIPT LOAD is exempt, since reads need it and clients expect NOSCRIPT.
+func (s *session) runCommand(x *commands.Ctx, h *handler) {
+	aof := &s.node.aof
+	if !aof.Bypassed() || !storesSetup(h.cmd) {
+		h.session(s, x)
+		return
+	}
+	before, earlier := len(x.Out), s.batch.waitsFor
+	s.batch.waitsFor = 0
+	if h.session(s, x); s.batch.waitsFor > 0 && aof.Bypassed() {
+		x.Truncate(before)
+		x.Err(unsyncedText(aof.Err()))
+	}
+	s.batch.waitsFor = max(s.batch.waitsFor, earlier)
+}
+
+// storesSetup reports whether c may change the users or settings that the append-only file keeps.
 func storesSetup(c *command.Command) bool {
-	return strings.HasPrefix(c.Full, "acl|") || strings.HasPrefix(c.Full, "config|")
+	switch c.Full {
+	case "acl|setuser", "acl|deluser", "acl|load", "config|set", "holdfast|config":
+		return true
+	}
+	return false
 }
 
 // countFailed counts a command that returned an error. isNew is false if a script passed on the error

@@ -36,6 +36,7 @@ func nativeConfig(s *session, x *commands.Ctx) {
 			return
 		}
 		n.setup.Unset(args[1:])
+		n.setup.AwaitLast()
 		err := n.Settings.Reset(slices.DeleteFunc(args[1:], n.setup.Holds), true, func(configured ...conf.Pair) error {
 			return n.changeSettings(configured, s.isTrusted(n.Config().EnableProtectedConfigs), conf.FromFile)
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -91,11 +90,9 @@ func (a *AOF) AwaitWrites(on bool) {
 	}
 }
 
-// Bypassed reports whether replies should wait for the file, but pass because it cannot be written. A request that
-// acknowledges an earlier write must then check this itself.
-func (a *AOF) Bypassed() bool {
-	return a.awaited && a.failed != nil && a.Durable.Releasable() == math.MaxUint64 // with appendfsync always, they still wait
-}
+// Bypassed reports whether AwaitWrites is suspended. Replies then pass, or will as soon as appendfsync is not always. A
+// request that acknowledges a change must therefore fail by itself.
+func (a *AOF) Bypassed() bool { return a.awaited && a.failed != nil }
 
 // failReplies fails the replies that wait for a file that cannot be written, and then lets the others pass.
 func (a *AOF) failReplies() {

@@ -29,6 +29,9 @@ func (g *Setup) SetEndpointSettings(pairs []conf.Pair) bool {
 	settings := g.EndpointSettings()
 	for _, p := range pairs {
 		settings.Set(p.Name, p.Value)
+		if protocol.IsEndpointSetting(strings.ToLower(p.Name)) {
+			g.AwaitLast()
+		}
 	}
 	var changes []Change
 	for name, text := range settings {

@@ -140,9 +140,17 @@ func (g *Setup) ShareSettings(pairs []conf.Pair) {
 			if c := (Change{Key: k, Text: g.currentText(k)}); g.values.Put(c) {
 				changes = append(changes, c)
 			}
+			g.AwaitLast()
 		}
 	}
 	g.announceAny(changes)
+}
+
+// AwaitLast delays the reply to a command that may only repeat a change, until the last change is confirmed.
+func (g *Setup) AwaitLast() {
+	if g.Leads() {
+		g.HoldReply(g.last)
+	}
 }
 
 func (g *Setup) announceAny(changes []Change) {

@@ -53,10 +53,13 @@ func (d *day) rollbackLosses(c *chronicle) (losses []workload.Loss) {
 func (d *day) addLoneFullDisks(f *workload.Facts, c *chronicle) {
 	for _, s := range d.strikes {
 		m, failed := c.member(s.machine), c.spanOf(s)
-		if s.group != c.group || !s.hitsNode(fills) || d.tuning["appendfsync"] == "always" || m == nil || !m.reigning.Overlap(failed) || !c.leased.Overlap(failed) {
+		if s.group != c.group || !s.hitsNode(fills) || m == nil || !m.reigning.Overlap(failed) || !c.leased.Overlap(failed) {
 			continue
 		}
 		f.LoneFullDisks = append(f.LoneFullDisks, c.everywhere(aftermath, failed)...)
+		if d.tuning["appendfsync"] == "always" {
+			continue
+		}
 		for _, end := range d.strikes {
 			if end.machine == s.machine && end.hitsNode(stops|kills) && !end.from.Before(s.from) && end.from.Before(failed.To.Add(aftermath)) {
 				f.LoneCrashes = append(f.LoneCrashes, workload.Loss{Span: workload.Span{From: end.from, To: c.nextMaster(end.from)}, Since: s.from})
