@@ -149,7 +149,7 @@ func (g *Setup) ShareSettings(pairs []conf.Pair) {
 // AwaitLast delays the reply to a command that may only repeat a change, until the last change is confirmed.
 func (g *Setup) AwaitLast() {
 	if g.Leads() {
-		g.HoldReply(g.last)
+		g.HoldReply(min(g.last, g.Stream.Offset())) // the stream restarts at 0 if the node has dropped its data
 	}
 }
 
