@@ -47,6 +47,9 @@ func (r *Record) observeLoads(master *deploy.Machine) {
 		if m == master || m.Backend() == nil {
 			continue
 		}
+		if stream := m.Backend().Stream; !master.OwnChange.IsZero() && stream.Stamps().Earliest() > stream.Offset()+1 {
+			r.copiedChange[m] = true
+		}
 		l := r.loadOf(m)
 		switch _, end, _ := extent(l.node); {
 		case l.node.Loading.Load() || l.node.Stream.History().ID != id:
@@ -73,10 +76,11 @@ func (r *Record) ExcusesGap(offset uint64, from, to time.Time) bool {
 	return r.excuses(from, to, func(d duty) bool { return d.misses(offset) }) || r.beganAfterBackup(from, to)
 }
 
-// beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream.
+// beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream,
+// or had copied such a change before the backup had it.
 func (r *Record) beganWithOwnChanges(from, to time.Time) bool {
 	for i, at := range r.group.MasterChanges() {
-		if m := r.group.MasterAfter(i); m != nil && !m.OwnChange.IsZero() && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
+		if m := r.group.MasterAfter(i); m != nil && (!m.OwnChange.IsZero() || r.copiedChange[m]) && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
 			return true
 		}
 	}

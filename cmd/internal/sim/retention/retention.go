@@ -29,6 +29,8 @@ type Record struct {
 
 	loads    map[*deploy.Machine]*load
 	impaired map[*deploy.Machine]time.Time // when its node last was
+
+	copiedChange map[*deploy.Machine]bool // its node has copied data that is in neither the stream nor the backup
 }
 
 // duty says which part of the stream the master had to have at a time.
@@ -44,7 +46,7 @@ type duty struct {
 
 // Watch begins a record. It sends no requests.
 func Watch(g *deploy.Group, operator *kernel.Machine) *Record {
-	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}}
+	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}, copiedChange: map[*deploy.Machine]bool{}}
 	operator.Start("retention", func() {
 		for range time.Tick(watchEvery) {
 			r.observe()
