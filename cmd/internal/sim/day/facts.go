@@ -124,6 +124,7 @@ func (s *strike) cutsOff() bool {
 func (c *chronicle) addEndpoints(f *workload.Facts) {
 	for _, m := range c.members { // serve may start a component long after an event
 		f.Delays = append(f.Delays, c.everywhere(aftermath, m.node.Spans...)...)
+		f.Downtimes = append(f.Downtimes, c.everywhere(0, m.node.Spans...)...)
 		f.Disconnections = append(f.Disconnections, c.at(m.Machine, m.proxy.Spans...)...)
 		f.Disconnections = append(f.Disconnections, c.at(m.Machine, m.lapses()...)...)
 		for _, lapse := range m.lapses() {

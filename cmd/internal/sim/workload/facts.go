@@ -47,6 +47,9 @@ type Facts struct {
 	FullMemory Spans
 	// WrongClock says that a node's clock has jumped. The keys with a time to live are then not checked.
 	WrongClock bool
+	// Downtimes are the times in which a node did not run. Two excuse NOTAPPLIED for a slow read, which may have been in
+	// flight at a replica and then at the master.
+	Downtimes Spans
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
 	// LoneFullDisks are the times in which a master that acknowledges writes alone may not have written its file. They
@@ -99,6 +102,15 @@ func (s Span) touches(endpoint string, from, to instant) bool {
 
 // Spans are periods in any order. They may overlap.
 type Spans []Span
+
+func (spans Spans) count(o *operation) (n int) {
+	for _, s := range spans {
+		if s.touches(o.conn.endpoint, o.sent, o.ended) {
+			n++
+		}
+	}
+	return n
+}
 
 func (spans Spans) touch(endpoint string, from, to instant) bool {
 	return slices.ContainsFunc(spans, func(s Span) bool { return s.touches(endpoint, from, to) })
