@@ -47,8 +47,9 @@ func (r *Record) observeLoads(master *deploy.Machine) {
 		if m == master || m.Backend() == nil {
 			continue
 		}
-		if stream := m.Backend().Stream; !master.OwnChange.IsZero() && stream.Stamps().Earliest() > stream.Offset()+1 {
-			r.copiedChange[m] = true
+		stream, copied := m.Backend().Stream, !master.OwnChange.IsZero() || !r.copiedChange[m].IsZero()
+		if copied && stream.Stamps().Earliest() > stream.Offset()+1 {
+			r.copiedChange[m] = time.Now()
 		}
 		l := r.loadOf(m)
 		switch _, end, _ := extent(l.node); {
@@ -79,10 +80,14 @@ func (r *Record) ExcusesGap(offset uint64, from, to time.Time) bool {
 // beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream,
 // or had copied such a change before the backup had it.
 func (r *Record) beganWithOwnChanges(from, to time.Time) bool {
+	var previous time.Time
 	for i, at := range r.group.MasterChanges() {
-		if m := r.group.MasterAfter(i); m != nil && (!m.OwnChange.IsZero() || r.copiedChange[m]) && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
+		m := r.group.MasterAfter(i)
+		copied := r.copiedChange[m].After(previous) && r.copiedChange[m].Before(at)
+		if m != nil && (!m.OwnChange.IsZero() || copied) && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
 			return true
 		}
+		previous = at
 	}
 	return false
 }

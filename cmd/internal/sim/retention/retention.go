@@ -30,7 +30,7 @@ type Record struct {
 	loads    map[*deploy.Machine]*load
 	impaired map[*deploy.Machine]time.Time // when its node last was
 
-	copiedChange map[*deploy.Machine]bool // its node has copied data that is in neither the stream nor the backup
+	copiedChange map[*deploy.Machine]time.Time // when its replica last had copied data that the backup may lack
 }
 
 // duty says which part of the stream the master had to have at a time.
@@ -46,7 +46,7 @@ type duty struct {
 
 // Watch begins a record. It sends no requests.
 func Watch(g *deploy.Group, operator *kernel.Machine) *Record {
-	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}, copiedChange: map[*deploy.Machine]bool{}}
+	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}, copiedChange: map[*deploy.Machine]time.Time{}}
 	operator.Start("retention", func() {
 		for range time.Tick(watchEvery) {
 			r.observe()

@@ -175,6 +175,7 @@ func TestCheck(t *testing.T) {
 		{"suspected after one failover", reloaded, "a1 0 90 SET k u = -NOTAPPLIED", noCause},
 		{"slow read suspected after one death", checker{Facts: Facts{Downtimes: span(1, 50)}}, "a1 0 90 LRANGE k 0 -1 = -NOTAPPLIED", noCause},
 		{"slow read suspected after two deaths", checker{Facts: Facts{Downtimes: append(span(1, 50), span(2, 50)...)}}, "a1 0 90 LRANGE k 0 -1 = -NOTAPPLIED", ""},
+		{"slow read suspected long after a death", checker{Facts: Facts{Downtimes: append(span(1, 950), span(902, 950)...)}}, "a1 900 990 LRANGE k 0 -1 = -NOTAPPLIED", noCause},
 		{"unknown to a restarted master", reloaded, "a1 0 90 SET k u = -UNKNOWN", noCause},
 		{"unknown after omitted messages", reloaded, published + "a1 9 90 SET k u = -UNKNOWN", ""},
 		{"subscriber of a restarted master", reloaded, published + "b1 60 60 EOF", ""},

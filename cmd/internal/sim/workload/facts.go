@@ -103,9 +103,10 @@ func (s Span) touches(endpoint string, from, to instant) bool {
 // Spans are periods in any order. They may overlap.
 type Spans []Span
 
-func (spans Spans) count(o *operation) (n int) {
+// beginDuring counts the spans that begin while o waits, or so shortly before that its proxy cannot have noticed.
+func (spans Spans) beginDuring(o *operation) (n int) {
 	for _, s := range spans {
-		if s.touches(o.conn.endpoint, o.sent, o.ended) {
+		if s.touches(o.conn.endpoint, o.sent, o.ended) && o.sent.add(-100*time.Millisecond) <= s.start() {
 			n++
 		}
 	}
