@@ -47,10 +47,7 @@ func (r *Record) observeLoads(master *deploy.Machine) {
 		if m == master || m.Backend() == nil {
 			continue
 		}
-		stream, copied := m.Backend().Stream, !master.OwnChange.IsZero() || !r.copiedChange[m].IsZero()
-		if copied && stream.Stamps().Earliest() > stream.Offset()+1 {
-			r.copiedChange[m] = time.Now()
-		}
+		r.observeCopy(master, m)
 		l := r.loadOf(m)
 		switch _, end, _ := extent(l.node); {
 		case l.node.Loading.Load() || l.node.Stream.History().ID != id:
@@ -62,6 +59,15 @@ func (r *Record) observeLoads(master *deploy.Machine) {
 		case time.Since(l.since) > uploadLimit:
 			l.covered = true
 		}
+	}
+}
+
+// observeCopy notes whether a replica has copied a writable replica's change, from this master or an earlier one.
+func (r *Record) observeCopy(master, m *deploy.Machine) {
+	next, stream := len(r.group.MasterChanges()), m.Backend().Stream
+	possible := !master.OwnChange.IsZero() || r.copiedChange[candidate{master, next - 1}] || r.copiedChange[candidate{m, next - 1}]
+	if possible && stream.Stamps().Earliest() > stream.Offset()+1 {
+		r.copiedChange[candidate{m, next}] = true
 	}
 }
 
@@ -80,14 +86,12 @@ func (r *Record) ExcusesGap(offset uint64, from, to time.Time) bool {
 // beganWithOwnChanges reports whether a node took over between two times that had changed its data without the stream,
 // or had copied such a change before the backup had it.
 func (r *Record) beganWithOwnChanges(from, to time.Time) bool {
-	var previous time.Time
 	for i, at := range r.group.MasterChanges() {
 		m := r.group.MasterAfter(i)
-		copied := r.copiedChange[m].After(previous) && r.copiedChange[m].Before(at)
+		copied := r.copiedChange[candidate{m, i}]
 		if m != nil && (!m.OwnChange.IsZero() || copied) && at.After(from.Add(-deposedLimit)) && !at.After(to.Add(watchEvery)) {
 			return true
 		}
-		previous = at
 	}
 	return false
 }

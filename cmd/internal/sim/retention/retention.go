@@ -30,7 +30,13 @@ type Record struct {
 	loads    map[*deploy.Machine]*load
 	impaired map[*deploy.Machine]time.Time // when its node last was
 
-	copiedChange map[*deploy.Machine]time.Time // when its replica last had copied data that the backup may lack
+	copiedChange map[candidate]bool // it has data from a full resync that the backup may lack
+}
+
+// candidate is a replica in the time before a change of master.
+type candidate struct {
+	machine *deploy.Machine
+	change  int // index in MasterChanges
 }
 
 // duty says which part of the stream the master had to have at a time.
@@ -46,7 +52,7 @@ type duty struct {
 
 // Watch begins a record. It sends no requests.
 func Watch(g *deploy.Group, operator *kernel.Machine) *Record {
-	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}, copiedChange: map[*deploy.Machine]time.Time{}}
+	r := &Record{group: g, loads: map[*deploy.Machine]*load{}, impaired: map[*deploy.Machine]time.Time{}, copiedChange: map[candidate]bool{}}
 	operator.Start("retention", func() {
 		for range time.Tick(watchEvery) {
 			r.observe()

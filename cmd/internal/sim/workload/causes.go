@@ -48,7 +48,8 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "APPLIED":
 		return c.LostLinks.during(o) && largestReply(o, sameKey) > keptReply
 	case "NOTAPPLIED":
-		return c.Stalls.during(o) || len(c.newMasters(o.conn.endpoint, o.sent, o.ended)) >= 2 || o.name() == "LRANGE" && c.Downtimes.beginDuring(o) >= 2
+		masters := len(c.newMasters(o.conn.endpoint, o.sent, o.ended))
+		return c.Stalls.during(o) || masters >= 2 || masters == 1 && o.name() == "LRANGE" && c.Downtimes.beginDuring(o) >= 2
 	case "MISCONF":
 		return c.FullDisks.during(o) && !o.isRead()
 	case "OOM":

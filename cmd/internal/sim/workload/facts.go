@@ -47,8 +47,8 @@ type Facts struct {
 	FullMemory Spans
 	// WrongClock says that a node's clock has jumped. The keys with a time to live are then not checked.
 	WrongClock bool
-	// Downtimes are the times in which a node did not run. Two excuse NOTAPPLIED for a slow read, which may have been in
-	// flight at a replica and then at the master.
+	// Downtimes are the times in which a node did not run. If two begin during a slow read, and the master is replaced,
+	// they excuse NOTAPPLIED: the read may have been in flight at a replica and then at the master.
 	Downtimes Spans
 	// Losses are the failovers that were allowed to lose acknowledged writes.
 	Losses []Loss
@@ -103,7 +103,7 @@ func (s Span) touches(endpoint string, from, to instant) bool {
 // Spans are periods in any order. They may overlap.
 type Spans []Span
 
-// beginDuring counts the spans that begin while o waits, or so shortly before that its proxy cannot have noticed.
+// beginDuring counts the spans that begin while o waits, or up to 100 ms earlier, when its proxy may not have noticed.
 func (spans Spans) beginDuring(o *operation) (n int) {
 	for _, s := range spans {
 		if s.touches(o.conn.endpoint, o.sent, o.ended) && o.sent.add(-100*time.Millisecond) <= s.start() {
