@@ -143,6 +143,7 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 		local = all
 	}
 	f.Delays = append(f.Delays, all...)
+	f.Delays = append(f.Delays, c.everywhere(0, c.prolongedBackoffs(s)...)...)
 	if s.does(silences|stalls|resets|endsLinks) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills|fills) {
 		f.LostLinks = append(f.LostLinks, all...)
 	}
@@ -189,6 +190,21 @@ func (c *chronicle) spanOf(s *strike) workload.Span {
 		}
 	}
 	return workload.Span{From: s.from, To: to}
+}
+
+// prolongedBackoffs returns the times in which TCP may still be silent because the only proxy ended during a cut from
+// the clients. The kernel retransmits that proxy's last replies in vain until the floating address is back.
+func (c *chronicle) prolongedBackoffs(s *strike) (spans []workload.Span) {
+	if s.group != c.group || !c.group.Spec.Floating || len(c.group.Machines()) > 1 || !s.hits("proxy", stops|kills) {
+		return nil
+	}
+	to := c.spanOf(s).To.Add(aftermath)
+	for _, p := range s.day.strikes {
+		if p.kind.name == clientsCut && p.group == s.group && p.from.Before(s.from) && c.spanOf(p).To.After(s.from) {
+			spans = append(spans, workload.Span{From: s.from, To: to.Add(to.Sub(p.backoffBegan()))})
+		}
+	}
+	return spans
 }
 
 // withRecovery extends the span of an event until the victim's node has run for the given time. A node that is frozen

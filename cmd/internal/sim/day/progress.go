@@ -71,11 +71,12 @@ func leavesNoReplica(s *strike) bool {
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.
 // That replica ails too. With write-acks 1 the other may lack an acknowledged write, so the sentinels keep the master.
+// The repair may begin in the first second of the fault, in which no component can have detected it.
 func interruptsRepair(s *strike) bool {
 	replicas := except(servers(s.group), s.machine)
 	stillLoads := func(m *deploy.Machine) bool {
 		began, unfinished := s.day.comparisons.repairing[m.NodeAddr()]
-		return unfinished && began.Before(s.from) && s.group.ReceivesSnapshot(m)
+		return unfinished && began.Before(s.from.Add(time.Second)) && s.group.ReceivesSnapshot(m)
 	}
 	return s.kind.name == sizeLimit && s.machine == s.group.Master() && s.day.writeAcks == 1 &&
 		len(replicas) == 2 && slices.ContainsFunc(replicas, stillLoads)
