@@ -198,7 +198,7 @@ func (c *chronicle) prolongedBackoffs(s *strike) (spans []workload.Span) {
 	if s.group != c.group || !c.group.Spec.Floating || len(c.group.Machines()) > 1 || !s.hits("proxy", stops|kills) {
 		return nil
 	}
-	to := c.spanOf(s).To.Add(aftermath)
+	to := c.spanOf(s).To.Add(500 * time.Millisecond) // the new proxy has taken the address
 	for _, p := range s.day.strikes {
 		if p.kind.name == clientsCut && p.group == s.group && p.from.Before(s.from) && c.spanOf(p).To.After(s.from) {
 			spans = append(spans, workload.Span{From: s.from, To: to.Add(to.Sub(p.backoffBegan()))})
