@@ -71,7 +71,7 @@ func leavesNoReplica(s *strike) bool {
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.
 // That replica ails too. With write-acks 1 the other may lack an acknowledged write, so the sentinels keep the master.
-// The repair may begin in the first second of the fault, in which no component can have detected it.
+// The repair may begin in the first second of the fault, because the sentinels need longer than that to detect it.
 func interruptsRepair(s *strike) bool {
 	replicas := except(servers(s.group), s.machine)
 	stillLoads := func(m *deploy.Machine) bool {
