@@ -3,7 +3,7 @@
 PREFIX ?= /usr/local
 IMAGE ?= holdfast
 
-.PHONY: build install packages image test-short test test-long lint quick drills chart releases simulation ci clean
+.PHONY: build install packages image test-short test test-long lint quick drills chart simulation ci clean
 
 # The target holdfast needs Go only if a source is newer than the program, so "sudo make install" works after "make".
 build holdfast: go.mod go.sum $(shell find backend cmd conf election proxy ! -path '*[!a-zA-Z0-9_./-]*')
@@ -47,10 +47,6 @@ drills:
 # Checks the Helm chart, and runs its pods. It needs root and Docker, or HOLDFAST_EXCUSE=docker.
 chart:
 	.ci/run chart
-
-# Runs the tests with releases before 0.3.0. It needs root, and .ci/run setup.
-releases:
-	.ci/run releases
 
 # Runs today's 2,000 seeds, or SEEDS=FIRST-LAST, and the planted faults.
 simulation:

@@ -1,8 +1,7 @@
 # The programs that the tests need, and how .ci/run installs them.
 
-# The releases that the tests upgrade from and downgrade to, oldest first.
-old_releases=(27fc1ed e987f11 b02a6a6 715f9f23)
-releases=(bde7bdd7 f0637afb)
+# The commit of the previous release, 0.5.0, which the tests upgrade from and downgrade to.
+previous_release=2491d3a1
 
 # The S3 server that the backup tests run.
 versitygw=github.com/versity/versitygw/cmd/versitygw@v1.8.0
@@ -33,6 +32,7 @@ php-redis=5.3.7+*       /usr/bin/php --ri redis'
 
 cache=${XDG_CACHE_HOME:-~/.cache}
 versitygw_dir=$cache/holdfast-tools/versitygw-${versitygw#*@}
+previous_program=$cache/holdfast-releases/$previous_release
 
 # Prints the packages to install. Other distributions than Debian 12 get their own versions.
 missing_packages() {
@@ -69,20 +69,13 @@ install_versitygw() {
     mv -T "$versitygw_dir.new" "$versitygw_dir"
 }
 
-# build_releases COMMIT... builds the releases that the cache lacks. It needs the repository's history.
-build_releases() {
-  local commit program
-  for commit; do
-    program=$cache/holdfast-releases/$commit
-    [[ ! -x $program ]] || continue
-    echo "building release $commit"
-    mkdir -p "$program.src" && git archive "$commit" | tar -x -C "$program.src" &&
-      go build -C "$program.src" -buildvcs=false -ldflags=-w -o "$program.new" ./cmd/holdfast &&
-      mv "$program.new" "$program" || return
-  done
+# This needs the repository's history.
+build_previous_release() {
+  [[ ! -x $previous_program ]] || return 0
+  echo "building release $previous_release"
+  mkdir -p "$previous_program.src" && git archive "$previous_release" | tar -x -C "$previous_program.src" &&
+    go build -C "$previous_program.src" -buildvcs=false -ldflags=-w -o "$previous_program.new" ./cmd/holdfast &&
+    mv "$previous_program.new" "$previous_program"
 }
 
-# released_programs COMMIT... prints the paths of the releases' programs, separated by colons.
-released_programs() { printf '%s\n' "${@/#/$cache/holdfast-releases/}" | paste -sd:; }
-
-export PATH=$versitygw_dir:$PATH HOLDFAST_RELEASED=${HOLDFAST_RELEASED:-$(released_programs "${releases[@]}")}
+export PATH=$versitygw_dir:$PATH HOLDFAST_RELEASED=${HOLDFAST_RELEASED:-$previous_program}

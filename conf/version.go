@@ -8,4 +8,4 @@ const RedisVersion = "7.2.6"
 const NewestRedisVersion = "7.4.1"
 
 // Version is the Holdfast version.
-const Version = "0.5.0"
+const Version = "0.6.0"

@@ -34,13 +34,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, long, race, drills, releases]
+        stage: [test, long, race, drills]
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # setup builds the releases
+          fetch-depth: 0 # setup builds the previous release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

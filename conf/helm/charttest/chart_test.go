@@ -182,7 +182,7 @@ func TestValuesReachTheirFields(t *testing.T) {
 	m := render(t, "a", everything, "--set=image.repository=quay.io/shop/holdfast,backup.restore={--to=latest}")
 	for name, template := range m.templates() {
 		spec := template.Spec
-		if spec.Containers[0].Image != "mirror.test:5000/shop/holdfast:0.5.0" || len(spec.ImagePullSecrets) != 2 || (spec.ServiceAccountName == "") != (name == "a-holdfast-check") {
+		if spec.Containers[0].Image != "mirror.test:5000/shop/holdfast:0.6.0" || len(spec.ImagePullSecrets) != 2 || (spec.ServiceAccountName == "") != (name == "a-holdfast-check") {
 			t.Errorf("%s lacks the registry, a pull secret or the account: %+v", name, spec)
 		}
 	}
@@ -200,7 +200,7 @@ func TestValuesReachTheirFields(t *testing.T) {
 
 func TestRegistryIsNotRepeated(t *testing.T) {
 	m := render(t, "a", "--set=global.imageRegistry=mirror.test/shop/,image.repository=mirror.test/shop/holdfast")
-	if got := m.templates()["a-holdfast-node"].Spec.Containers[0].Image; got != "mirror.test/shop/holdfast:0.5.0" {
+	if got := m.templates()["a-holdfast-node"].Spec.Containers[0].Image; got != "mirror.test/shop/holdfast:0.6.0" {
 		t.Errorf("the image is %s", got)
 	}
 }

@@ -94,5 +94,5 @@ func plainSettings() (directives [][]string) {
 	return append(directives, noOutputLimit, []string{"repl-diskless-sync", "no"}, []string{"logfile", "log"})
 }
 
-// noOutputLimit leaves that limit to the proxy, as docs/reference/releases.md advises: to a node, a shared connection is one client.
+// noOutputLimit leaves that limit to the proxy: to a node, a shared connection is one client.
 var noOutputLimit = []string{"client-output-buffer-limit", "normal 0 0 0 pubsub 0 0 0"}

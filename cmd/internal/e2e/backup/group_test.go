@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,8 +38,7 @@ type group struct {
 type groupOptions struct {
 	backup    []string // directives of the nodes that back up
 	downAfter string   // down-after-milliseconds; by default only a master that has died is replaced
-	released  string   // a release that the last node runs
-	program   string   // a release with the backup, which all components run
+	program   string   // the executable of all components; by default the program under test
 	encrypted bool
 	seed      uint64
 }
@@ -52,14 +50,14 @@ func startGroup(t *testing.T, o groupOptions) *group {
 		o.backup = append(o.backup, "backup-recipients "+g.store.newRecipient())
 	}
 	ports := []int{base, base + 1, base + 2}
-	for i, port := range ports {
-		g.nodes = append(g.nodes, g.newNode(dir, port, port+3, o, o.released != "" && i == len(ports)-1))
+	for _, port := range ports {
+		g.nodes = append(g.nodes, g.newNode(dir, port, port+3, o))
 	}
 	monitor := append(harness.MonitorDirectives(ports, base+6), "sentinel write-acks-policy "+groupName+" strict")
 	g.sentinel = harness.NewService(t, "sentinel", dir, base+7, monitor...)
 	g.proxy = harness.NewService(t, "proxy", dir, base+8, "sentinels "+address(g.sentinel), "group "+groupName, "hold-timeout 3m", "drain-timeout 1s")
 	for _, s := range g.services() {
-		s.Program = cmp.Or(s.Program, o.program)
+		s.Program = o.program
 	}
 	g.start(g.services()...)
 	g.awaitWhole()
@@ -72,18 +70,11 @@ func startGroup(t *testing.T, o groupOptions) *group {
 	return g
 }
 
-func (g *group) newNode(dir string, port, controlPort int, o groupOptions, released bool) *harness.Service {
+func (g *group) newNode(dir string, port, controlPort int, o groupOptions) *harness.Service {
 	lines := []string{"managed yes", "appendonly yes", "write-acks-timeout 3m", "repl-ping-replica-period 1",
 		fmt.Sprint("control-port ", controlPort), "unixsocket " + filepath.Join(dir, fmt.Sprint(port))}
-	if !released {
-		lines = append(lines, "backup-url "+g.store.relayedURL(), "backup-credentials "+g.store.Credentials, fmt.Sprint("backup-interval ", backupInterval))
-		lines = append(lines, o.backup...)
-	}
-	node := harness.NewService(g.t, "node", dir, port, lines...)
-	if released {
-		node.Program = o.released
-	}
-	return node
+	lines = append(lines, "backup-url "+g.store.relayedURL(), "backup-credentials "+g.store.Credentials, fmt.Sprint("backup-interval ", backupInterval))
+	return harness.NewService(g.t, "node", dir, port, append(lines, o.backup...)...)
 }
 
 func (g *group) services() []*harness.Service {

@@ -2,8 +2,11 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,16 +17,13 @@ import (
 	"holdfast/cmd/internal/view"
 )
 
-// Three machines go from a release to this build one at a time, and back. The master is killed in
+// Three machines go from the previous release to this build one at a time, and back. The master is killed in
 // every mixture. While all run this build they back up, and a fourth joins and is removed. Neither may prevent
 // the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, upgradeAndDowngradeMachines)
-}
-
-func upgradeAndDowngradeMachines(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	inNetwork(t, func(t *testing.T, lan lan) {
 		all := newServers(t, lan)
 		for _, s := range all {
@@ -34,11 +34,9 @@ func upgradeAndDowngradeMachines(t *testing.T, released string) {
 		var loads []*load.Verified
 		backup := fmt.Sprintf("backup-url = %q\nbackup-retention = \"30d\"\n", t.TempDir())
 		moveTo := func(program string) {
-			if harness.VersionOf(released) != "0.3.0" { // which can give false replies after a failover if keys expire
-				target := workload.Target{Endpoints: func() []string { return all.addrs(":6380") }, Password: servePassword}
-				w := harness.StartWorkload(t, *chaosSeed, 100*time.Millisecond, target)
-				defer w.Verify(workload.Facts{Disconnections: workload.Spans{{From: time.Now()}}})
-			}
+			target := workload.Target{Endpoints: func() []string { return all.addrs(":6380") }, Password: servePassword}
+			w := harness.StartWorkload(t, *chaosSeed, 100*time.Millisecond, target)
+			defer w.Verify(workload.Facts{Disconnections: workload.Spans{{From: time.Now()}}})
 			everywhere := all.pushAtEveryMachine()
 			for _, s := range all {
 				loads = append(loads, all.underLoad(s.ip+" changes to "+program+", and the master is killed", s, func() {
@@ -149,4 +147,41 @@ func (all servers) addAndRemove(lan lan) {
 	append(all[:len(all):len(all)], extra).awaitWhole()
 	all[0].must(all[0].command("remove", extra.ip).Run())
 	extra.awaitExit()
+}
+
+var loggedConsistency = regexp.MustCompile(`proxy ready.*?(consistency.*)\n`)
+
+// awaitFreshReads waits until a machine's latest proxy has reported fresh reads, and replicas answer some of them.
+func (all servers) awaitFreshReads(s *server) {
+	harness.Await(s.t, 30*time.Second, "replicas answer fresh reads at "+s.ip, func() error {
+		reports := loggedConsistency.FindAllStringSubmatch(s.process.Out.String(), -1)
+		if len(reports) == 0 || reports[len(reports)-1][1] != "consistency=fresh read-policy=prefer-replica" {
+			return fmt.Errorf("the proxy's reports are %q", reports)
+		}
+		if all.replicaReads(s) == 0 {
+			return errors.New("the master answered all")
+		}
+		return nil
+	})
+}
+
+// replicaReads sends slow reads to a machine's endpoint, and returns how many of them the master did not answer.
+func (all servers) replicaReads(s *server) int {
+	const reads = 20
+	master := all.master()
+	master.await(":6379", "CONFIG", "RESETSTAT")
+	conn, err := view.Dial(s.ctx(), s.ip+":6380")
+	s.must(err)
+	defer conn.Close()
+	for range reads {
+		_, err := conn.Do(s.ctx(), "LRANGE", "list", "0", "-1")
+		s.must(err)
+		harness.Sleep(10) // a new proxy may not have found its replicas yet
+	}
+	atMaster := 0
+	if _, calls, found := strings.Cut(master.await(":6379", "INFO", "commandstats"), "cmdstat_lrange:calls="); found {
+		_, err = fmt.Sscanf(calls, "%d,", &atMaster)
+		s.must(err)
+	}
+	return reads - atMaster
 }

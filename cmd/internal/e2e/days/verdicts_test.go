@@ -5,14 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/election/topology"
@@ -98,13 +95,9 @@ func (d *day) testServing(ask source, m *machine) {
 }
 
 // checkWholeVerdicts checks that a whole group says so everywhere. Otherwise a source that never claims
-// anything would pass all other tests. It spares the releases in HOLDFAST_RELEASED, most of which lack the verdicts,
-// so that they get as far as their other faults.
+// anything would pass all other tests.
 func (d *day) checkWholeVerdicts() {
 	m := pick(d, d.members)
-	if slices.Contains(filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")), harness.Program()) {
-		return
-	}
 	d.await("every source gives the verdicts of a whole group", func() error {
 		for _, ask := range sources {
 			for _, v := range []verdict{serving, failoverPossible} {

@@ -75,7 +75,7 @@ func TestFormerHolderChangesNothing(t *testing.T) {
 
 func TestClientsFromAReleaseAreFenced(t *testing.T) {
 	testkit.Long(t)
-	released := harness.NewestWithout(t, harness.AddressFence)
+	released := harness.PreviousRelease(t)
 	onBridge(t, func(t *testing.T) {
 		install := func(from string) { harness.Shell(t, "cp --remove-destination %s %s", from, program) }
 		harness.Shell(t, "umount %s", program)
@@ -85,7 +85,7 @@ func TestClientsFromAReleaseAreFenced(t *testing.T) {
 		install(released)
 		holder.reload()
 		install(harness.Program())
-		freeze{writes: lateWrites[1:], reload: true}.play(g, newHost(t, 50)) // that reload ends a WATCH
+		freeze{writes: lateWrites, reload: true}.play(g, newHost(t, 50))
 	})
 }
 

@@ -71,21 +71,12 @@ func LaunchCluster(t *testing.T, program, dir, ports, args string) *Cluster {
 	return c
 }
 
-// StartReleased starts a new group with the holdfast executable of an earlier release. In the first
-// release, a sentinel exits if another sentinel contacts it during startup; StartReleased then tries
-// again with a new group.
+// StartReleased is StartCluster with another holdfast executable, such as the previous release.
 func StartReleased(t *testing.T, released, args string) *Cluster {
 	t.Helper()
-	for attempt := 1; ; attempt++ {
-		c := LaunchCluster(t, released, t.TempDir(), ClusterPorts(t), args)
-		err := c.AwaitReady()
-		if err == nil {
-			return c
-		}
-		if attempt == 5 || !strings.Contains(err.Error(), "raft.members names others") {
-			t.Fatal(err)
-		}
-	}
+	c := LaunchCluster(t, released, t.TempDir(), ClusterPorts(t), args)
+	Must(t, c.AwaitReady())
+	return c
 }
 
 // ClusterPorts returns flags with free ports for up to 5 components of each kind.

@@ -1,10 +1,8 @@
 package manual
 
 import (
-	"slices"
 	"testing"
 
-	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
 )
@@ -14,32 +12,12 @@ const localProxy = "-h 127.0.0.1 -p 6380 -a SECRET "
 
 // A group with a proxy on an application's host is upgraded, gets a backup and TLS, and goes back.
 func TestUpgrade(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	harness.EachRecentRelease(t, upgradeAndGoBack)
-}
-
-func upgradeAndGoBack(t *testing.T, released string) {
 	story(t, func(t *testing.T, s *site) {
+		released := harness.PreviousRelease(t)
 		s.startRelease(released)
-		s.upgradeAndUseFeatures(harness.VersionOf(released) + ": proxy ")
+		s.upgradeAndUseFeatures()
 		s.goBackTo(released)
-		s.wantDataAt(released)
-	})
-}
-
-// A group of 0.1.0 does the same, and goes back one version at a time.
-func TestUpgradeFromAnOldRelease(t *testing.T) {
-	story(t, func(t *testing.T, s *site) {
-		released := harness.NewestWithout(t, harness.Backup)
-		s.startRelease(released)
-		s.upgradeAndUseFeatures("0.1.0: proxy on 10.0.0.9;")
-		for _, previous := range slices.Backward(harness.ReleasesWith(t, harness.Backup)) {
-			s.goBackTo(previous)
-		}
-		s.installProgram(released)
-		s.do(docpage.Procedure(t, "reference/releases.md", "Steps back to 0.1.0"))
-		s.wantDataAt(released)
+		s.wantDataAtPreviousRelease()
 	})
 }
 
@@ -59,13 +37,13 @@ func (s *site) startRelease(released string) {
 	s.whole()
 }
 
-// upgradeAndUseFeatures upgrades the machines, and then the application's proxy, which status names as leftOver.
-func (s *site) upgradeAndUseFeatures(leftOver string) {
+// upgradeAndUseFeatures upgrades the machines, and then the application's proxy.
+func (s *site) upgradeAndUseFeatures() {
 	t, c, app := s.t, s.machines[3], s.machines[9]
 	s.installProgram(harness.Program())
 	wants(t, s.whole(), "upgrade: incomplete")
 	s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
-	c.await("holdfast status", "upgrade: incomplete ("+leftOver)
+	c.await("holdfast status", "upgrade: incomplete ("+harness.PreviousVersion+": proxy ")
 	app.run(`echo 'consistency = "fresh"' >>/etc/holdfast/proxy.toml; systemctl reload holdfast-proxy`)
 	c.await("holdfast status", "upgrade: complete (all 10 components")
 
@@ -88,13 +66,13 @@ func (s *site) upgradeAndUseFeatures(leftOver string) {
 func (s *site) goBackTo(previous string) {
 	s.installProgram(previous)
 	s.do(docpage.Procedure(s.t, "upgrade.md", "Go back"))
-	s.machines[3].await("holdfast status", "upgrade: complete (all 10 components run "+harness.VersionOf(previous)+")", "backup: ok")
+	s.machines[3].await("holdfast status", "upgrade: complete (all 10 components run "+harness.PreviousVersion+")", "backup: ok")
 }
 
-// wantDataAt checks that the nodes run the release, and that every proxy shows all writes.
-func (s *site) wantDataAt(released string) {
+// wantDataAtPreviousRelease checks that the nodes run that release, and that every proxy shows all writes.
+func (s *site) wantDataAtPreviousRelease() {
 	for _, m := range s.machines {
 		m.expect("hahahahah 3", localProxy+"mget abc steps")
 	}
-	s.each("holdfast cli -a SECRET -p 6379 info server | grep holdfast_version:" + harness.VersionOf(released))
+	s.each("holdfast cli -a SECRET -p 6379 info server | grep holdfast_version:" + harness.PreviousVersion)
 }

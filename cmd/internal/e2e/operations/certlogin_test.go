@@ -138,7 +138,7 @@ func TestCertificateNamesTheUser(t *testing.T) {
 
 	t.Run("clients do not get the user of the proxy's certificate", func(t *testing.T) {
 		for _, login := range []string{"", "auth-pass wrong"} {
-			p, _ := startCertifiedPair(t, ca, files, "", login)
+			p, _ := startCertifiedPair(t, ca, files, login)
 			do := certifiedClient(t, p.Port, nil)
 			do("NOAUTH", "SCRIPT", "KILL") // which gets a connection of its own
 			do("NOAUTH", "GET", "k")
@@ -153,17 +153,6 @@ func TestCertificateNamesTheUser(t *testing.T) {
 	})
 }
 
-func TestCertificateNamesNoUserAtAnOldRelease(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	ca, files := certLoginDirectives(t)
-	p, port := startCertifiedPair(t, ca, files, harness.NewestWithout(t, harness.CertLogin), "auth-pass secret")
-	do := certifiedClient(t, port, certify(t, ca, time.Hour, "admin"))
-	do("NOAUTH", "PING") // which the proxy answers itself
-	do("OK", "AUTH", "secret")
-	p.AwaitLog(t, "tls-auth-clients-user has no effect", "earlier release")
-}
-
 // certLoginDirectives returns a new CA, and the directives of a component that logs clients in by its certificates.
 func certLoginDirectives(t *testing.T) (*tls.Certificate, []string) {
 	dir, ca := t.TempDir(), certify(t, nil, time.Hour, "ca")
@@ -172,10 +161,9 @@ func certLoginDirectives(t *testing.T) (*tls.Certificate, []string) {
 }
 
 // startCertifiedPair starts a node that needs a password, and a proxy with the given directives.
-func startCertifiedPair(t *testing.T, ca *tls.Certificate, files []string, program string, more ...string) (proxy *harness.Service, tlsPort int) {
+func startCertifiedPair(t *testing.T, ca *tls.Certificate, files []string, more ...string) (proxy *harness.Service, tlsPort int) {
 	dir, nodePort, tlsPort := t.TempDir(), freeport.Port(t), freeport.Port(t)
 	n := harness.NewService(t, "node", dir, freeport.Port(t), append(files, fmt.Sprint("tls-port ", nodePort), "requirepass secret", "user admin on ~* &* +@all")...)
-	n.Program = program
 	n.Start(t)
 	certifiedClient(t, nodePort, certify(t, ca, time.Hour))("NOAUTH", "PING")
 	proxy = harness.NewService(t, "proxy", dir, freeport.Port(t), append(append(more, files...), "tls-replication yes", "master "+harness.Local(nodePort), fmt.Sprint("tls-port ", tlsPort))...)

@@ -1,11 +1,9 @@
 package operations
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,29 +12,18 @@ import (
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
+	"holdfast/conf"
 )
 
-// A group of the released program is upgraded, gets another password and a fourth node, and talks by TLS at the
+// A group of the previous release is upgraded, gets another password and a fourth node, and talks by TLS at the
 // end, by the commands for separate units.
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, followManualForChanges)
-}
-
-func TestManualForChangesFromAnOldRelease(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	followManualForChanges(t, harness.OldReleases(t)[0])
-}
-
-func followManualForChanges(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	s := newSite(t)
 	s.files = withRequirepass
 	s.launch(released)
-	if isFirstRelease(released) {
-		s.mendReleased()
-	}
 	s.whole()
 	s.set(1, "abc", "hahahahah")
 
@@ -45,8 +32,7 @@ func followManualForChanges(t *testing.T, released string) {
 	}
 	s.do(docpage.Procedure(t, "upgrade.md", "Separate units"), 1, 2, 3)
 	for m := 1; m <= 3; m++ {
-		s.shell(m, "systemctl restart holdfast-proxy") // one of the first release ignores a reload
-		wants(t, s.shell(m, s.here(m, "holdfast cli -p 6379 info server")), "holdfast_version")
+		wants(t, s.shell(m, s.here(m, "holdfast cli -p 6379 info server")), "holdfast_version:"+conf.Version)
 	}
 
 	s.install(4, harness.Program())
@@ -126,25 +112,6 @@ func TestManualForMoving(t *testing.T) {
 	}
 	s.has(5, "abc", "hahahahah")
 	s.set(6, "abc", "moved")
-}
-
-// mendReleased starts sentinels of the first release again that ended because they heard of another one before
-// they had begun. They need an empty dir then.
-func (s *site) mendReleased() {
-	s.t.Helper()
-	harness.Await(s.t, 20*time.Second, "all sentinels continue", func() (err error) {
-		for m := 1; m <= 3; m++ {
-			if _, answers := harness.Do(s.t, time.Second, s.sentinel(m), "PING"); answers == nil {
-				continue
-			}
-			err = errors.New("one does not answer")
-			if !s.service(strconv.Itoa(m), "holdfast-sentinel").Running() {
-				os.RemoveAll(s.root(m) + "/var/lib/holdfast/sentinel")
-				s.shell(m, "systemctl start holdfast-sentinel")
-			}
-		}
-		return err
-	})
 }
 
 // lists waits until the group has the node of a machine.

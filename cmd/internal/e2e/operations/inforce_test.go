@@ -296,16 +296,14 @@ func TestSettingsFollowTheRule(t *testing.T) {
 	}
 }
 
-// In 0.2.0 a reload of the master acted as CONFIG SET. Its value stays in force, like all others, until a reset.
-func TestUpgradeKeepsTheSettingsOfAnOldRelease(t *testing.T) {
+// The values of CONFIG SET stay in force through an upgrade, also over a line in the file, until a reset.
+func TestUpgradeKeepsTheSettings(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	g, memory := startRuledGroup(t, harness.NewestWithout(t, harness.ReleaseGate)), knobs[0]
+	g, memory := startRuledGroup(t, harness.PreviousRelease(t)), knobs[0]
 	first := g.leader()
-	first.edit(memory, memory.values[0])
-	first.reload()
-	g.commanded[memory] = memory.values[0]
-	first.edit(memory, memory.values[1])
+	g.step("edit reload", first, memory, memory.values[1])
+	g.set(first, memory, memory.values[0])
 	for _, k := range knobs[1:] {
 		g.set(first, k, k.values[1])
 	}

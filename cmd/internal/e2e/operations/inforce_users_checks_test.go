@@ -60,15 +60,10 @@ func (g *userGroup) checkLogins() error {
 			if h := g.rule.held[l.name]; h != nil && h.doubtful && hasPassword(g.rule.inFiles(l.name), l.password) {
 				continue
 			}
-			// A machine of 0.3.0 does not report its file, which the notice users-unknown admits.
-			if err != nil && g.rule.mixed() && g.rule.held[l.name] == nil &&
-				slices.ContainsFunc(g.all, func(m *userMachine) bool { return !hasPassword(m.read[l.name], l.password) }) {
-				continue
-			}
 			if status == "" {
 				status, _ = m.tool("status")
 			}
-			if !g.open[l.name] || !hasNotice(status, "", l.name) && !hasNotice(status, "users-unknown") {
+			if !g.open[l.name] || !hasNotice(status, "", l.name) {
 				return fmt.Errorf("wrong login: AUTH %s %s at %s answers %s\n%s", l.name, l.password, m.host, v.Text, status)
 			}
 		}
@@ -89,9 +84,6 @@ func hasNotice(status, kind string, words ...string) bool {
 
 // checkNotices requires exactly the promised notices.
 func (g *userGroup) checkNotices() error {
-	if !slices.ContainsFunc(g.running(), func(m *userMachine) bool { return !m.released }) {
-		return nil
-	}
 	said, status := g.asked().tool("status")
 	if status != 0 && g.down() == nil {
 		return fmt.Errorf("status exits with %d:\n%s", status, said)
@@ -102,11 +94,7 @@ func (g *userGroup) checkNotices() error {
 			err = fmt.Errorf("a notice %s with %q is wanted: %v\n%s", kind, words, wanted, said)
 		}
 	}
-	// The files of 0.3.0 are unknown, and a node mentions that only if a known file has users.
-	hasLines := slices.ContainsFunc(g.all, func(m *userMachine) bool { return !m.released && len(m.read) > 0 })
-	if want(g.rule.mixed() && hasLines, "users-unknown"); g.rule.mixed() {
-		return err
-	}
+	want(false, "users-unknown")
 	for _, name := range ruledUsers {
 		if g.open[name] {
 			continue
@@ -134,9 +122,6 @@ func (g *userGroup) checkNotices() error {
 
 // checkOrigins compares the table of users that `holdfast config` prints.
 func (g *userGroup) checkOrigins() error {
-	if g.rule.mixed() {
-		return nil
-	}
 	said, _ := g.asked().tool("config")
 	_, table, _ := strings.Cut("\n"+said, "\nUSER ")
 	table, _, _ = strings.Cut(table, "\n\n")

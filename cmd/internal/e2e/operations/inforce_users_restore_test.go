@@ -66,10 +66,9 @@ func (g *userGroup) restore(road string, withUsers bool) {
 }
 
 func (g *userGroup) noteRestoredUsers() {
-	master := g.leader()
 	for name, passwords := range g.backup.users {
 		if name != "default" { // a restore leaves it out in a group with a password
-			g.rule.command(master.userFiles, name, passwords)
+			g.rule.command(name, passwords)
 		}
 	}
 	for _, name := range g.backup.open {

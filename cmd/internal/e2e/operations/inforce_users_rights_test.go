@@ -78,7 +78,7 @@ func (r *userRule) release(name string) {
 func (r *userRule) overridden(name, before, after string) (string, bool) {
 	h := r.held[name]
 	switch {
-	case h == nil || before == after || h.origin != "command" && h.passwords != "":
+	case h == nil || before == after:
 		return "", false
 	case after == "":
 		return "", h.passwords != "" && (r.inFiles(name) == "" || name == "default")
@@ -104,7 +104,7 @@ func (g *userGroup) checkOverrides(m *userMachine, before userFiles, said string
 		wanted, overridden := g.rule.overridden(name, before.read[name], m.read[name])
 		remedy := regexp.MustCompile(`edit of user ` + name + `\..*\n +holdfast (.*)`).FindStringSubmatch(said)
 		switch {
-		case g.open[name] || g.rule.mixed() && g.rule.held[name] != nil:
+		case g.open[name]:
 		case (remedy != nil) != (overridden && (before.generated == nil || m.read[name] != "")):
 			g.t.Fatalf("the edit of %s at %s is overridden: %v\n%s\n%s", name, m.host, overridden, said, g.describe())
 		case remedy == nil || name == "default" || g.steps%2 == 0:
@@ -117,7 +117,7 @@ func (g *userGroup) checkOverrides(m *userMachine, before userFiles, said string
 		default:
 			g.t.Log(remedy[1])
 			harness.MustRun(g.t, "sh", "-c", `"$0" `+remedy[1], harness.Program())
-			g.rule.command(g.leader().userFiles, name, wanted)
+			g.rule.command(name, wanted)
 			g.catchUp()
 		}
 	}
@@ -139,7 +139,7 @@ func (g *userGroup) checkRights() error {
 	inForce := g.rule.inForce()
 	for _, l := range g.logins {
 		user := inForce[l.name]
-		if g.rule.mixed() || g.open[l.name] || !logsIn(user, l.password) {
+		if g.open[l.name] || !logsIn(user, l.password) {
 			continue
 		}
 		for _, m := range g.running() {

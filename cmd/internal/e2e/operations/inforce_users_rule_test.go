@@ -35,13 +35,11 @@ type userFiles struct {
 	file      accounts // what the operator's file has now
 	generated accounts // what CONFIG REWRITE has saved
 	read      accounts // what the machine counts with
-	released  bool     // it runs 0.3.0
 }
 
 // heldUser is a user that the files do not decide.
 type heldUser struct {
 	passwords string // empty: deleted
-	origin    string // command or unknown
 	hadLine   bool   // a file has had the user since the last command
 	doubtful  bool   // the group may have forgotten the deletion
 }
@@ -52,10 +50,6 @@ type userRule struct {
 
 	rights accounts        // the restrictions that the edits have led to
 	unsure map[string]bool // the rights of these users may be those of any of their lines
-}
-
-func (r *userRule) mixed() bool {
-	return slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.released })
 }
 
 func (r *userRule) inFiles(name string) string {
@@ -109,16 +103,14 @@ func (r *userRule) origin(name string) string {
 	case r.inForce()[name] == "":
 		return ""
 	case r.held[name] != nil:
-		return r.held[name].origin
+		return "command"
 	}
 	return "file"
 }
 
-func (r *userRule) command(master *userFiles, name, passwords string) {
-	if r.held[name] = (&heldUser{passwords: passwords, origin: "command"}); master.released {
-		r.held[name].origin = "unknown"
-	}
-	if passwords != "" && !r.mixed() && !slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != passwords }) {
+func (r *userRule) command(name, passwords string) {
+	r.held[name] = &heldUser{passwords: passwords}
+	if passwords != "" && !slices.ContainsFunc(r.files, func(f *userFiles) bool { return f.read[name] != passwords }) {
 		r.release(name)
 	}
 	r.review()
@@ -129,13 +121,13 @@ func (r *userRule) review() {
 	for name, h := range r.held {
 		if r.inFiles(name) != "" {
 			h.hadLine = true
-		} else if h.doubtful = h.passwords == ""; h.doubtful && !r.mixed() {
+		} else if h.passwords == "" {
 			delete(r.held, name)
 		}
 	}
 }
 
-// read is a start, or the reload of a replica.
+// read is a start or a reload.
 func (r *userRule) read(f *userFiles) {
 	if len(f.file) > 0 {
 		r.list(f, f.file)
@@ -146,27 +138,13 @@ func (r *userRule) read(f *userFiles) {
 	r.review()
 }
 
-func (r *userRule) reloadMaster(f *userFiles) {
-	before := f.read
-	r.read(f)
-	for _, name := range ruledUsers {
-		switch h := r.held[name]; {
-		case f.read[name] == before[name]:
-		case f.released:
-			r.command(f, name, f.read[name])
-		case h != nil && h.origin == "unknown" && h.passwords != "" && f.read[name] != "":
-			delete(r.held, name)
-		}
-	}
-}
-
 // load is ACL LOAD, apart from what it writes to the files.
 func (r *userRule) load(master *userFiles) {
 	for _, name := range ruledUsers {
 		switch h, line := r.held[name], master.file[name]; {
 		case line == "" && name != "default":
-			r.command(master, name, "")
-		case h != nil && (h.origin != "command" || h.passwords != line):
+			r.command(name, "")
+		case h != nil && h.passwords != line:
 			delete(r.held, name)
 		}
 		if r.held[name] == nil {
@@ -186,6 +164,6 @@ func (r *userRule) notices(name string) map[string]bool {
 	return map[string]bool{
 		"users-differ": h == nil && differ,
 		"not-in-force": h == nil && !differ && r.inFiles(name) != r.files[0].read[name] || slices.ContainsFunc(r.files, func(f *userFiles) bool { return r.overrides(f, name) }),
-		"user-kept":    name != "default" && h != nil && h.passwords != "" && r.inFiles(name) == "" && (h.hadLine || h.origin == "unknown"),
+		"user-kept":    name != "default" && h != nil && h.passwords != "" && r.inFiles(name) == "" && h.hadLine,
 	}
 }

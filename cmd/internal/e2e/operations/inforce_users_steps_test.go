@@ -51,7 +51,7 @@ func startUserGroup(t *testing.T, program string, aclFile bool) *userGroup {
 		logins: []drawnLogin{{"default", ruledPassword}}, open: map[string]bool{}}
 	first := accounts{"alice": g.newPassword("alice"), "bruno": g.newPassword("bruno")}
 	for _, served := range g.machinesWithFiles(program) {
-		m := &userMachine{servedMachine: served, userFiles: &userFiles{file: maps.Clone(first), released: harness.Lacks(program, harness.UserOrigins)}}
+		m := &userMachine{servedMachine: served, userFiles: &userFiles{file: maps.Clone(first)}}
 		g.all, g.rule.files = append(g.all, m), append(g.rule.files, m.userFiles)
 		g.write(m)
 	}
@@ -190,7 +190,6 @@ func (g *userGroup) reload(m *userMachine) {
 	if !m.runs() {
 		return
 	}
-	g.noteMixedEdit(m)
 	_, said, status := harness.Execute(g.t, time.Minute, "reload", strconv.Itoa(m.process.PID))
 	before := *m.userFiles
 	switch {
@@ -198,22 +197,10 @@ func (g *userGroup) reload(m *userMachine) {
 		g.t.Fatalf("the reload of %s succeeds with a spoiled file\n%s", m.host, said)
 	case m.spoiled:
 		return
-	case m == g.leader():
-		g.rule.reloadMaster(m.userFiles)
-	default:
-		g.rule.read(m.userFiles)
 	}
+	g.rule.read(m.userFiles)
 	m.text = g.textOf(m)
 	g.checkOverrides(m, before, said, status)
-}
-
-// noteMixedEdit leaves a deleted user open who gets a new line, because 0.3.0 remembers only some deletions.
-func (g *userGroup) noteMixedEdit(m *userMachine) {
-	for name, h := range g.rule.held {
-		if g.rule.mixed() && h.passwords == "" && m.file[name] != "" && m.file[name] != m.read[name] {
-			g.open[name] = true
-		}
-	}
 }
 
 func (g *userGroup) stop(m *userMachine, kill bool) {
@@ -277,8 +264,6 @@ func (g *userGroup) begin(at ...*userMachine) {
 			}
 			g.mend(m)
 		}
-		g.noteMixedEdit(m)
-		m.released = harness.Lacks(m.program, harness.UserOrigins)
 		m.start()
 		g.machines = append(g.machines, m.servedMachine)
 	}
@@ -317,11 +302,8 @@ func (g *userGroup) failOver() {
 
 // change sends a command that leaves the user with these passwords.
 func (g *userGroup) change(name, passwords, request string) {
-	reply := g.send(g.asked(), "proxy", strings.Fields(request)...)
-	g.rule.command(g.leader().userFiles, name, passwords)
-	if passwords == "" && reply.Int == 0 && g.rule.mixed() { // a master beside 0.3.0 may not know another machine's user
-		g.open[name], g.rule.held[name].doubtful = true, true
-	}
+	g.send(g.asked(), "proxy", strings.Fields(request)...)
+	g.rule.command(name, passwords)
 }
 
 func (g *userGroup) setUser(name, passwords string) {
@@ -438,7 +420,7 @@ func (g *userGroup) noteRewrite(m *userMachine) {
 		saved = g.onDisk(m.dir + "/data/node/node.toml")
 		for name := range saved {
 			if name != "default" && g.rule.inForce()[name] == "" {
-				g.rule.held[name] = &heldUser{origin: "command"}
+				g.rule.held[name] = &heldUser{}
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func (g *userGroup) step(what, name string, at ...*userMachine) {
 		g.check()
 	}
 	for _, name := range ruledUsers {
-		if g.open[name] && g.down() == nil && !g.rule.mixed() {
+		if g.open[name] && g.down() == nil {
 			g.settle(name)
 		}
 	}
@@ -147,10 +147,10 @@ func (g *userGroup) actAtEndpoint(action, name string) {
 	}
 }
 
-// The steps to draw from. Those of releasedUserSteps are also drawn before and during an upgrade.
+// The steps to draw from. Those of basicUserSteps are also drawn during an upgrade.
 var (
-	releasedUserSteps = []string{"edit reload", "edit reload", "delete reload", "edit restart", "delete restart", "setuser", "deluser", "failover"}
-	otherUserSteps    = []string{"edit", "delete", "reload", "agree", "edit reload, delete reload", "spoil reload", "addpass", "deluser, delete reload, edit reload", "reset", "reset",
+	basicUserSteps = []string{"edit reload", "edit reload", "delete reload", "edit restart", "delete restart", "setuser", "deluser", "failover"}
+	otherUserSteps = []string{"edit", "delete", "reload", "agree", "edit reload, delete reload", "spoil reload", "addpass", "deluser, delete reload, edit reload", "reset", "reset",
 		"edit kill", "delete kill-all", "edit restart-all", "down, delete reload", "lose, edit reload", "up", "newpass", "requirepass rewrite, resetpass", "rewrite",
 		"setuser backup, deluser", "backup, edit reload", "restore-url", "restore-url+users", "restore-directory", "restore-directory+users",
 		"restore-snapshot", "restore-snapshot+users", "up restore-large", "up restore-large+users",
@@ -192,9 +192,9 @@ func (d *userDraw) machines() []*userMachine {
 func (d *userDraw) walkAll(n int) {
 	d.group.step("setuser backup deluser", "carla")
 	if d.group.aclFile {
-		d.walk(n, slices.Concat(releasedUserSteps, otherUserSteps, aclFileSteps))
+		d.walk(n, slices.Concat(basicUserSteps, otherUserSteps, aclFileSteps))
 	} else {
-		d.walk(n, slices.Concat(releasedUserSteps, otherUserSteps, userLineSteps))
+		d.walk(n, slices.Concat(basicUserSteps, otherUserSteps, userLineSteps))
 	}
 }
 
@@ -205,7 +205,7 @@ func TestUsersFollowTheRule(t *testing.T) {
 	t.Run("new", func(t *testing.T) {
 		t.Parallel()
 		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 1)), startUserGroup(t, "", *settingsSeed%2 == 1), "bruno"}
-		d.group.step("edit reload delete restart", "alice", d.machines()...) // 0.3.0 keeps this user
+		d.group.step("edit reload delete restart", "alice", d.machines()...)
 		order := d.machines()
 		d.group.step("read-only confined reload", "bruno", order[:2]...)
 		d.group.step("edit reload", "bruno", order[2]) // in the line that has missed the edit
@@ -213,36 +213,32 @@ func TestUsersFollowTheRule(t *testing.T) {
 	})
 	t.Run("upgraded", func(t *testing.T) {
 		t.Parallel()
-		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 2)), startUserGroup(t, harness.NewestWithout(t, harness.UserOrigins), *settingsSeed%2 == 0), "bruno"}
-		d.group.step("edit reload", "alice", d.machines()...) // her origin will be unknown
-		d.walk(*settingsSteps/7, releasedUserSteps)
+		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 2)), startUserGroup(t, harness.PreviousRelease(t), *settingsSeed%2 == 0), "bruno"}
+		d.group.step("edit reload", "alice", d.machines()...)
+		d.walk(*settingsSteps/7, basicUserSteps)
 		for _, m := range d.machines() {
-			d.walk(*settingsSteps/14, releasedUserSteps)
+			d.walk(*settingsSteps/14, basicUserSteps)
 			d.group.step("upgrade", d.name, m)
 		}
-		d.group.step([]string{"edit reload", "delete reload"}[d.IntN(2)], "alice", d.machines()[:1+d.IntN(3)]...)
-		d.group.step("edit reload", "alice", d.group.leader())
 		d.walkAll(*settingsSteps / 2)
 	})
 }
 
-// Under 0.4.0 each node has the rights of its own line. After the upgrade, all have those that the master had.
-func TestUpgradeKeepsTheMastersRights(t *testing.T) {
+// An edit of rights at one machine stays in force through an upgrade, and on the way back.
+func TestUpgradeKeepsEditedRights(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	released := harness.NewestWithout(t, harness.OneSetOfRights)
+	released := harness.PreviousRelease(t)
 	g := startUserGroup(t, released, true)
 	master := g.leader()
-	replicas := slices.DeleteFunc(slices.Clone(g.all), func(m *userMachine) bool { return m == master })
 	g.toggle("alice", isOff, []*userMachine{master})
 	g.toggle("bruno", isReadOnly, []*userMachine{master})
 	g.reload(master)
-	g.step("upgrade", "alice", replicas...)
-	g.step("upgrade", "alice", master)
+	g.step("upgrade", "alice", g.all...)
 	if g.leader() == master {
 		g.failOver()
 	}
 	g.loadAsLimitedUser(master)
-	master.program = released // the way back, with data that has the outcome of the edits
+	master.program = released
 	g.step("restart", "alice", master)
 }

@@ -358,9 +358,6 @@ func (s *site) commandOf(machine int, unit string) (*exec.Cmd, error) {
 		command = says(string(dropIn), "ExecStart=\nExecStart")
 	}
 	words := strings.Fields(command)
-	if program, _ := os.Readlink(words[0]); isFirstRelease(program) { // it knows no such flag at a proxy
-		words = slices.DeleteFunc(words, func(w string) bool { return w == "--supervised" || w == "auto" })
-	}
 	cmd := exec.Command(words[0], words[1:]...)
 	if cmd.Dir = dir; dir == "" {
 		cmd.Dir = s.root(machine)

@@ -26,14 +26,11 @@ var clientStates = []struct{ name, setup, trigger, request, want string }{
 	{"broadcast", "HELLO 3; CLIENT TRACKING ON BCAST PREFIX p:", "SET p:1 1", "", "p:1"},
 }
 
-// Clients in every state move from a release to this build, and back, twice.
+// Clients in every state move from the previous release to this build, and back, twice.
 func TestClientsKeepTheirStateBetweenReleases(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, moveClientsBetweenReleases)
-}
-
-func moveClientsBetweenReleases(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	p := startLinkedProxy(t, released, "DIR/holdfast", master)
 	connect := func(name, setup string) *testkit.Raw {

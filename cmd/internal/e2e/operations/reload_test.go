@@ -157,16 +157,7 @@ func TestStopDuringAReload(t *testing.T) {
 func TestReloadUnderAReleasedParent(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, reloadUnder)
-}
-
-func TestReloadUnderAnOldRelease(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	reloadUnder(t, harness.ReleasesWith(t, harness.Reload)[0])
-}
-
-func reloadUnder(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	installed := filepath.Join(t.TempDir(), "holdfast")
 	copyProgram(t, released, installed)

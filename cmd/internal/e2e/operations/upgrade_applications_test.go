@@ -12,17 +12,17 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Workers, watchers and subscribers notice nothing while the proxy and the nodes change between 0.4.0, which has neither
-// bundles nor receipts, and this build. A master that is killed returns as the installed program.
+// Workers, watchers and subscribers notice nothing while the proxy and the nodes change between the previous release
+// and this build. A master that is killed returns as the installed program.
 func TestApplicationsThroughAnUpgrade(t *testing.T) {
 	testkit.Long(t)
-	released, installed := harness.ReleasesWith(t, harness.AddressFence)[0], filepath.Join(t.TempDir(), "holdfast")
+	released, installed := harness.PreviousRelease(t), filepath.Join(t.TempDir(), "holdfast")
 	copyProgram(t, released, installed)
 	c := harness.StartReleased(t, installed, "--hold-timeout 60s --dedicated-idle 200 --restart-after 200ms")
 	runs := map[string]*appload.Run{}
 	for _, l := range appload.All {
 		if l.Name == "queue" || l.Name == "watch" || l.Name == "fanout" {
-			const pause = 100 * time.Millisecond // with a full reply cache, 0.4.0 answers -UNKNOWN
+			const pause = 100 * time.Millisecond // leaves CPU time for parallel tests
 			runs[l.Name] = l.Connect(t.Context(), appload.Options{Addrs: []string{c.Proxy()}, Pause: pause})
 			runs[l.Name].Start()
 		}

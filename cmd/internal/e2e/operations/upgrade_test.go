@@ -22,54 +22,46 @@ import (
 	"holdfast/conf"
 )
 
-var upgradeAll = flag.Bool("upgrade.all", false, "upgrade from every release in every order, and kill the master after every step")
+var upgradeAll = flag.Bool("upgrade.all", false, "go back after every order of the upgrade, and kill the master after every step")
 
-func isFirstRelease(program string) bool { return harness.Lacks(program, harness.Reload) }
-
-// upgradeOrders are the orders in which the components are upgraded. They are downgraded in the same
-// order, so the way back has the opposite mixtures. At "kill" the master is killed.
-var upgradeOrders = []struct{ name, steps, args string }{
-	{"nodes first", "n1 n2 kill n3 s1 s2 s3 p1", ""},
-	{"proxy first", "p1 s1 s2 n1 kill s3 n2 n3", "--appendonly yes"},
-	{"sentinels first", "s3 s2 s1 kill n3 n2 p1 n1", ""},
-	{"machine by machine", "n1 s1 p1 kill n2 s2 n3 s3", "--appendonly yes"},
+// upgradeOrders has every order of nodes (n), sentinels (s) and the proxy (p), and one that alternates between them.
+// At "kill" the master is killed. The way back takes the same order, and so has the opposite mixtures.
+var upgradeOrders = []struct {
+	name, steps, args string
+	goesBack          bool
+}{
+	{name: "nodes, sentinels, proxy", steps: "n1 n2 kill n3 s1 s2 s3 p1"},
+	{name: "nodes, proxy, sentinels", steps: "n3 n2 n1 p1 kill s1 s2 s3", args: "--appendonly no"},
+	{name: "sentinels, nodes, proxy", steps: "s3 s2 s1 kill n3 n2 n1 p1"},
+	{name: "sentinels, proxy, nodes", steps: "s1 s2 s3 p1 n1 kill n2 n3", args: "--appendonly no"},
+	{name: "proxy, nodes, sentinels", steps: "p1 kill n1 n2 n3 s3 s2 s1"},
+	{name: "proxy, sentinels, nodes", steps: "p1 s1 s2 kill s3 n3 n2 n1"},
+	{name: "machine by machine", steps: "n1 s1 p1 kill n2 s2 n3 s3", goesBack: true},
 }
 
-// A released group is upgraded under load, one component after the other, and downgraded again. The master
-// changes after each step. No write is lost, and no client sees an error.
-func TestUpgradeAndDowngrade(t *testing.T) {
+// A group of the previous release is upgraded under load, one component after the other. The master changes after each
+// step. No write is lost, and no client sees an error.
+func TestUpgradeInEveryOrder(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, func(t *testing.T, released string) { upgradeAndDowngrade(t, len(upgradeOrders)-1, released) })
-}
-
-func TestUpgradeAndDowngradeWithOldReleases(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	upgradeAndDowngrade(t, 0, harness.OldReleases(t)...)
-}
-
-// upgradeAndDowngrade tries only the first of the releases, in one of the upgradeOrders, unless -upgrade.all is given.
-func upgradeAndDowngrade(t *testing.T, usualOrder int, releases ...string) {
-	for i, released := range releases {
-		for j, order := range upgradeOrders {
-			if !*upgradeAll && (i > 0 || j != usualOrder) {
-				continue
-			}
-			t.Run(filepath.Base(released)+"/"+order.name, func(t *testing.T) {
-				t.Parallel()
-				u := newUpgrade(t, released, order.args)
-				u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.VersionOf(released) + ": nodes ")
-				u.moveTo(harness.Program(), order.steps)
+	released := harness.PreviousRelease(t)
+	for _, order := range upgradeOrders {
+		t.Run(order.name, func(t *testing.T) {
+			t.Parallel()
+			u := newUpgrade(t, released, order.args)
+			u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.PreviousVersion + ": nodes ")
+			u.moveTo(harness.Program(), order.steps)
+			if order.goesBack || *upgradeAll {
 				u.checkLeftOverProxy()
 				u.moveTo(released, order.steps)
-				u.OnlyErrors(u.Verify(), nil)
-			})
-		}
+			}
+			u.checkFeatureLevelRises()
+			u.OnlyErrors(u.Verify(), nil)
+		})
 	}
 }
 
-// upgrade is a group under load whose components change between a released program and the current one.
+// upgrade is a group under load whose components change between the previous release and this build.
 type upgrade struct {
 	*harness.Scenario
 	released  string
@@ -77,13 +69,11 @@ type upgrade struct {
 	upgraded  map[string]bool // by address: the component runs the current program
 }
 
-var upgradeLoad = load.VerifiedOptions{Clients: 4}
-
 func newUpgrade(t *testing.T, released, args string) *upgrade {
 	t.Helper()
 	u := &upgrade{released: released, installed: filepath.Join(t.TempDir(), "holdfast"), upgraded: map[string]bool{}}
 	copyProgram(t, released, u.installed) // not a link: up would resolve it
-	u.Scenario = harness.NewScenario(harness.StartReleased(t, u.installed, harness.Fast+"--restart-after 200ms "+args), upgradeLoad)
+	u.Scenario = harness.NewScenario(harness.StartReleased(t, u.installed, harness.Fast+"--restart-after 200ms "+args), load.VerifiedOptions{Clients: 4})
 	return u
 }
 
@@ -106,7 +96,6 @@ func (u *upgrade) moveTo(target, steps string) {
 			u.replace(step, target)
 			u.SwitchOver()
 			u.settle()
-			u.checkNewerReads()
 			u.checkVersions()
 		}
 		if step == "kill" || *upgradeAll {
@@ -143,22 +132,28 @@ func (u *upgrade) checkLeftOverProxy() {
 	harness.WriteFile(u.T, file, settings)
 	proxy := harness.Spawn(u.T, exec.Command(u.released, "proxy", file))
 	name := harness.Local(port)
-	if harness.Lacks(u.released, harness.Versions) {
-		name = "on 127.0.0.1"
-	}
-	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.VersionOf(u.released), name, conf.Version))
+	u.awaitUpgrade(fmt.Sprintf("incomplete (%s: proxy %s; %s: nodes ", harness.PreviousVersion, name, conf.Version))
 	proxy.Stop(context.Background(), time.Minute)
-	if !harness.Lacks(u.released, harness.ReleaseGate) { // the sentinels remember such a proxy
-		harness.Await(u.T, 40*time.Second, "SENTINEL RESET forgets the stopped proxy", func() error {
-			leader := u.Leader().Addr
-			_, err := harness.Do(u.T, 5*time.Second, leader, "SENTINEL", "RESET", "*")
-			if err == nil && strings.Contains(harness.MustDo(u.T, leader, "INFO"), name) {
-				err = errors.New("it is still listed")
-			}
-			return err
-		})
-	}
+	harness.Await(u.T, 40*time.Second, "SENTINEL RESET forgets the stopped proxy", func() error {
+		leader := u.Leader().Addr
+		_, err := harness.Do(u.T, 5*time.Second, leader, "SENTINEL", "RESET", "*")
+		if err == nil && strings.Contains(harness.MustDo(u.T, leader, "INFO"), name) {
+			err = errors.New("it is still listed")
+		}
+		return err
+	})
 	u.checkVersions()
+}
+
+// checkFeatureLevelRises checks that the group is still at level 0, where the previous release began it, and that the
+// first expiring field raises the level.
+func (u *upgrade) checkFeatureLevelRises() {
+	sentinel := u.State().Sentinels[0].Addr
+	testkit.AwaitReply(u.T, sentinel, "feature-level 0", "SENTINEL MASTER "+up.Group)
+	harness.MustDo(u.T, u.Proxy(), "HSET", "h", "f", "v")
+	harness.AwaitDo(u.T, 20*time.Second, u.Proxy(), "HEXPIRE", "h", "1000", "FIELDS", "1", "f")
+	testkit.AwaitReply(u.T, sentinel, "feature-level 1", "SENTINEL MASTER "+up.Group)
+	harness.MustDo(u.T, u.Proxy(), "DEL", "h")
 }
 
 // replace has the component of that name, such as n2, run target.
@@ -167,16 +162,10 @@ func (u *upgrade) replace(name, target string) {
 	state := u.State()
 	p := map[byte][]up.Process{'n': state.Nodes, 's': state.Sentinels, 'p': state.Proxies}[name[0]][name[1]-'1']
 	u.upgraded[p.Addr] = target == harness.Program()
-	switch {
-	case name[0] != 'p':
-		u.restart(p, syscall.SIGTERM)
-	case isFirstRelease(u.released): // its proxy has no handover, so the clients have to connect again
-		u.OnlyErrors(u.Verify(), nil)
-		u.restart(p, syscall.SIGTERM)
-		u.ResetBaseline()
-		u.Scenario = harness.NewScenario(u.Cluster, upgradeLoad)
-	default:
+	if name[0] == 'p' {
 		u.reload(p, filepath.Join(u.Opts.Dir, name, "log"))
+	} else {
+		u.restart(p, syscall.SIGTERM)
 	}
 }
 

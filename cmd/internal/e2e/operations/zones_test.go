@@ -218,28 +218,3 @@ func TestZonesInStatus(t *testing.T) {
 		t.Error("+zone-degraded is not in the log")
 	}
 }
-
-// The machines can go back to an earlier release after zones were stored. The group then counts only copies.
-func TestZonesWithAnOldRelease(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	released := harness.NewestWithout(t, harness.Zones)
-	s := &scene{t: t, zones: "aab"}
-	s.serve(3)
-	args := map[*servedMachine][]string{}
-	for i, m := range []*servedMachine{s.machines[1], s.machines[0], s.machines[2]} { // the spare replica first
-		args[m] = m.args
-		m.program, m.args = released, slices.DeleteFunc(slices.Clone(m.args), func(arg string) bool {
-			return slices.Contains([]string{"--metrics", "yes", "--availability-zone", m.zone}, arg)
-		})
-		if m.update(); i == 0 {
-			s.machines[0].awaitStatus("whole: yes", `notice \(zones-ignored\)`)
-		}
-	}
-	s.machines[0].awaitStatus("whole: yes")
-	for _, m := range s.machines {
-		m.program, m.args = "", args[m]
-		m.update()
-	}
-	s.await("the rule applies again", func() bool { return s.master().metric("holdfast_sentinel_group_holders") == 1 })
-}

@@ -260,22 +260,6 @@ func TestPairRefusesBadRequests(t *testing.T) {
 	g.awaitReply("immutable", "CONFIG", "SET", "source-password-file", "other")
 }
 
-func TestPairRefusesComponentsOfAnOldRelease(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	released := harness.NewestWithout(t, harness.ReleaseGate)
-	oldMaster, oldReplica, oldSentinel := newBareGroup(t, 1), newBareGroup(t, 2), newBareGroup(t, 1)
-	oldMaster.nodes[0].Program, oldReplica.nodes[1].Program, oldSentinel.sentinel.Program = released, released, released
-	other := []string{freeport.Addr(t)}
-	for g, want := range map[*bareGroup]string{
-		oldMaster.start(): "does not run Holdfast 0.3.0", oldReplica.start(): oldReplica.addrs[1] + " (", oldSentinel.start(): "leading sentinel of Holdfast 0.3.0",
-	} {
-		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteAdmit, From: protocol.SiteReport{Group: "g", Nodes: other}})...)
-		g.awaitReply(want, siteCommand(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: other}})...)
-		testkit.AwaitReply(t, g.addrs[0], "OK ", "SET k 1")
-	}
-}
-
 func secretFile(t *testing.T, text string) string {
 	file := filepath.Join(t.TempDir(), "password")
 	harness.WriteFile(t, file, text)

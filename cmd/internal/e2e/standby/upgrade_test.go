@@ -9,19 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// The sites upgrade and raise their feature level one after the other, and can switch at every stage.
+// The sites upgrade one after the other, and can switch at every stage.
 func TestPairOfTheLastReleaseKeepsRunning(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	harness.EachRecentRelease(t, upgradePair)
-}
-
-func upgradePair(t *testing.T, released string) {
 	betweenSites(t, func(t *testing.T, primary, standby *site, line *wan) {
+		released := harness.PreviousRelease(t)
 		primary.program, standby.program = released, released
 		startStandby(t, primary, standby, line, sized(1, 3))
 		l := startLedger(t, primary, standby)
@@ -34,9 +28,7 @@ func upgradePair(t *testing.T, released string) {
 		for _, s := range []*site{standby, primary} {
 			s.upgrade()
 			switchSites()
-			s.awaitNotice("site-unprotected", harness.Lacks(released, harness.SiteRoles))
-			s.host.Shell("%s cli -h %s -p 26379 -a %s sentinel set mymaster feature-level 3", s.program, s.ip(1), s.password())
-			s.awaitNotice("site-unprotected", false)
+			s.awaitUpgraded()
 			switchSites()
 		}
 		l.audit(primary)
@@ -70,11 +62,12 @@ func (s *site) upgrade() {
 	})
 }
 
-func (s *site) awaitNotice(kind string, want bool) {
+// awaitUpgraded waits until status reports a complete upgrade, and a role that survives the loss of the data.
+func (s *site) awaitUpgraded() {
 	s.t.Helper()
-	s.await(fmt.Sprintf("status has the notice %s: %t", kind, want), func() error {
+	s.await("the upgrade is complete, and the site is protected", func() error {
 		out, err := s.try("status")
-		if err == nil && (strings.Contains(out, kind) != want || !strings.Contains(out, "upgrade: complete")) {
+		if err == nil && (strings.Contains(out, "site-unprotected") || !strings.Contains(out, "upgrade: complete")) {
 			err = fmt.Errorf("it says:\n%s", out)
 		}
 		return err

@@ -9,21 +9,12 @@ import (
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-// Messages reach no append-only file. The group still restarts without a full resync, and a release
+// Messages reach no append-only file. The group still restarts without a full resync, and the previous release
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, restartAfterMessages)
-}
-
-func TestOldReleaseLoadsFilesWithoutMessages(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	restartAfterMessages(t, harness.NewestWithout(t, harness.NoMessageLog))
-}
-
-func restartAfterMessages(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	const args, message = "--nodes 2 --sentinels 1", "a-message-that-no-file-has"
 	c := harness.StartCluster(t, args)
 	for i, next := range []string{harness.Program(), released, harness.Program()} {
@@ -44,7 +35,7 @@ func restartAfterMessages(t *testing.T, released string) {
 			t.Fatalf("the append-only files are %q", files)
 		}
 		for _, file := range files {
-			if i < 2 && harness.CountInFile(t, file, message) > 0 {
+			if harness.CountInFile(t, file, message) > 0 {
 				t.Errorf("%s has a message", file)
 			}
 		}

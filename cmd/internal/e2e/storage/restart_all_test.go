@@ -72,21 +72,11 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 	}
 }
 
-// The up of a recent release continues the append-only files of the current one.
+// The up of the previous release continues the append-only files of the current one.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
-	harness.EachRecentRelease(t, writeDuringDowngrade)
-}
-
-// The up of the first release writes only snapshots, so it leaves the append-only files stale.
-func TestWritesOfAnOldReleaseSurviveTheNextUpgrade(t *testing.T) {
-	testkit.Long(t)
-	t.Parallel()
-	writeDuringDowngrade(t, harness.OldReleases(t)[0])
-}
-
-func writeDuringDowngrade(t *testing.T, released string) {
+	released := harness.PreviousRelease(t)
 	const args = "--nodes 2 --sentinels 1"
 	c := harness.StartReleased(t, released, args)
 	wantIncrement(c, 1)

@@ -108,7 +108,7 @@ var releasedAnchors = map[string][]string{
 	"migration.md":          {"sentinels-without-a-member-list"},
 	"operations.md":         {"alerts", "standby"},
 	"passwords.md":          {"add-a-password-to-a-running-group"},
-	"recovery.md":           {"recovery", "discarded-writes", "full-disks", "most-machines-are-lost", "most-sentinels-are-lost"},
+	"recovery.md":           {"recovery", "copies-that-differ", "damaged-files", "discarded-writes", "full-disks", "most-machines-are-lost", "most-sentinels-are-lost"},
 	"security.md":           {"certificate-expiry", "change-the-password"},
 	"separate-units.md":     {"add-a-password-to-a-running-group"},
 }
