@@ -8,12 +8,19 @@ import (
 // stream reads a stream in any of its forms. An empty stream is a valid value.
 func (l *loader) stream(kind byte) (store.Type, types.Root, error) {
 	s := l.into.Space().NewStream()
+	var miscounted bool
 	err := l.streamNodes(&s)
+	if err == nil {
+		miscounted, err = l.streamLength(&s)
+	}
 	if err == nil {
 		err = l.streamInfo(&s, kind)
 	}
 	if err == nil {
 		err = l.groups(&s, kind)
+	}
+	if err == nil && (miscounted || kind == typeStream) {
+		deriveCounters(&s)
 	}
 	if err == nil && kind >= typeStream4 {
 		err = l.skipProducers()
@@ -50,27 +57,27 @@ func (l *loader) streamNode(s *types.Stream) error {
 	return l.damage(listpack, s.LoadNode(master, l.widen(listpack)))
 }
 
-// streamInfo reads a stream's length, boundary IDs and count of added entries. The oldest format
-// (typeStream) lacks some of these, which are then derived as in Redis.
-func (l *loader) streamInfo(s *types.Stream, kind byte) error {
+// streamLength reads the length that a stream declares, and reports whether it differs from the number
+// of entries. Early versions of Redis 5 miscounted after trimming, and later versions carry the wrong
+// length into every newer format. Redis refuses it only if the stream has no nodes.
+func (l *loader) streamLength(s *types.Stream) (miscounted bool, err error) {
 	length, err := l.number()
-	if kind == typeStream && s.Len() > 0 { // early versions of Redis 5 miscounted after trimming
-		length = uint64(s.Len())
+	if err != nil || l.damaged {
+		return false, err
 	}
-	if err == nil && length != uint64(s.Len()) && !l.damaged {
-		err = l.failf("a stream declares %d entries but contains %d", length, s.Len())
+	if nodes, _ := s.Nodes(); nodes == 0 && length > 0 {
+		return false, l.failf("a stream declares %d entries but contains none", length)
 	}
-	if err != nil {
-		return err
-	}
-	info := types.StreamInfo{Added: length}
-	if info.Last, err = l.streamID(); err != nil {
-		return err
-	}
-	if kind == typeStream {
-		info.First, _ = s.Edge(false)
+	return length != uint64(s.Len()), nil
+}
+
+// streamInfo reads a stream's boundary IDs and count of added entries. The oldest format (typeStream) has
+// only the last ID.
+func (l *loader) streamInfo(s *types.Stream, kind byte) (err error) {
+	var info types.StreamInfo
+	if info.Last, err = l.streamID(); err != nil || kind == typeStream {
 		s.SetInfo(info)
-		return nil
+		return err
 	}
 	if info.First, err = l.streamID(); err != nil {
 		return err
@@ -81,6 +88,19 @@ func (l *loader) streamInfo(s *types.Stream, kind byte) error {
 	info.Added, err = l.number()
 	s.SetInfo(info)
 	return err
+}
+
+// deriveCounters computes what depends on a stream's length from its entries, because the file lacks it or
+// has it from a wrong length.
+func deriveCounters(s *types.Stream) {
+	info := s.Info()
+	info.First, _ = s.Edge(false)
+	info.Added = max(info.Added, info.Length)
+	s.SetInfo(info)
+	s.EachGroup(func(g types.Group) bool {
+		g.SetEntriesRead(info.Number(g.LastID()))
+		return true
+	})
 }
 
 func (l *loader) groups(s *types.Stream, kind byte) error {
@@ -101,8 +121,7 @@ func (l *loader) group(s *types.Stream, kind byte) error {
 	if err != nil {
 		return err
 	}
-	info := s.Info()
-	read := info.Number(last)
+	read := int64(types.EntriesUnknown)
 	if kind != typeStream {
 		n, err := l.number()
 		if err != nil {

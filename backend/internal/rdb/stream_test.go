@@ -205,6 +205,52 @@ func TestStreamsOfOtherVersions(t *testing.T) {
 	}
 }
 
+// A wrong length survives in every format, because Redis saves the length that it has loaded.
+func TestMiscountedStreams(t *testing.T) {
+	s := newStore(t)
+	stream := s.Space().NewStream()
+	for ms := range uint64(3) {
+		if err := stream.Append(types.StreamID{Ms: ms + 1}, [][]byte{[]byte("f"), []byte("v")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, kind := range []byte{typeStream, typeStream2, typeStream3} {
+		for _, declared := range []uint64{0, 1, 2, 4, 1000} {
+			w := Writer{}
+			w.length(1)
+			stream.EachNode(func(master types.StreamID, lp []byte) bool {
+				w.blob(master.AppendRaw(nil))
+				w.blob(lp)
+				return true
+			})
+			w.length(declared)
+			w.streamID(types.StreamID{Ms: 3})
+			if kind != typeStream {
+				w.streamID(types.StreamID{Ms: min(declared, 1)}) // first
+				w.streamID(types.StreamID{})
+				w.length(declared) // added
+			}
+			w.length(1)
+			w.text([]byte("g"))
+			w.streamID(types.StreamID{Ms: 1})
+			if kind != typeStream {
+				w.length(1) // read
+			}
+			w.length(0)
+			w.length(0)
+			back, _ := load(t, file(11, entry(kind, "k", w.buf)))
+			v := value(t, back, 0, "k")
+			got := v.Stream()
+			g, _ := got.Group([]byte("g"))
+			lag, known := got.Lag(g)
+			info := got.Info()
+			if info.Length != 3 || info.Added < 3 || info.First.Ms != 1 || lag != 2 || !known {
+				t.Errorf("type %d with length %d: %+v, lag %d (known: %v)", kind, declared, info, lag, known)
+			}
+		}
+	}
+}
+
 // TestHostileStreams restores damaged payloads: each is refused, kept as it is, or
 // a stream that can be dumped and read again; and none takes much more memory than it has bytes.
 func TestHostileStreams(t *testing.T) {
