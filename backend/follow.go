@@ -12,6 +12,8 @@ import (
 	"holdfast/backend/internal/group/rolechange"
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/repl"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/protocol"
 )
 
 // upstream is the replication link to this node's master, with the state of what arrives over it.
@@ -48,6 +50,16 @@ func (n *Node) linkConfig() repl.LinkConfig {
 		Memory:  n.memory.Demand,
 		Log:     n.Log,
 	}
+}
+
+// mayReplayRedis reports whether the node may execute commands that Redis has replicated: from its files,
+// from its master, or from the server that its group follows. The engine lock is held.
+func (n *Node) mayReplayRedis() bool {
+	followsServer := n.Site.Peer.IsServer() && n.Site.State != protocol.SitePrimary
+	if n.Loading.Load() || followsServer {
+		return true
+	}
+	return !n.Role.Managed && n.Role.Kind == role.Replica && !n.upstream.Status().Master.Native
 }
 
 // hasNoData reports whether the node has no data that a client could read.

@@ -51,7 +51,7 @@ var nodeTable = []Directive{
 	{Name: "databases", Type: Int, Default: "16", Min: 1, Max: maxInt32, In: Node, Doc: "number of databases"},
 	{Name: "hz", Type: Int, Default: "10", Max: maxInt32, In: Node, Flags: Mutable, Check: clampHz, Doc: "how many times per second background tasks run, 1 to 500"},
 	{Name: "dynamic-hz", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether background tasks run more often while many clients are connected"},
-	{Name: "activerehashing", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether hash tables are also rehashed in the background, not only by the commands that use them"},
+	{Name: "activerehashing", Type: Bool, Default: "yes", In: Node, Flags: Mutable, Doc: "whether the tables of keys are also rehashed in the background, not only by the commands that use them"},
 	{Name: "activedefrag", Type: Bool, Default: "yes", In: Node, Flags: Mutable, OfGroup: true, Doc: "whether keys and values are moved out of sparse pages in the background, so that the memory of deleted data returns to the system. A node that runs out of memory does that in any case"},
 	{Name: "active-defrag-ignore-bytes", Type: Size, Default: "4mb", Min: 1, In: Node, Flags: Mutable, OfGroup: true, Doc: "bytes of fragmentation below which compaction does not start"},
 	{Name: "active-defrag-threshold-lower", Type: Int, Default: "10", Max: 1000, In: Node, Flags: Mutable, OfGroup: true, Doc: "fragmentation, in percent of the data, below which compaction does not start"},

@@ -8,9 +8,9 @@ import (
 // deck is the collection from which HRANDFIELD, SRANDMEMBER and ZRANDMEMBER pick random elements.
 type deck struct {
 	size  int
-	pick  func() (name []byte) // selects a random element and returns its name
-	each  func(visit func())   // selects every element in turn and calls visit
-	reply func()               // appends the most recently selected element to the reply
+	pick  func() (name []byte)          // selects a random element and returns its name
+	each  func(visit func(name []byte)) // selects every element in turn and calls visit
+	reply func()                        // appends the most recently selected element to the reply
 }
 
 // drawing holds the arguments that follow the key in HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
@@ -63,7 +63,7 @@ func (c *Ctx) draw(d drawing, from deck) {
 		c.drawAgain(d, from)
 	case d.count >= size:
 		c.drawHead(from.size, d.paired)
-		from.each(func() { c.drawn(d, from) })
+		from.each(func([]byte) { c.drawn(d, from) })
 	default:
 		c.drawHead(int(d.count), d.paired)
 		c.drawDistinct(d, from)
@@ -88,25 +88,28 @@ func (c *Ctx) drawAgain(d drawing, from deck) {
 }
 
 // drawDistinct replies with d.count distinct random elements. It normally selects them in one pass
-// over the collection. If the collection is much larger than the count, it instead picks at random
-// until it has enough distinct elements.
+// over the collection. If the collection is much larger than the count, it first picks at random, and
+// needs the pass only if too many picks repeat an element.
 func (c *Ctx) drawDistinct(d drawing, from deck) {
 	const fewElements = 1024
 	wanted := int(d.count)
+	var seen map[string]struct{}
 	if from.size > fewElements && wanted < from.size/3 {
-		seen := make(map[string]struct{}, wanted)
-		for len(seen) < wanted {
+		seen = make(map[string]struct{}, wanted)
+		for picks := 2*wanted + 32; picks > 0 && len(seen) < wanted; picks-- { // at most one in three repeats
 			name := from.pick()
 			if _, again := seen[string(name)]; !again {
 				seen[string(name)] = struct{}{}
 				c.drawn(d, from)
 			}
 		}
-		return
+		if len(seen) == wanted {
+			return
+		}
 	}
-	choice := choice{left: from.size, wanted: wanted}
-	from.each(func() {
-		if choice.take() {
+	choice := choice{left: from.size - len(seen), wanted: wanted - len(seen)}
+	from.each(func(name []byte) {
+		if _, again := seen[string(name)]; !again && choice.take() {
 			c.drawn(d, from)
 		}
 	})

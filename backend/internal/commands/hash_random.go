@@ -27,10 +27,10 @@ func hrandfield(c *Ctx) {
 			name, value = h.Random()
 			return name
 		},
-		each: func(visit func()) {
+		each: func(visit func([]byte)) {
 			h.Each(func(n, v []byte) bool {
 				name, value = n, v
-				visit()
+				visit(n)
 				return true
 			})
 		},

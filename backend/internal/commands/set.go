@@ -261,10 +261,10 @@ func deckOf(c *Ctx, s types.Set) deck {
 			member = s.Random()
 			return member
 		},
-		each: func(visit func()) {
+		each: func(visit func([]byte)) {
 			s.Each(func(m []byte) bool {
 				member = m
-				visit()
+				visit(m)
 				return true
 			})
 		},

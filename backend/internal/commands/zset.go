@@ -165,10 +165,10 @@ func zrandmember(c *Ctx) {
 			member, score = z.Random()
 			return member
 		},
-		each: func(visit func()) {
+		each: func(visit func([]byte)) {
 			z.Each(0, z.Len(), false, func(m []byte, s float64) bool {
 				member, score = m, s
-				visit()
+				visit(m)
 				return true
 			})
 		},

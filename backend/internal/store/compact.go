@@ -17,10 +17,10 @@ type CompactStats struct {
 // only indexes and key names, no pointers, so commands may change any data meanwhile. The pass skips
 // deleted values and flushed databases, which Tidy frees.
 type compaction struct {
-	db           int
-	buckets, ttl types.Countdown
-	hashes       types.CompactCursor
-	unfinished   []compactedKey // partly compacted collections, from the few hash buckets visited last
+	db              int
+	ttl             types.Countdown
+	buckets, hashes types.CompactCursor
+	unfinished      []compactedKey // partly compacted collections, from the few hash buckets visited last
 }
 
 type compactedKey struct {

@@ -59,7 +59,7 @@
 // the store is next changed, which even a lookup of an expired key can do: append them to the reply, or
 // copy them, before the next call for another key. They must not be passed back as a value to Set,
 // Append or SetRange; Copy and Rename cover those cases. No slice or view outlives its command, because
-// Compact moves keys and values between commands. Only GetPinned returns bytes that stay valid, until
+// Compact and Tidy move keys and values between commands. Only GetPinned returns bytes that stay valid, until
 // their pin is released.
 //
 // # Snapshots

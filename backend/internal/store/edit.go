@@ -265,6 +265,7 @@ func (ed *edit) done(root types.Root, n int, changed bool) (gone bool) {
 	default:
 		ks.setRoot(ed.e, root)
 	}
+	ed.db.scheduleRepack(ed.e)
 	if changed {
 		ed.db.changed(ed.key)
 	}
@@ -293,6 +294,7 @@ func (db *DB) Put(key []byte, t Type, root types.Root, expire int64) error {
 		return ErrNoSpace
 	}
 	db.ks.hashes.Add(db.ks.nextFieldExpiry(e), e)
+	db.scheduleRepack(e)
 	db.changed(key)
 	return nil
 }

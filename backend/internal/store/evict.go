@@ -64,26 +64,20 @@ func (s *Store) victim() (*DB, types.Ref) {
 	if s.evict.Order == Random {
 		return s.anyVictim()
 	}
-	for {
-		keys := 0
+	// The first sample may be turned away by better candidates that turn out to be gone. That empties the
+	// pool, which then accepts the second.
+	for range 2 {
 		for _, db := range s.dbs {
-			keys += db.evictable()
 			db.sample(s.evict.Samples)
 		}
-		if keys == 0 {
-			return nil, 0
-		}
-		for {
-			c, ok := s.pool.take()
-			if !ok {
-				break
-			}
+		for c, ok := s.pool.take(); ok; c, ok = s.pool.take() {
 			db := s.dbs[c.db]
 			if e := db.ks.dict.Peek(c.key); e != 0 && db.mayEvict(e) {
 				return db, e
 			}
 		}
 	}
+	return nil, 0
 }
 
 // anyVictim returns a random key. It takes the databases in turn.
@@ -119,7 +113,7 @@ func (db *DB) mayEvict(e types.Ref) bool {
 	return !db.s.evict.Volatile || db.ks.dict.Meta(e)&metaTTL != 0
 }
 
-// sample offers up to n random keys to the pool of eviction candidates.
+// sample offers about n random keys to the pool of eviction candidates.
 func (db *DB) sample(n int) {
 	n = min(n, db.evictable())
 	if !db.s.evict.Volatile {

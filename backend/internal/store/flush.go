@@ -87,13 +87,14 @@ func (s *Store) SwapDB(a, b int) {
 }
 
 // Tidy does deferred cleanup, about n elements per call: it frees deleted values and flushed
-// databases, and cleans up after aborted snapshots. It returns true if work is left. The node calls
+// databases, repacks collections, and cleans up after aborted snapshots. It returns true if work is left. The node calls
 // Tidy from a timer, and may also call it right after a FLUSHALL.
 func (s *Store) Tidy(n int) (more bool) {
 	if s.walk != nil && s.walk.aborted() {
 		s.walk.Step(n * sweepCost)
 	}
 	more = s.Reclaim(n)
+	more = s.repack(n) || more
 	return more || s.walk != nil && s.walk.aborted()
 }
 
@@ -186,7 +187,7 @@ func (ks *keyspace) clearStep(n *int) (done bool) {
 			return false
 		}
 	}
-	if !ks.dict.ClearStep(*n) {
+	if !ks.repacks.keys.ClearStep(*n) || !ks.dict.ClearStep(*n) {
 		*n = 0
 		return false
 	}

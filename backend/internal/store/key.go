@@ -36,7 +36,7 @@ func (db *DB) Move(from []byte, dst *DB, to []byte) error {
 	dst.Delete(to)
 	e := db.write(from)
 	value := db.ks.payload(e)
-	meta := db.ks.dict.Meta(e) &^ metaTTL
+	meta := db.ks.dict.Meta(e) &^ (metaTTL | metaRepack)
 	moved := dst.insert(to, len(value), meta, db.ks.expireOf(e))
 	if moved == 0 {
 		return ErrNoSpace
@@ -46,6 +46,7 @@ func (db *DB) Move(from []byte, dst *DB, to []byte) error {
 	at := db.ks.nextFieldExpiry(e)
 	db.ks.hashes.Remove(at, e)
 	dst.ks.hashes.Add(at, moved)
+	dst.scheduleRepack(moved)
 	db.changed(from)
 	db.ks.removeEntry(e) // frees only the entry: its collection belongs to the new entry now
 	dst.changed(to)
@@ -83,7 +84,7 @@ func (db *DB) copyString(value, to []byte, expire int64, raw uint32) error {
 
 // RandomKey returns a random key, or nil if there is none, for RANDOMKEY.
 func (db *DB) RandomKey() []byte {
-	const tries = 100 // maximum number of expired keys to skip, since a replica may not delete them
+	const tries = 100 // draws that may hit expired keys before a search, since a replica may not delete them
 	for range tries {
 		e := db.ks.dict.Random()
 		if e == 0 {
@@ -92,6 +93,9 @@ func (db *DB) RandomKey() []byte {
 		if db.ks.dict.Meta(e)&metaTTL == 0 || !db.due(e) {
 			return db.ks.dict.Key(e)
 		}
+	}
+	if e := db.ks.dict.Search(db.alive); e != 0 {
+		return db.ks.dict.Key(e)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ const (
 	metaTTL       = 1 << 28 // the key has an expiry, which is stored after the value
 	metaLarge     = 1 << 29 // the value is a large collection, stored as an index into heap.large
 	metaRaw       = 1 << 30 // a string that was changed in place
+	metaRepack    = 1 << 31 // the key is listed in keyspace.repacks
 )
 
 const (
@@ -27,12 +28,13 @@ const (
 // bytes of a string, or a reference to a collection (its root). If the key has an expiry, a trailer
 // with the expiry follows.
 type keyspace struct {
-	h      *heap
-	dict   *types.Dict
-	ttl    ttlIndex
-	hashes *types.ExpiryIndex // the hashes that have a field with an expiry, by the earliest such time
-	avgTTL int64              // running average of the keys' time to live, in ms
-	walkDB int                // index that this database had when the running snapshot began
+	h       *heap
+	dict    *types.Dict
+	ttl     ttlIndex
+	hashes  *types.ExpiryIndex // the hashes that have a field with an expiry, by the earliest such time
+	repacks repackQueue
+	avgTTL  int64 // running average of the keys' time to live, in ms
+	walkDB  int   // index that this database had when the running snapshot began
 
 	ageCursor uint64 // scan cursor of AgeClocks
 
@@ -42,7 +44,9 @@ type keyspace struct {
 }
 
 func newKeyspace(h *heap) *keyspace {
-	return &keyspace{h: h, dict: types.NewDict(h.arena), ttl: ttlIndex{arena: h.arena}, hashes: types.NewExpiryIndex(h.arena)}
+	ks := &keyspace{h: h, dict: types.NewDict(h.arena), ttl: ttlIndex{arena: h.arena}, hashes: types.NewExpiryIndex(h.arena)}
+	ks.repacks.keys = types.NewDict(h.arena)
+	return ks
 }
 
 func typeOf(meta uint32) Type { return Type(meta & metaType >> metaTypeShift) }

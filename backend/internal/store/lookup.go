@@ -110,6 +110,7 @@ func (ks *keyspace) removeEntry(e types.Ref) {
 	if ks.dict.Meta(e)&metaTTL != 0 {
 		ks.leaveIndex(e)
 	}
+	ks.cancelRepack(e)
 	ks.dict.Remove(e)
 }
 

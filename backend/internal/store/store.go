@@ -96,6 +96,8 @@ type Store struct {
 	retired   []*heap // memory regions that held the data before a flush; Tidy frees them
 	sweep     int     // database with which the active expire cycle continues
 
+	repacksGroups bool // see RepackStreamsWithGroups
+
 	fieldSweep int // database in which expired hash fields were last looked for
 	expired    expiredFields
 }

@@ -141,9 +141,9 @@ func (db *DB) Grow(key []byte, n int, writes ...Span) ([]byte, error) {
 	return value, nil
 }
 
-// roomFor returns the capacity to allocate for a string that has grown to n bytes: 2n, but at most n
-// plus 1 MiB, as in Redis's sds.
-func roomFor(n int) int { return n + min(n, 1<<20) }
+// roomFor returns the capacity to allocate for a string that has grown to n bytes: half as much
+// again, but at most n plus 1 MiB. Rounded up to a block, that is at most twice the block of a new string.
+func roomFor(n int) int { return n + min(n/2, 1<<20) }
 
 // Append adds value to the end of the string at key and returns the new length. It creates the key
 // if necessary.

@@ -1,7 +1,5 @@
 package types
 
-import "slices"
-
 // Compactor defragments an arena. It moves blocks out of partly used slabs, so that those slabs become empty and can be
 // freed. The arena does not know what refers to a block, so each data structure passes its own references to Move.
 //
@@ -94,9 +92,10 @@ func (c *Compactor) Each(at *Countdown, n int, visit func(i int) int) (done bool
 // references to memory, so it is safe to use even if the collection was changed or replaced; at worst
 // some blocks are skipped until the next pass.
 type CompactCursor struct {
-	items  Countdown // position among hash buckets, sorted set ranks, list nodes or consumer groups
-	nodes  idCountdown
-	inside groupCursor
+	items     Countdown // position among hash buckets, sorted set ranks, list nodes or consumer groups
+	nodes     idCountdown
+	positions idCountdown
+	inside    groupCursor
 }
 
 // Collection compacts the blocks of a collection, updates *r, and reports whether it has finished.
@@ -104,9 +103,9 @@ func (c *Compactor) Collection(sp *Space, r *Root, at *CompactCursor) (done bool
 	switch l := r.Large.(type) {
 	case *Dict:
 		moved := func(from, to Ref) { l.expiries.Move(l.fieldExpiry(to), from, to) }
-		return c.Dict(l, &at.items, moved) && (l.expiries == nil || c.ExpiryIndex(l.expiries, at))
+		return c.Dict(l, at, moved) && (l.expiries == nil || c.ExpiryIndex(l.expiries, at))
 	case *ZIndex:
-		return c.table(&l.dict) && c.Each(&at.items, l.Len(), func(rank int) int {
+		return c.table(&l.dict, at) && c.Each(&at.items, l.Len(), func(rank int) int {
 			return c.zpath(&l.tree, &l.tree.root, l.tree.height, rank)
 		})
 	case *Quicklist:
@@ -119,9 +118,9 @@ func (c *Compactor) Collection(sp *Space, r *Root, at *CompactCursor) (done bool
 // Dict defragments the bucket array and the entries of d until the work budget is used up, and reports
 // whether it has finished. It calls visit with each entry's previous and current address, which differ
 // if it has just moved. visit must not add or remove entries.
-func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(from, to Ref)) (done bool) {
+func (c *Compactor) Dict(d *Dict, at *CompactCursor, visit func(from, to Ref)) (done bool) {
 	t := &d.tables[0]
-	return c.table(d) && c.Each(at, len(t.buckets), func(last int) int {
+	return c.table(d, at) && c.Each(&at.items, len(t.buckets), func(last int) int {
 		var chains [warmBuckets]Ref
 		buckets := t.buckets[max(last+1-len(chains), 0) : last+1]
 		d.touch(chains[:copy(chains[:], buckets)])
@@ -137,10 +136,9 @@ func (c *Compactor) Dict(d *Dict, at *Countdown, visit func(from, to Ref)) (done
 	})
 }
 
-// table completes any rehash of d, compacts the bucket array, and reports whether it has finished.
-// Without the rehash, a collection that is not accessed after shrinking would keep its old, larger
-// array.
-func (c *Compactor) table(d *Dict) (done bool) {
+// table completes any rehash of d, compacts the bucket array and the positions, and reports whether it
+// has finished.
+func (c *Compactor) table(d *Dict, at *CompactCursor) (done bool) {
 	for d.moved >= 0 && d.paused == 0 {
 		if c.Spent() {
 			return false
@@ -151,7 +149,7 @@ func (c *Compactor) table(d *Dict) (done bool) {
 	if t := &d.tables[0]; c.Move(&t.ref) {
 		t.buckets = refs(c.a, t.ref, len(t.buckets))
 	}
-	return true
+	return d.positions == nil || c.ids(d.positions.blocks(), &at.positions, c.moveValue)
 }
 
 // zpath compacts one path of a sorted set's B+ tree, from node *r down to the leaf that contains the
@@ -191,9 +189,6 @@ func (c *Compactor) zleaf(t *ztree, r *Ref, members int) {
 }
 
 func (c *Compactor) quicklist(q *Quicklist, at *Countdown) (done bool) {
-	if cap(q.array) > 4*q.Nodes()+16 { // the list has shrunk a lot, so reallocate its node array
-		q.array, q.head = slices.Clone(q.nodes()), 0
-	}
 	return c.Each(at, q.Nodes(), func(i int) int {
 		c.Move(&q.nodes()[i].ref)
 		return 1

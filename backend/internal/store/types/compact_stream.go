@@ -17,7 +17,7 @@ type groupCursor struct {
 }
 
 func (c *Compactor) stream(s Stream, at *CompactCursor) (done bool) {
-	if !c.ids(s.nodes(), &at.nodes, func(value unsafe.Pointer) { c.Move(nodeRef(value)) }) {
+	if !c.ids(s.nodes(), &at.nodes, c.moveValue) {
 		return false
 	}
 	c.Move(&s.head().groups.list)
@@ -31,6 +31,9 @@ func (c *Compactor) stream(s Stream, at *CompactCursor) (done bool) {
 		return 1
 	})
 }
+
+// moveValue moves the block to which a value of an idTree refers.
+func (c *Compactor) moveValue(value unsafe.Pointer) { c.Move(nodeRef(value)) }
 
 func (c *Compactor) group(g Group, at *groupCursor) (done bool) {
 	if !c.ids(g.pending(), &at.pending, nil) {

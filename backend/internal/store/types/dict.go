@@ -19,20 +19,25 @@ type Dict struct {
 	a      *Arena
 	tables [2]table // the second is empty unless a rehash is in progress
 	moved  int      // number of buckets of tables[0] already rehashed; -1 if no rehash is in progress
-	paused int      // number of Pause calls not yet matched by Resume; rehashing stops while it is above 0
+	paused uint16   // number of Pause calls not yet matched by Resume; rehashing stops while it is above 0
+	shrunk bool     // an entry was removed or shortened since the last repack
 	warmth byte     // sum of the bytes read for prefetching; storing it keeps the compiler from removing the reads
 
 	generation uint32      // incremented for each snapshot of this Dict; new entries record it, so the snapshot skips them
 	frozen     *frozenDict // the point-in-time view that a snapshot is reading, or nil
 
-	expiries *ExpiryIndex // the hash fields that have an expiry; nil until a field gets one
+	expiries  *ExpiryIndex // the hash fields that have an expiry; nil until a field gets one
+	positions *positionSet // the SCAN positions of the entries in scattered tables; nil until a table is scattered
 }
 
 // table is a bucket array in the arena. Its slice points outside the Go heap.
 type table struct {
-	ref     Ref
-	buckets []Ref // length is 0 or a power of two
-	used    int
+	ref       Ref
+	scattered bool   // the buckets are not in SCAN order; see dict_scatter.go
+	crowded   bool   // the table is plain and has had a chain that was too long
+	extraLots uint16 // see Dict.Random
+	buckets   []Ref  // length is 0 or a power of two
+	used      int
 }
 
 // entry is the header of a Dict entry. The key and the value follow it in the same allocation.
@@ -85,7 +90,7 @@ func (d *Dict) Size(e Ref) int { return d.a.Cap(e) }
 
 // Overhead returns the bytes the tables take, without the entries.
 func (d *Dict) Overhead() int {
-	return int(unsafe.Sizeof(*d)) + (len(d.tables[0].buckets)+len(d.tables[1].buckets))*4
+	return int(unsafe.Sizeof(*d)) + (len(d.tables[0].buckets)+len(d.tables[1].buckets))*4 + d.positions.memory()
 }
 
 // Find returns the entry of key, or 0 if there is none.
@@ -210,6 +215,11 @@ func (d *Dict) Unlink(e Ref) {
 	link, t := d.locate(e)
 	*link = d.at(e).next
 	t.used--
+	d.shrunk = true
+	if d.scattered() {
+		d.forgetPosition(e)
+	}
+	d.Rehash(removalStep)
 	d.shrink()
 }
 
@@ -219,10 +229,13 @@ func (d *Dict) at(e Ref) *entry { return (*entry)(d.a.ptr(e)) }
 
 // home returns the table and the bucket for the hash h. The Dict must have a table.
 func (d *Dict) home(h uint64) (t *table, bucket *Ref) {
-	if t = &d.tables[0]; int(h&uint64(len(t.buckets)-1)) < d.moved {
+	t = &d.tables[0]
+	i := d.slot(t, h)
+	if i < d.moved {
 		t = &d.tables[1]
+		i = d.slot(t, h)
 	}
-	return t, &t.buckets[h&uint64(len(t.buckets)-1)]
+	return t, &t.buckets[i]
 }
 
 func (d *Dict) find(h uint64, key []byte) Ref {
@@ -249,10 +262,13 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 		return 0
 	}
 	t, b := d.home(h)
-	*d.at(e) = entry{next: *b, meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
+	if t.scattered && !d.positions.add(position(h)) {
+		d.a.Free(e)
+		return 0
+	}
+	*d.at(e) = entry{meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
 	copy(d.Key(e), key)
-	*b = e
-	t.used++
+	d.link(t, b, e)
 	return e
 }
 

@@ -5,6 +5,13 @@ package types
 // one bucket, and the second table's pages come into use one after the other. Otherwise each of the first thousands of
 // operations on a large table would cause a page fault.
 
+// maxSparsity is the number of buckets per entry above which a table shrinks.
+const maxSparsity = 4
+
+// removalStep is the number of buckets that each removal moves. A rehash then ends before half of the
+// entries are gone, so that a bulk removal cannot leave a few entries in a huge table.
+const removalStep = 4
+
 // step moves one bucket of a rehash in progress.
 func (d *Dict) step() { d.Rehash(1) }
 
@@ -35,8 +42,8 @@ func (d *Dict) Expand(n int) {
 	}
 }
 
-// makeRoom ensures that a table exists, and starts growing it at a load factor of 1. It fails only if
-// the first table cannot be allocated.
+// makeRoom ensures that a table exists, and starts growing it at a load factor of 1, or scattering it
+// if it is crowded. It fails only if the first table cannot be allocated.
 func (d *Dict) makeRoom() bool {
 	t := &d.tables[0]
 	if len(t.buckets) == 0 {
@@ -44,10 +51,12 @@ func (d *Dict) makeRoom() bool {
 		*t, ok = d.newTable(minBuckets)
 		return ok
 	}
-	if d.moved < 0 && t.used >= len(t.buckets) {
-		if n := bucketsFor(t.used + 1); d.mayGrow(n) {
-			d.startRehash(n)
-		}
+	switch {
+	case d.moved >= 0:
+	case t.used >= len(t.buckets) && d.mayGrow(bucketsFor(t.used+1)):
+		d.startRehash(bucketsFor(t.used + 1))
+	case t.crowded:
+		d.startRehash(len(t.buckets))
 	}
 	return true
 }
@@ -60,26 +69,41 @@ func (d *Dict) mayGrow(buckets int) bool {
 	return limit == 0 || d.a.allocated+int64(buckets)*4 <= limit || t.used*1000 > len(t.buckets)*1618
 }
 
-// shrink starts to make the table smaller when less than an eighth is used.
-func (d *Dict) shrink() { d.ShrinkBelow(8) }
+// shrink starts to make the table smaller when it has become sparse.
+func (d *Dict) shrink() { d.ShrinkBelow(maxSparsity) }
 
-// ShrinkBelow starts to make the table smaller if it has more than n buckets for each entry.
+// ShrinkBelow starts to make the table smaller if it has more than n buckets for each entry, and
+// otherwise to scatter it if it is crowded.
 func (d *Dict) ShrinkBelow(n int) {
 	t := &d.tables[0]
 	switch {
 	case d.moved >= 0 || d.paused > 0:
 	case t.used == 0:
 		d.freeTable(t)
-	case len(t.buckets) > minBuckets && t.used*n < len(t.buckets):
+	case d.sparserThan(n), t.scattered && t.used <= fewEntries:
 		d.startRehash(bucketsFor(t.used))
+	case t.crowded:
+		d.startRehash(len(t.buckets))
 	}
 }
 
+// sparserThan reports whether the table could be smaller and has more than n buckets for each entry.
+func (d *Dict) sparserThan(n int) bool {
+	buckets := len(d.tables[0].buckets)
+	return buckets > minBuckets && d.Len()*n < buckets
+}
+
 func (d *Dict) startRehash(buckets int) {
-	if t, ok := d.newTable(buckets); ok {
-		d.tables[1] = t
-		d.moved = 0
+	t, ok := d.newTable(buckets)
+	if !ok {
+		return
 	}
+	t.scattered = d.needsScattering(buckets)
+	if t.scattered && d.positions == nil {
+		d.positions = &positionSet{a: d.a}
+	}
+	d.tables[1] = t
+	d.moved = 0
 }
 
 // rehash moves up to n buckets to the new table. It visits at most 10*n empty buckets, so that one
@@ -97,15 +121,15 @@ func (d *Dict) rehash(n int) {
 			}
 			continue
 		}
+		if from.scattered != to.scattered && !d.movePositions(e, to) {
+			return
+		}
 		n--
 		from.buckets[d.moved] = 0
 		for e != 0 {
-			en := d.at(e)
-			next := en.next
-			b := &to.buckets[d.hash(d.Key(e))&uint64(len(to.buckets)-1)]
-			en.next, *b = *b, e
+			next := d.at(e).next
+			d.link(to, &to.buckets[d.slot(to, d.hash(d.Key(e)))], e)
 			from.used--
-			to.used++
 			e = next
 		}
 	}

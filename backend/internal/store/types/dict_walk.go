@@ -2,7 +2,6 @@ package types
 
 import (
 	"math/bits"
-	"math/rand/v2"
 	"unsafe"
 )
 
@@ -16,6 +15,9 @@ import (
 func (d *Dict) Scan(cursor uint64, visit func(e Ref)) uint64 {
 	if d.Len() == 0 {
 		return 0
+	}
+	if d.scattered() {
+		return d.scanScattered(cursor, visit)
 	}
 	small, large := d.tables[0].buckets, d.tables[1].buckets
 	if len(large) == 0 {
@@ -55,10 +57,10 @@ const cachedBuckets = 1 << 14
 // Warm prefetches the entries that a Scan at cursor visits next and returns the number of buckets
 // covered. Scanning a table larger than the CPU caches costs several sequential misses per entry;
 // prefetching overlaps them, which is several times faster. Warm changes nothing, and does nothing
-// during a rehash.
+// during a rehash or in a scattered table.
 func (d *Dict) Warm(cursor uint64) (buckets int) {
 	b := d.tables[0].buckets
-	if len(b) == 0 || d.moved >= 0 {
+	if len(b) == 0 || d.moved >= 0 || d.scattered() {
 		return warmBuckets
 	}
 	var chains [warmBuckets]Ref
@@ -181,102 +183,6 @@ func (d *Dict) Each(visit func(e Ref) bool) {
 	}
 }
 
-// Parameters of Dict.Random, which picks an entry from a window of adjacent buckets.
-const (
-	drawWidth    = 64 // maximum number of adjacent buckets (the window) that Random examines in one attempt
-	drawExpected = 12 // average number of entries that the window is sized to contain
-	drawLots     = 32 // Random picks among at most this many entries of a window of buckets; few windows hold more, except early in a rehash
-)
-
-// Random returns a uniformly random entry, or 0 if the Dict is empty. It uses rejection sampling: it
-// picks a random window of buckets, sized for the load factor, and a random index below drawLots, and
-// retries if the window has no entry with that index. Without the retry, entries with few neighbours
-// would be favoured.
-func (d *Dict) Random() Ref {
-	n := d.Len()
-	if n == 0 {
-		return 0
-	}
-	d.step()
-	small, large := d.tables[0].buckets[max(d.moved, 0):], d.tables[1].buckets
-	slots := len(small) + len(large)
-	width := min(max(slots*drawExpected/n, 1), slots, drawWidth)
-	for {
-		r := rand.Uint64()
-		from, _ := bits.Mul64(r, uint64(slots)) // uses the high bits of r; the low bits select the entry
-		if e := d.draw(small, large, int(from), width, int(r%drawLots)); e != 0 {
-			return e
-		}
-	}
-}
-
-// draw returns the entry with index lot among the entries in the buckets [from, from+width), or 0 if
-// there are too few entries. The arrays small and large are treated as one circular array of buckets.
-// The first entries of all buckets are counted before the rest of their collision chains. So usually
-// only the bucket arrays are read, and any further memory reads are independent of each other.
-func (d *Dict) draw(small, large []Ref, from, width, lot int) Ref {
-	var chains [drawWidth]Ref
-	n := 0
-	for i := from; width > 0; width-- {
-		e := bucketOf(small, large, i)
-		chains[n%drawWidth] = e
-		if e != 0 {
-			n++
-		}
-		if i++; i == len(small)+len(large) {
-			i = 0
-		}
-	}
-	if lot < n {
-		return chains[lot]
-	}
-	lot -= n
-	for i, e := range chains[:n] {
-		chains[i] = d.at(e).next
-	}
-	for _, e := range chains[:n] {
-		for ; e != 0; e = d.at(e).next {
-			if lot == 0 {
-				return e
-			}
-			lot--
-		}
-	}
-	return 0
-}
-
-// bucketOf returns bucket i of the concatenation of the two bucket arrays.
-func bucketOf(small, large []Ref, i int) Ref {
-	if i < len(small) {
-		return small[i]
-	}
-	return large[i-len(small)]
-}
-
-// Sample calls visit for about n adjacent entries from a random position, or fewer if the table is
-// sparse. They are not independent draws, but are good enough for statistics and much cheaper (Redis's
-// dictGetSomeKeys). An entry may be visited twice. visit must not make changes.
-func (d *Dict) Sample(n int, visit func(e Ref)) {
-	n = min(n, d.Len())
-	if n == 0 {
-		return
-	}
-	d.step()
-	small, large := d.tables[0].buckets[max(d.moved, 0):], d.tables[1].buckets
-	total := len(small) + len(large)
-	i := rand.IntN(total)
-	for steps := n * 10; n > 0 && steps > 0; steps-- {
-		for e := bucketOf(small, large, i); e != 0 && n > 0; n-- {
-			next := d.at(e).next
-			visit(e)
-			e = next
-		}
-		if i++; i == total {
-			i = 0
-		}
-	}
-}
-
 // TableStats describes one of a dictionary's tables.
 type TableStats struct {
 	Size   int   // number of buckets
@@ -319,6 +225,9 @@ func (d *Dict) ClearStep(n int) bool {
 		d.frozen.cleared = true
 	}
 	if d.expiries != nil && !d.expiries.clearStep(&n) {
+		return false
+	}
+	if d.positions != nil && !d.positions.clearStep(&n) {
 		return false
 	}
 	for t := range d.tables {

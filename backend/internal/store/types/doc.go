@@ -11,7 +11,8 @@
 // moves blocks out of sparsely used pages; it must be extended for any new structure that holds Refs.
 //
 // A Dict is a hash table in an arena: the keyspace itself, and every collection too large
-// for a compact encoding. It rehashes step by step and can be scanned while it changes.
+// for a compact encoding. It rehashes step by step and can be scanned while it changes. If entries
+// were added or removed in SCAN order, it switches to a scattered table (dict_scatter.go).
 //
 // Byte slices that the package returns point into the arena. They are valid until the
 // next change of the same structure, even of another element. A slice that is touched
@@ -44,7 +45,7 @@
 // A Space holds the Limits at which a compact encoding is converted to the large encoding. For each
 // collection the keyspace stores a Root, its encoding and location. Hash, Set, ZSet, List and Stream
 // are views: small temporary handles opened from a Root. A view converts the collection as it grows
-// and returns the new Root.
+// and returns the new Root. A collection that has shrunk is converted back by Repack (repack.go).
 //
 // Sorted set ranges are processed by rank. A range given by score or by member is first converted to
 // ranks, with one tree lookup for each end, and is then visited, counted or removed.

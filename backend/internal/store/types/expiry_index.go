@@ -56,6 +56,13 @@ func (x *ExpiryIndex) First() (at int64, e Ref) {
 	return int64(id.Ms), Ref(id.Seq)
 }
 
+// each visits the entries in the order of their times.
+func (x *ExpiryIndex) each(visit func(e Ref)) {
+	for c := x.ids().seek(StreamID{}); c.ok(); c.next() {
+		visit(Ref(c.id().Seq))
+	}
+}
+
 // countBefore returns how many entries have a time before now. It counts a leaf at a time.
 func (x *ExpiryIndex) countBefore(now int64) (n int) {
 	limit := StreamID{Ms: uint64(now)}

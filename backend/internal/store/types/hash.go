@@ -130,6 +130,7 @@ func (h *Hash) Set(field, value []byte) (added bool) {
 		h.convert()
 	}
 	if h.large() {
+		h.noteShortening(field, value)
 		e, added := h.dict().Put(field, value)
 		if e == 0 {
 			panic(ErrNoSpace)
@@ -277,6 +278,7 @@ func (h *Hash) Clone() Hash {
 func cloneDict(from *Dict) *Dict {
 	d := NewDict(from.Arena())
 	d.Expand(from.Len())
+	d.shrunk = from.shrunk
 	from.Each(func(e Ref) bool {
 		copied := d.Insert(from.Key(e), len(from.Value(e)))
 		if copied == 0 {

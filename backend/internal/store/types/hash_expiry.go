@@ -1,7 +1,5 @@
 package types
 
-import "math/rand/v2"
-
 // A hash field may have an expiry: a positive time in Unix ms, or 0 for none. A field has expired once
 // that time has passed, but it stays stored until PopExpired or DeleteExpired removes it. Only a master
 // does that, so that its replicas hold the same data whatever their clocks say.
@@ -100,6 +98,7 @@ func (h *Hash) SetWithExpiry(field, value []byte, at int64) (added bool) {
 		h.convert()
 	}
 	if h.large() {
+		h.noteShortening(field, value)
 		old, added := h.dict().putField(field, value, at)
 		return added || h.expired(old)
 	}
@@ -157,7 +156,7 @@ func (h *Hash) PopExpired(dst []byte) (_ []byte, ok bool) {
 
 // randomEntry returns a random field of a large hash that has not expired, or 0 if there is none. If
 // nearly all fields have expired, it gives up drawing and takes the next one from a random position.
-func (h *Hash) randomEntry() (found Ref) {
+func (h *Hash) randomEntry() Ref {
 	const draws = 100
 	d := h.dict()
 	for range draws {
@@ -165,15 +164,5 @@ func (h *Hash) randomEntry() (found Ref) {
 			return e
 		}
 	}
-	for cursor, ends := rand.Uint64(), 0; found == 0 && ends < 2; {
-		cursor = d.Scan(cursor, func(e Ref) {
-			if !h.expired(d.fieldExpiry(e)) {
-				found = e
-			}
-		})
-		if cursor == 0 {
-			ends++
-		}
-	}
-	return found
+	return d.Search(func(e Ref) bool { return !h.expired(d.fieldExpiry(e)) })
 }

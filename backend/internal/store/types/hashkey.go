@@ -79,6 +79,9 @@ func (k *HashKey) finish(x, y uint64, n int) uint64 {
 	return fold(fold(x^k[0], y)^k[2], uint64(n)^k[3])
 }
 
+// scatter hashes the low bits of a hash again.
+func (k *HashKey) scatter(low uint32) uint64 { return fold(uint64(low)^k[2], k[3]) }
+
 // fold multiplies to 128 bits and mixes the halves.
 func fold(x, y uint64) uint64 {
 	hi, lo := bits.Mul64(x, y)

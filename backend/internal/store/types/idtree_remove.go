@@ -14,7 +14,22 @@ func (t ids) remove(id StreamID) bool {
 	}
 	t.n--
 	t.lower(left)
+	if t.root != 0 && t.height == 0 {
+		t.shrinkRoot()
+	}
 	return true
+}
+
+// shrinkRoot reallocates the tree's only leaf if it is less than half full.
+func (t ids) shrinkRoot() {
+	n := t.node(t.root)
+	if 2*n.n >= n.room {
+		return
+	}
+	t.unshare(&t.root)
+	size := idNodeHeader + int(t.n)*t.item
+	t.root = t.a.Realloc(t.root, size, size)
+	t.node(t.root).room = uint32(t.roomOf(t.root, t.item))
 }
 
 // lower removes root levels that have a single child, and frees the root if it is empty.
@@ -55,8 +70,8 @@ func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool)
 		n.close(i, idInnerItem)
 	default:
 		t.note(n, i, child, level-1)
-		if i+1 < int(n.n) && t.merge(n, i, level-1) {
-			break
+		if i+1 < int(n.n) {
+			t.merge(n, i, level-1)
 		}
 		if i > 0 {
 			t.merge(n, i-1, level-1)
@@ -65,15 +80,15 @@ func (t ids) removeBelow(r Ref, level int, id StreamID) (left int, removed bool)
 	return int(n.n), removed
 }
 
-// merge merges child i+1 into child i if the result is at most three quarters full, so that deletions
-// do not leave many sparse nodes.
-func (t ids) merge(n *idNode, i, level int) bool {
+// merge merges child i+1 into child i if they fit in one node, so that deletions leave the nodes half
+// full on average.
+func (t ids) merge(n *idNode, i, level int) {
 	item, full := idInnerItem, idInnerCap
 	if level == 0 {
 		item, full = t.item, t.leafCap()
 	}
-	if int(t.node(*n.child(i)).n+t.node(*n.child(i + 1)).n) > full*3/4 {
-		return false
+	if int(t.node(*n.child(i)).n+t.node(*n.child(i + 1)).n) > full {
+		return
 	}
 	t.unshare(n.child(i))
 	t.unshare(n.child(i + 1))
@@ -87,7 +102,6 @@ func (t ids) merge(n *idNode, i, level int) bool {
 	b.moveTo(a, 0, item)
 	t.unlink(right, level)
 	n.close(i+1, idInnerItem)
-	return true
 }
 
 // unlink frees a node, and takes a leaf out of the chain of leaves.

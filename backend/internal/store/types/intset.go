@@ -69,6 +69,9 @@ func intWidth(n int64) int {
 	return 2
 }
 
+// neededWidth returns the width of the widest integer. The set must not be empty.
+func (s Intset) neededWidth() int { return max(intWidth(s.At(0)), intWidth(s.At(s.Len()-1))) }
+
 // Find returns the index of n, or the index at which it would be inserted.
 func (s Intset) Find(n int64) (index int, found bool) {
 	width := s.width()

@@ -32,7 +32,7 @@ func (sp *Space) NewList() List {
 func (sp *Space) OpenList(r Root) List { return List{sp, r} }
 
 // LoadNode validates a listpack from an untrusted source and appends it to the list as a quicklist
-// node. After the last node, the caller calls Settle to choose the list's encoding.
+// node, or to the last node if it fits there. After the last node, the caller calls Settle to choose the list's encoding.
 func (l *List) LoadNode(listpack []byte) error {
 	if !ValidListpack(listpack, 1) {
 		return corrupt("a list's node", listpack)
@@ -45,6 +45,7 @@ func (l *List) LoadNode(listpack []byte) error {
 	q := l.quick()
 	q.insertNode(len(q.nodes()), qnode{ref: l.sp.store(listpack), count: uint32(count)})
 	q.count += count
+	q.coalesce(q.Nodes()-2, q.Nodes()-1)
 	return nil
 }
 
@@ -131,16 +132,20 @@ func (l *List) Set(index int, value []byte) {
 	n := &q.nodes()[node]
 	lp := q.lp(node)
 	p := lp.Seek(at)
-	inPlace := l.sp.nodeHolds(len(lp)-lp.spanAt(p)+e.size(), int(n.count))
+	old := lp.spanAt(p)
+	inPlace := l.sp.nodeHolds(len(lp)-old+e.size(), int(n.count))
 	if n.count == 1 {
 		inPlace = !l.sp.Arena.Shared(n.ref) // if a running snapshot shares the node, replace the node: editing it would first copy the old, possibly large, element
 	}
 	if inPlace {
-		l.sp.spliceNode(n, p, lp.spanAt(p), &e, 0)
+		l.sp.spliceNode(n, p, old, &e, 0)
 	} else {
 		value = l.sp.detach(value, l.sp.block(n.ref))
 		q.removeRange(index, 1)
 		q.insert(index, value)
+	}
+	if e.size() < old {
+		q.coalesce(node-1, node+1)
 	}
 	l.shrink(2)
 }

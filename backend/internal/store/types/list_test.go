@@ -186,6 +186,7 @@ func TestListConverts(t *testing.T) {
 
 func TestLoadList(t *testing.T) {
 	sp := newTestSpace(t)
+	sp.Limits.ListMaxListpackSize = 200
 	var nodes [][]byte
 	var want []string
 	for i := range 3 {
@@ -206,7 +207,7 @@ func TestLoadList(t *testing.T) {
 		l.Settle()
 		var got []string
 		l.Each(0, l.Len(), Tail, func(v []byte) bool { got = append(got, string(v)); return true })
-		if (l.Encoding() == EncodingListpack) != (n == 1) || !slices.Equal(got, want[:100*n]) {
+		if (l.Encoding() == EncodingListpack) != (n <= 2) || !slices.Equal(got, want[:100*n]) {
 			t.Errorf("%d nodes: %v of %d elements", n, l.Encoding(), l.Len())
 		}
 	}

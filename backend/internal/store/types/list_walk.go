@@ -100,23 +100,30 @@ func (l *List) RemoveMatches(value []byte, n int, backwards bool) int {
 		return l.sp.removeMatches(&l.root.Ref, &s, n, backwards)
 	}
 	q, removed := l.quick(), 0
+	first, last := q.Nodes(), -1 // the range of the nodes that have lost elements
 	for i := range q.nodes() {
 		if backwards {
 			i = len(q.nodes()) - 1 - i
 		}
 		node := &q.nodes()[i]
-		if lp := q.lp(i); l.sp.Arena.Shared(node.ref) && lp.Find(lp.First(), s.value, 0) < 0 {
-			continue // no match, so avoid copying a node that a snapshot still needs
+		costly := node.gap > 0 || l.sp.Arena.Shared(node.ref)
+		if lp := q.lp(i); costly && lp.Find(lp.First(), s.value, 0) < 0 {
+			continue // no match, so avoid moving or copying the node
 		}
+		s.value = l.sp.detach(s.value, l.sp.block(node.ref))
 		l.sp.closeGap(node)
 		here := l.sp.removeMatches(&node.ref, &s, n-removed, backwards)
+		if here == 0 {
+			continue
+		}
 		node.count -= uint32(here)
+		first, last = min(first, i), max(last, i)
 		if removed += here; removed == n {
 			break
 		}
 	}
 	q.count -= removed
-	q.dropEmpty()
+	q.coalesce(first-1, last+1)
 	l.shrink(2)
 	return removed
 }
@@ -143,17 +150,4 @@ func (sp *Space) removeMatches(r *Ref, s *sought, n int, backwards bool) (remove
 		}
 	}
 	return removed
-}
-
-// dropEmpty frees the nodes that have no elements left.
-func (q *Quicklist) dropEmpty() {
-	kept := q.nodes()[:0]
-	for _, n := range q.nodes() {
-		if n.count > 0 {
-			kept = append(kept, n)
-		} else {
-			q.sp.Arena.Free(n.ref)
-		}
-	}
-	q.array = q.array[:q.head+len(kept)]
 }

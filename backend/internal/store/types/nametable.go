@@ -69,7 +69,9 @@ func (t names) remove(i int) {
 	if t.n--; t.n == 0 {
 		t.a.Free(t.list)
 		t.list = 0
+		return
 	}
+	t.list = t.a.Realloc(t.list, int(t.n)*4, int(t.n)*4)
 }
 
 // sum adds up size for all objects. It extrapolates from the given number of evenly spaced ones.

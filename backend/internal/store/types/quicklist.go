@@ -72,12 +72,17 @@ func (q *Quicklist) insertNode(i int, n qnode) {
 // removeNodes removes n nodes, starting at index i, from the node array. The caller has already freed
 // their listpacks.
 func (q *Quicklist) removeNodes(i, n int) {
-	if i > 0 {
+	if after := len(q.nodes()) - i - n; after < i {
 		q.array = slices.Delete(q.array, q.head+i, q.head+i+n)
-		return
+	} else {
+		copy(q.nodes()[n:], q.nodes()[:i])
+		q.head += n
 	}
-	q.head += n
-	if q.head > len(q.array)/2 && q.head > 64 { // reclaim the front, or a list used as a queue would grow the array forever
+	const slack = 64
+	switch {
+	case cap(q.array) > 4*q.Nodes()+4*slack: // the list has shrunk a lot
+		q.array, q.head = slices.Clone(q.nodes()), 0
+	case q.head > len(q.array)/2 && q.head > slack: // reclaim the front, or a list used as a queue would grow the array forever
 		q.array = q.array[:copy(q.array, q.array[q.head:])]
 		q.head = 0
 	}
@@ -158,9 +163,7 @@ func (q *Quicklist) insert(index int, value []byte) {
 		q.putNode(node, &e)
 	}
 	if inside {
-		q.merge(node + 1)
-		q.merge(node)
-		q.merge(node - 2)
+		q.coalesce(node-2, node+2)
 	}
 }
 
@@ -178,23 +181,37 @@ func (q *Quicklist) split(node, at int) {
 	q.nodes()[node] = qnode{ref: n.ref, count: uint32(at)}
 }
 
-// merge joins the given node with the next node if their elements fit in one listpack. Without
-// merging, insertions in the middle would split the list into many small nodes.
-func (q *Quicklist) merge(node int) {
+// coalesce frees the empty nodes among those with indexes from first to last, and joins neighbours whose
+// elements fit in one listpack. Otherwise changes in the middle would leave many small nodes. The range
+// may extend beyond the list.
+func (q *Quicklist) coalesce(first, last int) {
 	nodes := q.nodes()
-	if node < 0 || node+1 >= len(nodes) {
-		return
+	first, last = max(first, 0), min(last, len(nodes)-1)
+	end := first // nodes[first:end] are the nodes that remain so far
+	for i := first; i <= last; i++ {
+		n := nodes[i]
+		if n.count == 0 || end > first && q.absorb(&nodes[end-1], &n) {
+			q.sp.Arena.Free(n.ref)
+			continue
+		}
+		nodes[end] = n
+		end++
 	}
-	a, b := &nodes[node], &nodes[node+1]
+	if end <= last {
+		q.removeNodes(end, last+1-end)
+	}
+}
+
+// absorb appends the elements of node b to node a if they fit, and reports whether it did.
+func (q *Quicklist) absorb(a, b *qnode) bool {
 	left, right := q.sp.nodeListpack(a), q.sp.nodeListpack(b)
 	if !q.sp.nodeHolds(len(left)+len(right)-lpEmptySize, int(a.count+b.count)) {
-		return
+		return false
 	}
 	q.sp.closeGap(a)
 	q.sp.graft(&a.ref, right[lpHeaderSize:right.End()], int(b.count))
 	a.count += b.count
-	q.sp.Arena.Free(b.ref)
-	q.removeNodes(node+1, 1)
+	return true
 }
 
 // removeRange removes n elements starting at an index; they must exist.

@@ -37,10 +37,13 @@ func (s *Set) toDict(n int) {
 	s.root = Root{Encoding: EncodingHashtable, Large: d}
 }
 
-// Compact converts a small enough set of integers to an intset, for example the result of an
-// intersection.
+// Compact converts a small enough set of integers to the narrowest intset, for example the result of
+// an intersection.
 func (s *Set) Compact() {
-	if s.root.Encoding == EncodingIntset || s.Len() > s.sp.Limits.SetMaxIntsetEntries {
+	if s.Len() > s.sp.Limits.SetMaxIntsetEntries {
+		return
+	}
+	if s.root.Encoding == EncodingIntset && (s.Len() == 0 || !s.NeedsRepack()) {
 		return
 	}
 	is := InitIntset(make([]byte, 0, intsetHeaderSize+8*s.Len()))

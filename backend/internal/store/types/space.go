@@ -3,8 +3,8 @@ package types
 import "unsafe"
 
 // Limits are the sizes up to which collections use compact encodings. Each field holds the
-// configuration directive of the same name. As in Redis, a collection that has exceeded a limit keeps
-// its large encoding when it shrinks, unless it is a list.
+// configuration directive of the same name. A list returns to its compact encoding as it shrinks,
+// and the other types when they are repacked (see repack.go).
 type Limits struct {
 	HashMaxListpackEntries int
 	HashMaxListpackValue   int // maximum length of a field or a value, in bytes
@@ -55,7 +55,7 @@ type Space struct {
 
 	digits [2][MaxIntLen]byte // scratch for formatting integer elements
 	moving []byte             // copy of an element that moves within a collection
-	packed packed             // reused buffer in which a new stream entry is encoded
+	packed packed             // reused buffer in which a new stream entry or a repacked collection is encoded
 	staged Ref                // block that Stage has allocated for a listpack being loaded, or 0
 }
 

@@ -20,7 +20,8 @@ type Stream struct {
 type streamHead struct {
 	nodes idTree // the listpacks of entries, indexed by the ID at which each begins
 	StreamInfo
-	groups nameTable
+	groups   nameTable
+	wasteful idSpan // covers the nodes that wait for Repack
 }
 
 // StreamInfo holds the counters of a stream.
@@ -92,6 +93,7 @@ func (s *Stream) Clone() Stream {
 		return true
 	})
 	to.head().StreamInfo = s.head().StreamInfo
+	to.head().wasteful = s.head().wasteful
 	s.EachGroup(func(g Group) bool {
 		copied, _ := to.AddGroup(g.Name(), g.LastID(), g.EntriesRead())
 		g.cloneTo(copied)

@@ -15,22 +15,14 @@ var (
 // Append adds an entry; pairs holds its alternating fields and values. id must be greater than the
 // stream's last ID. On an error, ErrStreamOrder or ErrStreamSize, the stream is unchanged.
 func (s *Stream) Append(id StreamID, pairs [][]byte) error {
-	size := 0
-	for _, b := range pairs {
-		size += len(b)
-	}
 	h := s.head()
 	switch {
 	case !h.Last.Less(id):
 		return ErrStreamOrder
-	case size > maxEntrySize:
+	case sizeOf(pairs) > maxEntrySize:
 		return ErrStreamSize
 	}
-	if c := s.nodes().last(); c.ok() && s.takes(s.sp.listpack(*nodeRef(c.value())), size) {
-		s.extend(c.id(), nodeRef(c.value()), id, pairs)
-	} else {
-		s.begin(id, pairs)
-	}
+	s.place(s.nodes().last(), id, pairs)
 	h.Length++
 	h.Added = min(h.Added+1, math.MaxInt64) // XSETID could not restore more
 	h.Last = id
@@ -40,8 +32,25 @@ func (s *Stream) Append(id StreamID, pairs [][]byte) error {
 	return nil
 }
 
-// takes reports whether the stream node stored in lp has room for another entry of size bytes.
-func (s *Stream) takes(lp Listpack, size int) bool {
+func sizeOf(pairs [][]byte) (size int) {
+	for _, b := range pairs {
+		size += len(b)
+	}
+	return size
+}
+
+// place appends an entry to the node at c, which is the last one before id, or begins a new node if that
+// is full or missing. Only a damaged stream can already have a node that begins at id.
+func (s *Stream) place(c idCursor, id StreamID, pairs [][]byte) {
+	if c.ok() && (c.id() == id || s.takes(s.sp.listpack(*nodeRef(c.value())), 1, sizeOf(pairs))) {
+		s.extend(c.id(), nodeRef(c.value()), id, pairs)
+	} else {
+		s.begin(id, pairs)
+	}
+}
+
+// takes reports whether the stream node stored in lp has room for more entries, of size bytes in all.
+func (s *Stream) takes(lp Listpack, entries int64, size int) bool {
 	limits := &s.sp.Limits
 	most := limits.StreamNodeMaxBytes
 	if most <= 0 || most > MaxListpackSize {
@@ -51,7 +60,7 @@ func (s *Stream) takes(lp Listpack, size int) bool {
 		return false
 	}
 	n := openStreamNode(StreamID{}, lp)
-	return limits.StreamNodeMaxEntries <= 0 || n.live+n.deleted < int64(limits.StreamNodeMaxEntries)
+	return limits.StreamNodeMaxEntries <= 0 || n.live+n.deleted+entries <= int64(limits.StreamNodeMaxEntries)
 }
 
 // begin adds a new node to the stream, with the given entry as its first.
@@ -66,8 +75,7 @@ func (s *Stream) begin(id StreamID, pairs [][]byte) {
 	}
 	p.int(0)
 	p.entry(entrySame, StreamID{}, pairs)
-	ref := s.sp.newListpack(lpEmptySize + len(p.bytes))
-	s.sp.graft(&ref, p.bytes, p.n)
+	ref := s.sp.storePacked()
 	value, _ := s.nodes().put(id)
 	*nodeRef(value) = ref
 }
@@ -141,8 +149,9 @@ func (s *Stream) Delete(id StreamID) bool {
 	if it.node.live == 1 {
 		s.dropNode(it.index.id(), *r)
 	} else {
+		size := it.node.next(&it.entry) - it.entry.at
 		s.sp.setInt(r, it.entry.at, it.entry.flags|entryDeleted)
-		s.recount(r, 1)
+		s.recount(it.node.master, r, 1, size)
 	}
 	h.Length--
 	if h.MaxDeleted.Less(id) {
@@ -154,13 +163,15 @@ func (s *Stream) Delete(id StreamID) bool {
 	return true
 }
 
-// recount updates a stream node's counts of live and deleted entries after n entries were deleted. *r
-// refers to the node's listpack.
-func (s *Stream) recount(r *Ref, n int64) {
-	node := openStreamNode(StreamID{}, s.sp.listpack(*r))
+// recount updates a stream node's counts of live and deleted entries after n entries were deleted, the
+// largest of which has size bytes. *r refers to the node's listpack.
+func (s *Stream) recount(master StreamID, r *Ref, n int64, size int) {
+	node := openStreamNode(master, s.sp.listpack(*r))
 	s.sp.setInt(r, node.counts, node.live-n)
-	node = openStreamNode(StreamID{}, s.sp.listpack(*r)) // decode again: resizing the first counter shifts the second
-	s.sp.setInt(r, node.marked, node.deleted+n)
+	node = openStreamNode(master, s.sp.listpack(*r)) // decode again: resizing the first counter shifts the second
+	node.deleted += n
+	node.lp = s.sp.setInt(r, node.marked, node.deleted)
+	s.noteDeleted(&node, size)
 }
 
 func (s *Stream) dropNode(master StreamID, r Ref) {
@@ -221,13 +232,14 @@ func (t *StreamTrim) covers(h *streamHead, n *streamNode) bool {
 
 // trimNode marks entries at the head of a node as deleted and returns how many.
 func (s *Stream) trimNode(t StreamTrim, n *streamNode, r *Ref) (removed int64) {
-	h := s.head()
+	h, largest := s.head(), 0
 	for p := n.first(); p != n.lp.End(); {
 		e := n.entry(p)
 		if t.endsAt(h, e.id) {
 			break
 		}
 		if p = n.next(&e); e.flags&entryDeleted == 0 {
+			largest = max(largest, p-e.at)
 			before := len(n.lp)
 			n.lp = s.sp.setInt(r, e.at, e.flags|entryDeleted)
 			p += len(n.lp) - before // adjust p, because rewriting the flags shrinks the listpack if they were stored in more bytes than needed
@@ -236,7 +248,7 @@ func (s *Stream) trimNode(t StreamTrim, n *streamNode, r *Ref) (removed int64) {
 		}
 	}
 	if removed > 0 {
-		s.recount(r, removed)
+		s.recount(n.master, r, removed, largest)
 	}
 	return removed
 }
@@ -256,5 +268,8 @@ func (s *Stream) LoadNode(master StreamID, listpack []byte) error {
 	*nodeRef(value) = ref
 	n := openStreamNode(master, listpack)
 	s.head().Length += uint64(n.live)
+	if n.deleted > 0 {
+		s.head().wasteful.include(master)
+	}
 	return nil
 }

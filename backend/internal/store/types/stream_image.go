@@ -105,16 +105,8 @@ func (m *StreamImage) EachNode(visit func(master StreamID, lp Listpack)) {
 // EachEntry calls visit for each entry in order, with an iterator positioned on that entry. visit must
 // not call the iterator's Next.
 func (m *StreamImage) EachEntry(visit func(entry *StreamEntries)) {
-	it := StreamEntries{s: Stream{sp: new(Space)}} // use separate scratch buffers, because commands that run during visit may overwrite the store's buffers
-	m.EachNode(func(master StreamID, lp Listpack) {
-		it.node = openStreamNode(master, lp)
-		for p := it.node.first(); p != lp.End(); p = it.node.next(&it.entry) {
-			if it.entry = it.node.entry(p); it.entry.flags&entryDeleted == 0 {
-				it.open()
-				visit(&it)
-			}
-		}
-	})
+	sp := new(Space) // use separate scratch buffers, because commands that run during visit may overwrite the store's buffers
+	m.EachNode(func(master StreamID, lp Listpack) { sp.eachEntry(openStreamNode(master, lp), visit) })
 }
 
 func (p *pendingImage) each(visit func(id StreamID, item unsafe.Pointer)) {

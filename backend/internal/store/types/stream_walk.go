@@ -117,6 +117,19 @@ func (it *StreamEntries) moveNode() bool {
 	return it.index.ok()
 }
 
+// eachEntry calls visit with an iterator on each entry of node n that is not deleted. visit must not call
+// the iterator's Next.
+func (sp *Space) eachEntry(n streamNode, visit func(entry *StreamEntries)) {
+	it := StreamEntries{s: Stream{sp: sp}, node: n}
+	for p := n.first(); p != n.lp.End(); p = n.next(&it.entry) {
+		it.entry = n.entry(p)
+		if it.entry.flags&entryDeleted == 0 {
+			it.open()
+			visit(&it)
+		}
+	}
+}
+
 // Has reports whether there is an entry of this ID.
 func (s *Stream) Has(id StreamID) bool {
 	it := s.Entries(id, id, false)

@@ -219,6 +219,7 @@ func (z *ZSet) Clone() ZSet {
 		return ZSet{z.sp, Root{Encoding: EncodingListpack, Ref: z.sp.store(z.lp())}}
 	}
 	x := newZIndex(z.sp.Arena, z.Len())
+	x.dict.shrunk = z.index().dict.shrunk
 	z.Each(0, z.Len(), false, func(member []byte, score float64) bool {
 		x.put(member, score)
 		return true

@@ -1,0 +1,234 @@
+package commands
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+
+	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/store/types"
+	"holdfast/backend/netio/testkit"
+)
+
+// Data with a history must behave like a fresh copy of the same content, once the node has been idle.
+const (
+	maxWorkRatio   = 3
+	maxMemoryRatio = 2
+	usualSize      = 2000 // elements at the peak of a history
+)
+
+func TestHistories(t *testing.T) {
+	seed, sizes := newSeed(t), []int{usualSize}
+	if testkit.RunsLong() {
+		sizes = append(sizes, 10*usualSize)
+	}
+	eachHistory(sizes, func(name string, s *subject, h history, size int) {
+		t.Run(name, func(t *testing.T) {
+			aged := play(t, s, h, size, seed)
+			fresh := aged.freshCopy()
+			if got, want := aged.content(), fresh.content(); !slices.Equal(got, want) {
+				t.Fatalf("the replies differ from those of a fresh copy:\n%.500s\n%.500s", got, want)
+			}
+			if got, want := aged.Store.UsedMemory(), fresh.Store.UsedMemory(); got > maxMemoryRatio*want {
+				t.Errorf("memory: %d bytes, and %d for a fresh copy", got, want)
+			}
+			got, want := aged.work(), fresh.work()
+			if got.lookup > maxWorkRatio*want.lookup || got.walk > maxWorkRatio*want.walk {
+				t.Errorf("work: %+v, and %+v for a fresh copy", got, want)
+			}
+			aged.checkScan()
+			aged.checkDraws()
+		})
+	})
+}
+
+// BenchmarkHistories reports the highest ratio of a command's time after a history to its time on a fresh copy.
+func BenchmarkHistories(b *testing.B) {
+	eachHistory([]int{10 * usualSize, 100 * usualSize}, func(name string, s *subject, h history, size int) {
+		b.Run(name, func(b *testing.B) {
+			aged := play(b, s, h, size, *seedFlag)
+			fresh := aged.freshCopy()
+			names := fresh.names()
+			worst, command := 0.0, ""
+			for _, probe := range s.probes {
+				if ratio := aged.time(probe, names) / fresh.time(probe, names); ratio > worst {
+					worst, command = ratio, probe
+				}
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(worst, "x-time-of-"+words(command)[0])
+			b.ReportMetric(float64(aged.Store.UsedMemory())/float64(fresh.Store.UsedMemory()), "x-memory")
+		})
+	})
+}
+
+func eachHistory(sizes []int, run func(name string, s *subject, h history, size int)) {
+	for _, size := range sizes {
+		for _, s := range subjects {
+			for _, h := range slices.Concat(commonHistories, s.histories) {
+				if !h.scans || s.scan != "" {
+					run(fmt.Sprintf("%s/%s/%d", s.name, h.name, size), s, h, size)
+				}
+			}
+		}
+	}
+}
+
+// play returns a store that has gone through history h, and has then been idle.
+func play(t testing.TB, s *subject, h history, size int, seed uint64) *player {
+	p := &player{rig: newRig(t), subject: s, size: size, key: "k"}
+	p.Rand = rand.New(rand.NewPCG(seed, uint64(size)+checksum(s.name+h.name)))
+	order, err := store.ParseScanOrder(fmt.Sprintf("%016x%016x%016x%016x", p.Uint64(), p.Uint64(), p.Uint64(), p.Uint64()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Store.SetScanOrder(order)
+	p.Store.RepackStreamsWithGroups(true)
+	p.left = []int{5 + p.IntN(50), 130 + p.IntN(100), size / 10, size/4 + p.IntN(size/4)}[p.IntN(4)]
+	p.run(s.create, "")
+	h.play(p)
+	p.idle()
+	return p
+}
+
+func checksum(text string) (sum uint64) {
+	for _, c := range text {
+		sum = 31*sum + uint64(c)
+	}
+	return sum
+}
+
+// idle does what a node does in 10 s without clients. It does not defragment, which a node does only for large amounts.
+func (p *player) idle() {
+	for range 10 {
+		p.Now += 1000
+		p.Store.SetNow(p.Now)
+		p.DB.ExpireDueFields([]byte(p.key))
+		for p.Store.Tidy(100) || p.Store.Rehash(100) {
+		}
+	}
+}
+
+// freshCopy builds the same content in a new store, with ordinary commands and in an order that hides the history.
+func (p *player) freshCopy() *player {
+	fresh := &player{rig: newRig(p.t), Rand: p.Rand, subject: p.subject, key: p.key}
+	fresh.Now = p.Now
+	fresh.Store.SetNow(p.Now)
+	fresh.Store.SetScanOrder(p.Store.ScanOrder())
+	p.copy(p, fresh)
+	fresh.idle()
+	return fresh
+}
+
+// content returns the replies that describe the data.
+func (p *player) content() (replies []string) {
+	for _, read := range p.reads {
+		elements := p.list(read)
+		if p.unordered {
+			slices.Sort(elements)
+		}
+		replies = append(replies, elements...)
+	}
+	return replies
+}
+
+// work is what commands must read, as the structure implies it. Units are entries of a table, or elements of a listpack.
+type work struct {
+	lookup float64 // to find one element
+	walk   float64 // to visit all
+}
+
+func (p *player) work() work {
+	v, ok := p.DB.Look([]byte(p.key))
+	if !ok {
+		return tableWork(p.DB.Tables())
+	}
+	n := float64(v.Len())
+	switch large := v.Root.Large.(type) {
+	case interface{ Tables() []types.TableStats }:
+		return tableWork(large.Tables())
+	case *types.Quicklist:
+		return work{lookup: float64(large.Nodes()), walk: n + float64(large.Nodes())}
+	}
+	if v.Type != store.Stream {
+		return work{lookup: n / 2, walk: n}
+	}
+	var w work
+	s := v.Stream()
+	s.EachNode(func(_ types.StreamID, lp []byte) bool {
+		w.walk += float64(types.Listpack(lp).Len())
+		return true
+	})
+	nodes, _ := s.Nodes()
+	w.lookup = w.walk / float64(nodes)
+	return w
+}
+
+// tableWork counts a lookup in the chain of the average entry. A walk reads buckets in sequence, four in the time of an entry.
+func tableWork(tables []types.TableStats) (w work) {
+	entries := 0
+	for _, t := range tables {
+		entries += t.Used
+		w.walk += float64(t.Used) + float64(t.Size)/4
+		for length, chains := range t.Chains {
+			w.lookup += float64(chains * length * (length + 1) / 2)
+		}
+	}
+	w.lookup = 1 + w.lookup/float64(entries) // the bucket, and the entries
+	return w
+}
+
+// checkScan checks that a scan returns every element once, in pages of about the requested size.
+func (p *player) checkScan() {
+	if p.scan == "" {
+		return
+	}
+	var all []string
+	pages, longest := 0, 0
+	p.eachPage(10, func(page []string) bool {
+		all = append(all, page...)
+		pages++
+		longest = max(longest, len(page))
+		return true
+	})
+	slices.Sort(all)
+	if want := slices.Sorted(slices.Values(p.names())); !slices.Equal(all, want) {
+		p.t.Errorf("scan: %d elements of %d", len(all), len(want))
+	}
+	tooLong := pages > 1 && longest > maxWorkRatio*10 // a compact encoding is one page
+	if tooLong || pages > maxWorkRatio*(len(all)/10+1) {
+		p.t.Errorf("scan: %d elements in %d pages of up to %d", len(all), pages, longest)
+	}
+}
+
+// checkDraws checks that all elements are drawn equally often, and then that distinct ones are found.
+func (p *player) checkDraws() {
+	if p.draw == "" {
+		return
+	}
+	const each = 20
+	names, hits := p.names(), map[string]float64{}
+	for range each * len(names) {
+		hits[string(p.run(p.draw, ""))]++
+	}
+	chi := float64(len(names)-len(hits)) * each
+	for _, n := range hits {
+		chi += (n - each) * (n - each) / each
+	}
+	// Chance exceeds this limit less than once in a billion runs (Laurent and Massart's bound).
+	if k := float64(len(names)); chi > k+10*math.Sqrt(k)+50 {
+		p.t.Fatalf("draws: chi square is %.0f, and %d of %d elements were drawn", chi, len(hits), len(names))
+	}
+	if p.name == "keys" {
+		return
+	}
+	wanted := len(names) / 4
+	drawn := p.list(p.draw + " " + strconv.Itoa(wanted))
+	slices.Sort(drawn)
+	if distinct := len(slices.Compact(drawn)); distinct != wanted {
+		p.t.Errorf("draws: %d distinct elements instead of %d", distinct, wanted)
+	}
+}
