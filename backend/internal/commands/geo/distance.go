@@ -1,6 +1,10 @@
 package geo
 
-import "math"
+import (
+	"math"
+
+	"holdfast/backend/internal/doubledouble"
+)
 
 // earthRadius is the quadratic mean radius of WGS-84 in metres.
 const earthRadius = 6372797.560856
@@ -12,7 +16,9 @@ func degrees(radians float64) float64 { return radians / degree }
 
 // Distance returns the length of the great circle between two points in metres, by the haversine
 // formula.
-func Distance(a, b Point) float64 { return haversine(a, b, sin, cos, asin) }
+func Distance(a, b Point) float64 {
+	return haversine(a, b, doubledouble.Sin, doubledouble.Cos, doubledouble.Asin)
+}
 
 // surelyFarther reports whether two points are certainly farther apart than the given distance. It uses
 // an estimate, and returns false in doubt. This rules out most candidates of a search.
