@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"strconv"
 	"strings"
 
@@ -180,7 +181,7 @@ func (w *world) arguments(l *lua.Thread) string {
 			}
 			w.bytes = append(w.bytes, text...)
 		} else if number, is := v.AsNumber(); is {
-			w.bytes = types.AppendDouble(w.bytes, number+0) // adding 0 turns -0 into 0
+			w.bytes = appendArgument(w.bytes, number)
 		} else {
 			return errArgType
 		}
@@ -192,6 +193,14 @@ func (w *world) arguments(l *lua.Thread) string {
 		from = end
 	}
 	return ""
+}
+
+// appendArgument formats a number for a command. Unlike in a reply, NaN keeps its sign, and zero loses it.
+func appendArgument(out []byte, number float64) []byte {
+	if math.IsNaN(number) && math.Signbit(number) {
+		out = append(out, '-')
+	}
+	return types.AppendDouble(out, number+0)
 }
 
 // errorReply implements redis.error_reply. A message that contains no space is prefixed with the error
@@ -234,10 +243,11 @@ func (w *world) log(l *lua.Thread) int {
 	if l.NArgs() < 2 {
 		return raise(l, "redis.log() requires two arguments or more.")
 	}
-	level, ok := l.Arg(1).ToNumber()
+	number, ok := l.Arg(1).ToNumber()
 	if !ok {
 		return raise(l, "First argument must be a number (log level).")
 	}
+	level := lua.ToInt32(number)
 	if level < 0 || level > 3 {
 		return raise(l, "Invalid debug level.")
 	}
@@ -255,11 +265,12 @@ func (w *world) setResp(l *lua.Thread) int {
 	if l.NArgs() != 1 {
 		return raise(l, "redis.setresp() requires one argument.")
 	}
-	proto, _ := l.Arg(1).ToNumber()
-	if int(proto) != 2 && int(proto) != 3 {
+	number, _ := l.Arg(1).ToNumber()
+	proto := int(lua.ToInt32(number))
+	if proto != 2 && proto != 3 {
 		return raise(l, "RESP version must be 2 or 3.")
 	}
-	w.run.proto = int(proto)
+	w.run.proto = proto
 	return 0
 }
 
@@ -268,7 +279,7 @@ func (w *world) setRepl(l *lua.Thread) int {
 		return raise(l, "redis.set_repl() requires one argument.")
 	}
 	number, _ := l.Arg(1).ToNumber()
-	flags := int(number)
+	flags := lua.ToInt32(number)
 	if flags&^(replAOF|replReplicas) != 0 {
 		return raise(l, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}

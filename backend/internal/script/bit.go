@@ -25,14 +25,11 @@ func (w *world) openBit() {
 	})
 }
 
-// bitArg converts an argument to 32 bits: it rounds the number to the nearest integer and takes
-// that modulo 2^32.
+// bitArg converts an argument to 32 bits as Redis does: it adds 2^52 + 2^51, and takes the low bits of the sum's
+// mantissa. Within ±2^51, that is the nearest integer modulo 2^32. Beyond, it is not, but the hashes that scripts
+// compute from such products depend on these very bits.
 func bitArg(l *lua.Thread, n int) uint32 {
-	if n > l.NArgs() {
-		l.ArgError(n, "number expected, got no value")
-	}
-	v := math.RoundToEven(math.Mod(l.CheckNumber(n), 1<<32))
-	return uint32(int64(v))
+	return uint32(math.Float64bits(l.CheckNumber(n) + (1<<52 + 1<<51)))
 }
 
 // pushBits pushes v onto the Lua stack as a signed 32-bit number, as LuaJIT's bit library does.
@@ -44,7 +41,7 @@ func pushBits(l *lua.Thread, v uint32) int {
 func fold(f func(a, b uint32) uint32) lua.Native {
 	return func(l *lua.Thread) int {
 		v := bitArg(l, 1)
-		for i := 2; i <= l.NArgs(); i++ {
+		for i := l.NArgs(); i > 1; i-- { // Redis reports the last bad argument
 			v = f(v, bitArg(l, i))
 		}
 		return pushBits(l, v)

@@ -51,6 +51,7 @@ func (w *world) jsonLibrary(c *jsonConfig) *lua.Table {
 			return push(l, lua.Of(w.jsonLibrary(&own)))
 		},
 		"encode_sparse_array": func(l *lua.Thread) int {
+			checkArgCount(l, 3)
 			// Read all arguments before pushing the first result.
 			results := []lua.Value{
 				boolOption(l, 1, &c.sparseConvert),
@@ -59,17 +60,31 @@ func (w *world) jsonLibrary(c *jsonConfig) *lua.Table {
 			}
 			return push(l, results...)
 		},
-		"encode_max_depth":        func(l *lua.Thread) int { return push(l, intOption(l, 1, &c.encodeDepth, 1, math.MaxInt32)) },
-		"decode_max_depth":        func(l *lua.Thread) int { return push(l, intOption(l, 1, &c.decodeDepth, 1, math.MaxInt32)) },
-		"encode_number_precision": func(l *lua.Thread) int { return push(l, intOption(l, 1, &c.precision, 1, 14)) },
-		"encode_keep_buffer":      func(l *lua.Thread) int { return push(l, boolOption(l, 1, &c.keepBuffer)) },
-		"decode_invalid_numbers":  func(l *lua.Thread) int { return push(l, boolOption(l, 1, &c.decodeInvalid)) },
-		"encode_invalid_numbers":  func(l *lua.Thread) int { return push(l, invalidOption(l, &c.encodeInvalid)) },
+		"encode_max_depth":        setting(func(l *lua.Thread) lua.Value { return intOption(l, 1, &c.encodeDepth, 1, math.MaxInt32) }),
+		"decode_max_depth":        setting(func(l *lua.Thread) lua.Value { return intOption(l, 1, &c.decodeDepth, 1, math.MaxInt32) }),
+		"encode_number_precision": setting(func(l *lua.Thread) lua.Value { return intOption(l, 1, &c.precision, 1, 14) }),
+		"encode_keep_buffer":      setting(func(l *lua.Thread) lua.Value { return boolOption(l, 1, &c.keepBuffer) }),
+		"decode_invalid_numbers":  setting(func(l *lua.Thread) lua.Value { return boolOption(l, 1, &c.decodeInvalid) }),
+		"encode_invalid_numbers":  setting(func(l *lua.Thread) lua.Value { return invalidOption(l, &c.encodeInvalid) }),
 	})
 	t.SetString("null", w.null)
 	t.SetString("_NAME", lua.Str("cjson"))
 	t.SetString("_VERSION", lua.Str("2.1.0"))
 	return t
+}
+
+// setting makes a function of cjson that takes at most one argument, and returns the result of option.
+func setting(option func(*lua.Thread) lua.Value) lua.Native {
+	return func(l *lua.Thread) int {
+		checkArgCount(l, 1)
+		return push(l, option(l))
+	}
+}
+
+func checkArgCount(l *lua.Thread, most int) {
+	if l.NArgs() > most {
+		l.ArgError(most+1, "found too many arguments")
+	}
 }
 
 func push(l *lua.Thread, values ...lua.Value) int {
@@ -83,7 +98,7 @@ func push(l *lua.Thread, values ...lua.Value) int {
 // resulting value of *to.
 func intOption(l *lua.Thread, arg int, to *int, least, most int) lua.Value {
 	if !l.Arg(arg).IsNil() {
-		v := l.CheckInt(arg)
+		v := l.CheckShort(arg)
 		if v < least || v > most {
 			l.ArgError(1, fmt.Sprintf("expected integer between %d and %d", least, most))
 		}

@@ -27,7 +27,7 @@ func jsonDecode(l *lua.Thread, c *jsonConfig, null lua.Value) int {
 	if len(in) >= 2 && (in[0] == 0 || in[1] == 0) {
 		l.Errorf("JSON parser does not support UTF-16 or UTF-32")
 	}
-	d := jsonDecoder{l: l, c: c, null: null, lex: jsonLexer{in: in, loose: c.decodeInvalid}, values: make([]lua.Value, 0, 16)}
+	d := jsonDecoder{l: l, c: c, null: null, lex: jsonLexer{in: asC(in), loose: c.decodeInvalid}, values: make([]lua.Value, 0, 16)}
 	v := d.value(d.lex.next())
 	if t := d.lex.next(); t.kind != jsonEnd {
 		d.fail("the end", t)

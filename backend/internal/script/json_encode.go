@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"holdfast/backend/internal/script/lua"
 )
@@ -25,7 +26,16 @@ func (w *world) jsonEncode(l *lua.Thread, c *jsonConfig) int {
 	return l.PushText(string(e.out))
 }
 
+// room counts the memory that e.out takes if it has to grow for the given number of bytes.
+func (e *jsonEncoder) room(bytes int) {
+	if bytes > cap(e.out)-len(e.out) {
+		e.l.Take(len(e.out) + bytes)
+		e.out = slices.Grow(e.out, bytes)
+	}
+}
+
 func (e *jsonEncoder) value(v lua.Value, depth int) {
+	e.room(32) // enough for a number; the nulls of a sparse array can take far more memory than its table
 	switch v.Kind() {
 	case lua.StringKind:
 		text, _ := v.AsString()
@@ -78,25 +88,31 @@ func (e *jsonEncoder) table(t *lua.Table, depth int) {
 	e.object(t, depth)
 }
 
-// arrayLength returns the length of t as a JSON array, or 0 if t is empty or must be encoded as an
-// object.
+// arrayLength returns the length of t as a JSON array, or at most 0 if t is empty or must be encoded as an object.
+//
+// Redis keeps the highest key in a C int, which a key of 2^31 or more makes negative. So a table with such keys is
+// an object, unless a smaller key follows the last of them. Redis then encodes an array without them, and so do we.
 func (e *jsonEncoder) arrayLength(t *lua.Table) int {
-	most, items := 0.0, 0
+	var highest, items int32
 	for key := range t.All() {
 		k, ok := key.AsNumber()
 		if !ok || k < 1 || k != math.Floor(k) {
 			return 0
 		}
-		most = max(most, k)
+		if k > float64(highest) {
+			highest = lua.ToInt32(k)
+		}
 		items++
 	}
-	if ratio := e.c.sparseRatio; ratio > 0 && most > float64(items*ratio) && most > float64(e.c.sparseSafe) {
+	ratio := int32(e.c.sparseRatio)
+	isSparse := ratio > 0 && highest > items*ratio
+	if isSparse && int(highest) > e.c.sparseSafe {
 		if !e.c.sparseConvert {
 			e.refuse(lua.Of(t), "excessively sparse array")
 		}
 		return 0
 	}
-	return int(most)
+	return int(highest)
 }
 
 func (e *jsonEncoder) array(t *lua.Table, n, depth int) {
@@ -137,9 +153,7 @@ func (e *jsonEncoder) object(t *lua.Table, depth int) {
 
 // string appends s as a quoted and escaped JSON string.
 func (e *jsonEncoder) string(s string) {
-	if len(s) > cap(e.out)-len(e.out) {
-		e.l.Take(len(e.out) + len(s))
-	}
+	e.room(len(s))
 	e.out = append(e.out, '"')
 	from := 0
 	for i := range len(s) {

@@ -56,7 +56,7 @@ type jsonToken struct {
 }
 
 type jsonLexer struct {
-	in    string
+	in    string // the document up to its first NUL byte, where Redis stops reading
 	pos   int
 	loose bool // accept numbers that are not valid JSON
 }
@@ -66,7 +66,7 @@ func (x *jsonLexer) next() jsonToken {
 		x.pos++
 	}
 	t := jsonToken{at: x.pos}
-	if x.pos == len(x.in) || x.in[x.pos] == 0 {
+	if x.pos == len(x.in) {
 		return t
 	}
 	switch c := x.in[x.pos]; {
@@ -217,6 +217,29 @@ func hex4(s string) (rune, bool) {
 	return v, true
 }
 
+// withPayload returns the length of the number s[:n] together with the parentheses that may follow "nan".
+func withPayload(s string, n int) int {
+	if !strings.HasPrefix(s[n:], "(") {
+		return n
+	}
+	end := strings.IndexByte(s, ')') + 1
+	if _, ok := lua.ParseNumber(s[:end]); ok {
+		return end
+	}
+	return n
+}
+
+// hasHexPrefix reports whether s begins with 0x and a hexadecimal digit, which may follow a point.
+func hasHexPrefix(s string) bool {
+	if len(s) < 3 || s[0] != '0' || s[1]|0x20 != 'x' {
+		return false
+	}
+	digits := strings.TrimPrefix(s[2:], ".")
+	return digits != "" && strings.IndexByte(hexDigits, digits[0]) >= 0
+}
+
+const hexDigits = "0123456789abcdefABCDEF"
+
 // numberLength returns the length in bytes of the number at the start of s, as C's strtod would parse
 // it.
 func numberLength(s string) int {
@@ -226,12 +249,12 @@ func numberLength(s string) int {
 	}
 	for _, word := range []string{"infinity", "inf", "nan"} {
 		if i < len(s) && !isDigit(s[i]) && len(s)-i >= len(word) && strings.EqualFold(s[i:i+len(word)], word) {
-			return i + len(word)
+			return withPayload(s, i+len(word))
 		}
 	}
 	digits, mark := "0123456789", byte('e')
-	if len(s)-i > 2 && s[i] == '0' && s[i+1]|0x20 == 'x' {
-		i, digits, mark = i+2, "0123456789abcdefABCDEF", 'p'
+	if hasHexPrefix(s[i:]) {
+		i, digits, mark = i+2, hexDigits, 'p'
 	}
 	skip := func() int {
 		from := i

@@ -42,6 +42,7 @@ func TestScriptsAreEndedForTheirMemory(t *testing.T) {
 		"gsub by %0":   `return string.gsub(ARGV[1], '.*', string.rep('%0', 1000))`,
 		"json":         `local t = {} for i = 1, 1000 do t[i] = ARGV[1] end return cjson.encode(t)`,
 		"escapes":      `local t = {} for i = 1, 1000 do t[i] = string.rep('\1', 1e4) end return cjson.encode(t)`,
+		"nulls":        `cjson.encode_sparse_array(false, 0) return cjson.encode({[1e7] = 1})`,
 		"from json":    `return cjson.decode('[' .. string.rep('{},', 1e5) .. '1]')`,
 		"msgpack":      `local t = {} for i = 1, 1000 do t[i] = ARGV[1] end return cmsgpack.pack(t)`,
 		"from msgpack": `return cmsgpack.unpack('\221\0\8\0\0' .. string.rep('\128', 524288))`,

@@ -72,7 +72,7 @@ func appendPackedHead(out []byte, n int) []byte {
 }
 
 func appendPackedNumber(out []byte, v float64) []byte {
-	if n := truncate(v); float64(n) == v && v < 1<<63 {
+	if n := lua.ToInt64(v); float64(n) == v {
 		return appendPackedInt(out, n)
 	}
 	if f := float32(v); float64(f) == v {

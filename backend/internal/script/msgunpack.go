@@ -20,9 +20,9 @@ func msgUnpack(l *lua.Thread, limit, offset int) int {
 	in := l.CheckString(1)
 	switch {
 	case offset < 0 || limit < 0:
-		l.Errorf("Invalid request to unpack with offset of %d and limit of %d.", offset, len(in))
+		l.Errorf("Invalid request to unpack with offset of %d and limit of %d.", int32(offset), len(in))
 	case offset > len(in):
-		l.Errorf("Start offset %d greater than input length %d.", offset, len(in))
+		l.Errorf("Start offset %d greater than input length %d.", int32(offset), len(in))
 	}
 	all := limit == 0 && offset == 0
 	u := unpacker{l: l, in: in[offset:]}
@@ -135,7 +135,7 @@ func (u *unpacker) table(n int, pairs bool) lua.Value {
 		for range n {
 			key := u.value()
 			if err := t.Set(key, u.value()); err != nil {
-				u.l.Errorf("%s", err)
+				u.l.Fail(lua.Str(err.Error()))
 			}
 		}
 		return lua.Of(t)

@@ -28,7 +28,7 @@ type layout struct {
 const maxIntSize = 32 // maximum size in bytes of "i" and "I"
 
 func newLayout(l *lua.Thread) *layout {
-	return &layout{l: l, format: l.CheckString(1), order: binary.LittleEndian, align: 1}
+	return &layout{l: l, format: asC(l.CheckString(1)), order: binary.LittleEndian, align: 1}
 }
 
 // next returns the next data option of the format string and its size in bytes, and aligns f.pos for
@@ -146,10 +146,7 @@ func structPack(l *lua.Thread) int {
 }
 
 func (f *layout) appendInt(out []byte, v float64, size int) []byte {
-	n := uint64(truncate(v))
-	if v >= 1<<63 && v < 1<<64 {
-		n = uint64(v)
-	}
+	n := lua.ToUint64(v)
 	at := len(out)
 	for range size {
 		out = append(out, byte(n))
@@ -170,8 +167,13 @@ func reverse(b []byte) {
 func structUnpack(l *lua.Thread) int {
 	f := newLayout(l)
 	data := l.CheckString(2)
-	if f.pos = l.OptInt(3, 1) - 1; f.pos < 0 {
+	offset := l.OptInt(3, 1)
+	if offset == 0 {
 		l.ArgError(3, "offset must be 1 or greater")
+	}
+	f.pos = offset - 1
+	if f.format != "" {
+		f.take(data, 0) // the offset must lie in the data, even if the format reads nothing
 	}
 	n := 0
 	for opt, size, ok := f.next(); ok; opt, size, ok = f.next() {
@@ -190,21 +192,21 @@ func structUnpack(l *lua.Thread) int {
 				l.Errorf("unfinished string in data")
 			}
 			size = end + 1
-			l.Push(lua.Str(data[f.pos : f.pos+end]))
+			l.PushText(data[f.pos : f.pos+end])
 		case 'c':
 			if size == 0 { // "c0" takes its length from the previously unpacked number
 				if n == 0 {
 					l.Errorf("format 'c0' needs a previous size")
 				}
-				v, ok := l.Pop().AsNumber()
+				v, ok := l.Pop().ToNumber()
 				if !ok {
 					l.Errorf("format 'c0' needs a previous size")
 				}
 				n--
-				size = int(v)
+				size = int(lua.ToUint64(v))
 				part = f.take(data, size)
 			}
-			l.Push(lua.Str(part))
+			l.PushText(part)
 		default:
 			l.Push(f.readInt(part, opt >= 'a'))
 		}
@@ -218,7 +220,7 @@ func structUnpack(l *lua.Thread) int {
 }
 
 func (f *layout) take(data string, size int) string {
-	if size < 0 || size > len(data) || f.pos > len(data)-size {
+	if size < 0 || f.pos < 0 || f.pos > len(data)-size {
 		f.l.ArgError(2, "data string too short")
 	}
 	return data[f.pos : f.pos+size]

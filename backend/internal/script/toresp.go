@@ -1,7 +1,6 @@
 package script
 
 import (
-	"math"
 	"strings"
 
 	"holdfast/backend/internal/script/lua"
@@ -49,7 +48,7 @@ func (w *writer) value(v lua.Value, depth int) {
 		}
 	case lua.Number:
 		number, _ := v.AsNumber()
-		w.out = resp.AppendInt(w.out, truncate(number))
+		w.out = resp.AppendInt(w.out, lua.ToInt64(number))
 	case lua.Boolean:
 		w.bool(v.Truth())
 	case lua.TableKind:
@@ -57,15 +56,6 @@ func (w *writer) value(v lua.Value, depth int) {
 	default:
 		w.out = resp.AppendNull(w.out, w.proto)
 	}
-}
-
-// truncate converts to an integer like the C cast in Redis on x86: a number out of range becomes
-// the smallest integer.
-func truncate(v float64) int64 {
-	if v >= -(1<<63) && v < 1<<63 {
-		return int64(v)
-	}
-	return math.MinInt64
 }
 
 func (w *writer) bool(v bool) {

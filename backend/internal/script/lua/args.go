@@ -1,7 +1,5 @@
 package lua
 
-import "math"
-
 // The argument checks below raise Lua errors on failure.
 
 func (l *Thread) wrongType(i int, want string) {
@@ -30,7 +28,7 @@ func (l *Thread) CheckNumber(i int) float64 {
 }
 
 // CheckInt returns argument i, which must be a number, truncated to an integer.
-func (l *Thread) CheckInt(i int) int { return toInt(l.CheckNumber(i)) }
+func (l *Thread) CheckInt(i int) int { return int(ToInt64(l.CheckNumber(i))) }
 
 // OptInt is like CheckInt but returns the given default if argument i is nil.
 func (l *Thread) OptInt(i, otherwise int) int {
@@ -40,23 +38,15 @@ func (l *Thread) OptInt(i, otherwise int) int {
 	return l.CheckInt(i)
 }
 
-// checkShort is like CheckInt but truncates to 32 bits, for values that Lua keeps in a C int.
-func (l *Thread) checkShort(i int) int { return int(int32(l.CheckInt(i))) }
+// CheckShort is like CheckInt but keeps only the low 32 bits, for values that Lua keeps in a C int.
+func (l *Thread) CheckShort(i int) int { return int(int32(l.CheckInt(i))) }
 
-// optShort is like checkShort but returns the given default if argument i is nil.
+// optShort is like CheckShort but returns the given default if argument i is nil.
 func (l *Thread) optShort(i, otherwise int) int {
 	if l.Arg(i).IsNil() {
 		return otherwise
 	}
-	return l.checkShort(i)
-}
-
-// toInt converts like a C cast on x86: an out-of-range value becomes the smallest integer.
-func toInt(n float64) int {
-	if n >= -(1<<63) && n < 1<<63 {
-		return int(n)
-	}
-	return math.MinInt64
+	return l.CheckShort(i)
 }
 
 // CheckString returns argument i, which must be a string or a number.

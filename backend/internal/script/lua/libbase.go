@@ -22,7 +22,7 @@ func (w *World) OpenBase() {
 		return l.returns(step, Of(l.CheckTable(1)), nilValue)
 	})))
 	listStep := Of(NewNative("ipairs", func(l *Thread) int {
-		i := l.checkShort(2) + 1
+		i := l.CheckShort(2) + 1
 		v := l.CheckTable(1).GetInt(i)
 		if v.IsNil() {
 			return 0
@@ -110,7 +110,7 @@ func selectArgs(l *Thread) int {
 	if s, is := l.Arg(1).AsString(); is && strings.HasPrefix(s, "#") {
 		return l.returns(Int(n - 1))
 	}
-	i := l.checkShort(1)
+	i := l.CheckShort(1)
 	if i < 0 {
 		i += n
 	}
@@ -176,24 +176,24 @@ func toNumber(l *Thread) int {
 	return l.returns(parseBase(text, base))
 }
 
-// parseBase reads an integer as C's strtoul does.
+// parseBase reads an integer as C's strtoul does: a negative one wraps around, and one that is too large becomes the
+// largest.
 func parseBase(s string, base int) Value {
-	s, _, _ = strings.Cut(strings.ToLower(strings.Trim(s, spaces)), "\x00")
+	s, _, _ = strings.Cut(s, "\x00")
+	s = lowerASCII(strings.Trim(s, spaces))
 	negative := strings.HasPrefix(s, "-")
 	if negative || strings.HasPrefix(s, "+") {
 		s = s[1:]
 	}
-	if base == 16 && len(s) > 2 {
+	if base == 16 {
 		s = strings.TrimPrefix(s, "0x")
 	}
-	if strings.HasPrefix(s, "+") || strings.HasPrefix(s, "-") || strings.Contains(s, "_") {
+	const digits = "0123456789abcdefghijklmnopqrstuvwxyz"
+	if s == "" || strings.TrimLeft(s, digits[:base]) != "" {
 		return nilValue
 	}
 	n, err := strconv.ParseUint(s, base, 64)
-	switch {
-	case err != nil && err.(*strconv.NumError).Err != strconv.ErrRange:
-		return nilValue
-	case negative && err == nil:
+	if negative && err == nil {
 		n = -n
 	}
 	return Num(float64(n))
@@ -260,7 +260,7 @@ func (l *Thread) functionAt(i, otherwise int) *Function {
 	}
 	level := otherwise
 	if otherwise < 0 || !l.Arg(i).IsNil() {
-		level = l.checkShort(i)
+		level = l.CheckShort(i)
 	}
 	if level < 0 {
 		l.ArgError(i, "level must be non-negative")

@@ -1,15 +1,20 @@
 package lua
 
-import "math"
+import (
+	"math"
+
+	"holdfast/backend/internal/doubledouble"
+)
 
 // OpenMath adds the math library. random must return a number in [0, 1), and seed reseeds it.
 func (w *World) OpenMath(random func() float64, seed func(int)) {
 	t := NewTable(0, 32)
 	for name, f := range map[string]func(float64) float64{
 		"ceil": math.Ceil, "floor": math.Floor, "sqrt": math.Sqrt, "exp": exponential, "log": logarithm,
-		"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "atan": math.Atan,
-		"sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh,
-		"asin": math.Asin, "acos": math.Acos, "log10": math.Log10,
+		"sin": doubledouble.Sin, "cos": doubledouble.Cos, "tan": doubledouble.Tan,
+		"sinh": hyperbolic(math.Sinh), "cosh": hyperbolic(math.Cosh), "tanh": math.Tanh,
+		"asin": doubledouble.Asin, "acos": doubledouble.Acos, "log10": logarithm10,
+		"atan": func(x float64) float64 { return doubledouble.Atan2(x, 1) },
 		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad": func(x float64) float64 { return float64(x * (math.Pi / 180)) },
 	} {
@@ -45,7 +50,7 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 			return l.returns(Num(fraction), Int(exponent))
 		},
 		"ldexp": func(l *Thread) int {
-			e := l.checkShort(2)
+			e := l.CheckShort(2)
 			return l.returns(Num(math.Ldexp(l.CheckNumber(1), e)))
 		},
 		"min": func(l *Thread) int { return extreme(l, func(a, b float64) bool { return a < b }) },
@@ -56,22 +61,23 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 			case 0:
 				return l.returns(Num(r))
 			case 1:
-				u := l.checkShort(1)
+				u := l.CheckShort(1)
 				if u < 1 {
 					l.ArgError(1, "interval is empty")
 				}
 				return l.returns(Num(math.Floor(float64(r*float64(u))) + 1))
 			case 2:
-				low, up := l.checkShort(1), l.checkShort(2)
+				low, up := l.CheckShort(1), l.CheckShort(2)
 				if low > up {
 					l.ArgError(2, "interval is empty")
 				}
-				return l.returns(Num(math.Floor(float64(r*float64(up-low+1))) + float64(low)))
+				count := int32(up - low + 1) // overflows as in Redis
+				return l.returns(Num(math.Floor(float64(r*float64(count))) + float64(low)))
 			}
 			l.Errorf("wrong number of arguments")
 			return 0
 		},
-		"randomseed": func(l *Thread) int { seed(l.checkShort(1)); return 0 },
+		"randomseed": func(l *Thread) int { seed(l.CheckShort(1)); return 0 },
 	})
 	t.SetString("pi", Num(math.Pi))
 	t.SetString("huge", Num(math.Inf(1)))
@@ -90,10 +96,10 @@ func asUndefined(result, x, y float64) float64 {
 	case math.IsNaN(y):
 		return y
 	}
-	return math.Copysign(result, -1)
+	return math.Copysign(nan, -1)
 }
 
-func atan2(y, x float64) float64 { return asUndefined(math.Atan2(y, x), x, y) }
+func atan2(y, x float64) float64 { return asUndefined(doubledouble.Atan2(y, x), x, y) }
 
 func remainder(x, y float64) float64 { return asUndefined(math.Mod(x, y), x, y) }
 

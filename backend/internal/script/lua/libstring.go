@@ -61,7 +61,7 @@ func stringByte(l *Thread) int {
 func stringChar(l *Thread) int {
 	out := make([]byte, l.NArgs())
 	for i := range out {
-		c := l.checkShort(i + 1)
+		c := l.CheckShort(i + 1)
 		if c != int(byte(c)) {
 			l.ArgError(i+1, "invalid value")
 		}
@@ -79,7 +79,7 @@ func stringDump(l *Thread) int {
 }
 
 func stringRep(l *Thread) int {
-	s, n := l.CheckString(1), max(l.checkShort(2), 0)
+	s, n := l.CheckString(1), max(l.CheckShort(2), 0)
 	if float64(len(s))*float64(n) > maxString {
 		l.Errorf("resulting string too large")
 	}
@@ -357,14 +357,14 @@ func twoDigits(s string) (n int, rest string) {
 func (c conversion) append(l *Thread, out []byte, verb byte, arg int) []byte {
 	switch verb {
 	case 'c':
-		if b := byte(l.CheckInt(arg)); b != 0 {
+		if b := byte(ToInt32(l.CheckNumber(arg))); b != 0 {
 			return c.pad(out, "", string([]byte{b}), false)
 		}
 		return c.padUntilZero(out)
 	case 'd', 'i':
-		return c.integer(out, toInt(l.CheckNumber(arg)))
+		return c.integer(out, l.CheckInt(arg))
 	case 'o', 'u', 'x', 'X':
-		return c.unsigned(out, toUnsigned(l.CheckNumber(arg)), verb)
+		return c.unsigned(out, ToUint64(l.CheckNumber(arg)), verb)
 	case 'e', 'E', 'f', 'g', 'G':
 		return c.float(out, l.CheckNumber(arg), verb)
 	case 'q':

@@ -46,7 +46,7 @@ func tableInsert(l *Thread) int {
 	switch l.NArgs() {
 	case 2:
 	case 3:
-		at, v = l.checkShort(2), l.Arg(3)
+		at, v = l.CheckShort(2), l.Arg(3)
 		end = max(end, at)
 		for i := end; i > at; i-- {
 			l.Spend(1) // count each iteration as script work: with a negative position, the loop can run far longer than the table's size suggests

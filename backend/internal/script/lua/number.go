@@ -30,6 +30,9 @@ func AppendNumber(b []byte, n float64, digits int) []byte {
 	return append(b, "nan"...)
 }
 
+// nan is the NAN of C. That of Go has other bits, which struct, cmsgpack and bit would show.
+var nan = math.Float64frombits(0x7ff8 << 48)
+
 const spaces = " \t\n\v\f\r"
 
 // ParseNumber reads a whole string as a number, as C's strtod does: with spaces around it,
@@ -73,19 +76,19 @@ func shortInteger(s string) (float64, bool) {
 func parseFloat(s string) (float64, bool) {
 	if isDecimal(s) {
 		n, err := strconv.ParseFloat(s, 64)
-		return n, err == nil
+		return n, err == nil || math.IsInf(n, 0)
 	}
 	unsigned := strings.TrimLeft(s, "+-")
 	if len(s)-len(unsigned) > 1 || unsigned == "" || strings.ContainsRune(unsigned, '_') {
 		return 0, false
 	}
 	negative := s[0] == '-'
-	lower := strings.ToLower(unsigned)
+	lower := lowerASCII(unsigned)
 	switch {
 	case lower == "inf" || lower == "infinity":
 		return signed(math.Inf(1), negative), true
 	case strings.HasPrefix(lower, "nan"):
-		return signed(math.NaN(), negative), lower == "nan" || isNaNPayload(lower[3:])
+		return signed(nan, negative), lower == "nan" || isNaNPayload(lower[3:])
 	case strings.HasPrefix(lower, "0x"):
 		if !strings.ContainsRune(lower, 'p') {
 			lower += "p0"
@@ -96,6 +99,16 @@ func parseFloat(s string) (float64, bool) {
 		return 0, false
 	}
 	return signed(n, negative), true
+}
+
+// lowerASCII is like strings.ToLower, but turns no other letter into an ASCII one.
+func lowerASCII(s string) string {
+	return strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' {
+			return r | 0x20
+		}
+		return r
+	}, s)
 }
 
 // isDecimal reports whether a text has nothing but digits and points.

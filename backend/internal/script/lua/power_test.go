@@ -2,6 +2,7 @@ package lua
 
 import (
 	"math"
+	"strconv"
 	"testing"
 )
 
@@ -27,6 +28,25 @@ func TestPowersOfEveryKind(t *testing.T) {
 			if got, want := logarithm(x), math.Log(x); !near(got, want) {
 				t.Errorf("log(%v) = %v, not %v", x, got, want)
 			}
+		}
+	}
+}
+
+// Scripts count digits and scale amounts with these powers.
+func TestPowersOfTenAndTwoAreExact(t *testing.T) {
+	for n := -330; n <= 310; n++ {
+		want, _ := strconv.ParseFloat("1e"+strconv.Itoa(n), 64)
+		if got := Power(10, float64(n)); got != want {
+			t.Errorf("10^%d = %v", n, got)
+		}
+		isNormal := n >= -307 && n <= 308
+		if got := logarithm10(want); isNormal && got != float64(n) {
+			t.Errorf("log10(%v) = %v", want, got)
+		}
+	}
+	for n := -1080; n <= 1030; n++ {
+		if got := Power(2, float64(n)); got != math.Ldexp(1, n) {
+			t.Errorf("2^%d = %v", n, got)
 		}
 	}
 }

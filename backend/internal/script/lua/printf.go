@@ -54,14 +54,6 @@ func (c conversion) digits(s string) string {
 	return strings.Repeat("0", max(c.precision-len(s), 0)) + s
 }
 
-// toUnsigned converts as C's cast does on x86.
-func toUnsigned(n float64) uint64 {
-	if n >= 1<<63 {
-		return uint64(toInt(n-1<<63)) ^ 1<<63
-	}
-	return uint64(toInt(n))
-}
-
 func (c conversion) unsigned(out []byte, n uint64, verb byte) []byte {
 	prefix, text := "", ""
 	switch verb {

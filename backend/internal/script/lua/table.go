@@ -195,13 +195,12 @@ func hashNumber(n float64) uint32 {
 	return uint32(b) + uint32(b>>32)
 }
 
-// hashed returns the string's hash, computing it on first use. Only up to 32 bytes of a long string
-// are hashed.
+// hashed returns the string's hash, computing it on first use. Like Redis, and unlike Lua 5.1, it hashes every byte.
 func (s *String) hashed() uint32 {
 	if s.hash == 0 {
-		h, step := uint32(len(s.s)), len(s.s)>>5+1
-		for i := len(s.s); i >= step; i -= step {
-			h ^= h<<5 + h>>2 + uint32(s.s[i-1])
+		h := uint32(len(s.s))
+		for i := len(s.s) - 1; i >= 0; i-- {
+			h ^= h<<5 + h>>2 + uint32(s.s[i])
 		}
 		s.hash = h
 	}
