@@ -37,7 +37,7 @@ func BenchmarkTables(b *testing.B) {
 		"names":         strings.ReplaceAll(fill, "KEY", "'user:' .. i"),
 		"long names":    strings.ReplaceAll(fill, "KEY", "'id' .. 100000 + i .. ARGV[1]"),
 		"timestamps":    strings.ReplaceAll(fill, "KEY", "1700000000000 + i * 1000"),
-		"colliding":     strings.ReplaceAll(fill, "KEY", "i * 32767"),
+		"colliding":     strings.ReplaceAll(fill, "KEY", "i * 4294967295"),
 		"window 3000":   strings.ReplaceAll(slide, "WINDOW", "3000"),
 		"window 4095":   strings.ReplaceAll(slide, "WINDOW", "4095"),
 		"pairs":         "local t = {} for i = 1, 30000 do t[-i] = i end for k in pairs(t) do t[k] = nil end",

@@ -73,6 +73,7 @@ string.gsub($text, $pattern, $replacement)
 string.gsub($text, $pattern, $any, $index)
 all(string.gmatch($text, $pattern))
 $table
+passing($text, $text, $byte, $byte)
 #$table, table.maxn($table), table.getn($list)
 after($list, table.insert, $small, 'new')
 after($list, table.insert, 2^32 + $small, 'new')
@@ -132,19 +133,28 @@ var roundedForms = map[string]uint64{
 }
 
 // showResults is a script that returns the results of EXPRESSION, or its error, as a list of texts. They hold every
-// bit of a number, and the keys of a table in the order of pairs.
+// bit of a number, and the keys of a table in the order of pairs, unless that depends on addresses.
 const showResults = `
 local function show(v)
   if v ~= v then return 'nan ' .. table.concat({struct.pack('>d', v):byte(1, 8)}, '.') end
   if type(v) == 'number' then return string.format('%.17g', v) end
   if type(v) == 'string' then return '"' .. v .. '"' end
   if type(v) ~= 'table' then return tostring(v) end
-  local fields = {}
-  for key, value in pairs(v) do fields[#fields + 1] = show(key) .. '=' .. show(value) end
+  local fields, byAddress = {}, false
+  for key, value in pairs(v) do
+    fields[#fields + 1] = show(key) .. '=' .. show(value)
+    byAddress = byAddress or type(key) == 'table'
+  end
+  if byAddress then table.sort(fields) end
   return '{' .. table.concat(fields, ' ') .. '}'
 end
 local function all(iterator) local t = {} for a, b in iterator do t[#t + 1] = {a, b} end return t end
 local function after(t, change, ...) return t, change(t, ...) end
+local function passing(prefix, suffix, count, kept)
+  local t = {}
+  for i = 1, count do t[prefix .. i .. suffix], t[prefix .. i - kept .. suffix] = i, nil end
+  return t
+end
 local function json(setting, ...) local own = cjson.new() own[setting](...) return own end
 local function stored(v) redis.call('set', 'k', v) return redis.call('get', 'k') end
 local function list(...)

@@ -26,12 +26,17 @@ func (w *world) jsonEncode(l *lua.Thread, c *jsonConfig) int {
 	return l.PushText(string(e.out))
 }
 
-// room counts the memory that e.out takes if it has to grow for the given number of bytes.
+// room makes room in e.out for the given number of bytes.
 func (e *jsonEncoder) room(bytes int) {
 	if bytes > cap(e.out)-len(e.out) {
-		e.l.Take(len(e.out) + bytes)
-		e.out = slices.Grow(e.out, bytes)
+		e.grow(bytes)
 	}
+}
+
+// grow enlarges e.out, and counts the memory toward the script.
+func (e *jsonEncoder) grow(bytes int) {
+	e.l.Take(len(e.out) + bytes)
+	e.out = slices.Grow(e.out, bytes)
 }
 
 func (e *jsonEncoder) value(v lua.Value, depth int) {

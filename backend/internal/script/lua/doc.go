@@ -22,7 +22,11 @@
 // table sizes, key hashes, number formatting and the steps of table.sort. Instructions matter because
 // error messages derive variable names from them. Table sizes and hashes determine the order of
 // pairs() and the result of # for a list with holes. Values that depend on the C library, such as
-// addresses, differ.
+// addresses, differ. Strings are hashed as in Redis's copy of Lua, which reads every byte.
+//
+// No family of keys makes a table quadratic, although some do in C. A table bypasses long searches
+// without changing its layout (shortcuts.go), and departs from Lua's sizes only to stop repeated
+// rehashes (Table.reserve).
 //
 // # Unsupported features
 //

@@ -201,7 +201,6 @@ func parseBase(s string, base int) Value {
 
 func next(l *Thread) int {
 	t := l.CheckTable(1)
-	l.Spend((len(t.array) + len(t.nodes)) / bytesPerStep) // charge the script for the empty table slots that Lua's next function may have to skip
 	k, v, ok := t.Next(l.Arg(2))
 	switch {
 	case !ok:
@@ -222,7 +221,7 @@ func rawGet(l *Thread) int {
 func rawSet(l *Thread) int {
 	t := l.CheckTable(1)
 	key, v := l.CheckAny(2), l.CheckAny(3)
-	if err := l.writable(t).Set(key, v); err != nil {
+	if err := l.writable(t).set(l, key, v); err != nil {
 		l.fail(err.Error())
 	}
 	return l.returns(Of(t))

@@ -15,8 +15,8 @@ func (w *World) OpenMath(random func() float64, seed func(int)) {
 		"sinh": hyperbolic(math.Sinh), "cosh": hyperbolic(math.Cosh), "tanh": math.Tanh,
 		"asin": doubledouble.Asin, "acos": doubledouble.Acos, "log10": logarithm10,
 		"atan": func(x float64) float64 { return doubledouble.Atan2(x, 1) },
-		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
-		"rad": func(x float64) float64 { return float64(x * (math.Pi / 180)) },
+		"deg":  func(x float64) float64 { return x / (math.Pi / 180) },
+		"rad":  func(x float64) float64 { return float64(x * (math.Pi / 180)) },
 	} {
 		positive := name == "asin" || name == "acos" || name == "log10"
 		t.SetString(name, Of(NewNative(name, func(l *Thread) int {

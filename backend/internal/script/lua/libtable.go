@@ -81,7 +81,7 @@ func tableRemove(l *Thread) int {
 func tableMaxN(l *Thread) int {
 	most := 0.0
 	t := l.CheckTable(1)
-	l.Spend(len(t.array) + len(t.nodes))
+	l.Spend(t.slots())
 	for k := range t.All() {
 		if n, is := k.AsNumber(); is && n > most {
 			most = n

@@ -14,9 +14,9 @@ type Records struct {
 func (r *Records) New(pairs []Value) *Table {
 	t := new(Table)
 	if r.fits(pairs) {
-		t.nodes, t.lastFree = slices.Clone(r.last.nodes), r.last.lastFree
+		t.nodes, t.lastFree, t.hasLongKey = slices.Clone(r.last.nodes), r.last.lastFree, r.last.hasLongKey
 		for i := 0; i < len(pairs); i += 2 {
-			t.findString(pairs[i].ref.(*String)).value = pairs[i+1]
+			t.nodes[t.find(pairs[i])].value = pairs[i+1]
 		}
 		return t
 	}

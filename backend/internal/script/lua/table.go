@@ -1,7 +1,6 @@
 package lua
 
 import (
-	"iter"
 	"math"
 	"math/bits"
 	"reflect"
@@ -13,12 +12,18 @@ import (
 // to rely on it. So the sizes of both parts follow the rules of Lua 5.1: the hash is full when no free
 // node is left below lastFree; then all keys are counted, and the array gets the largest size of which
 // more than half is in use.
+//
+// A slot is a position in the order of iteration: first the elements of the array, then the nodes.
 type Table struct {
-	array    []Value
-	nodes    []node // the hash part of the table; its length is 0 or a power of 2
-	lastFree int    // index at which the downward search for a free node resumes; nodes[lastFree:] are all in use
-	meta     *Table
-	absent   uint32 // bit set of the metamethods known to be missing from this table; cleared by any new key
+	array     []Value
+	nodes     []node // the hash part of the table; its length is 0 or a power of 2
+	meta      *Table
+	shortcuts *shortcuts // nil until a search has been long
+
+	lastFree   int32  // index at which the downward search for a free node resumes; nodes[lastFree:] are all in use
+	absent     uint32 // bit set of the metamethods known to be missing from this table; cleared by any new key
+	wasted     int32  // slots visited by rehashes that made almost no room; see reserve
+	hasLongKey bool   // a string of longKey bytes or more has been a key
 
 	// ReadOnly makes assignments an error.
 	ReadOnly bool
@@ -26,9 +31,15 @@ type Table struct {
 
 // node is one key of the hash. Keys that collide are chained.
 type node struct {
-	key, value Value
-	next       int32 // 1 + the index of the next node in the chain, or 0 at the end of the chain
+	key, value     Value
+	next, previous int32 // 1 + the index of the neighbor in the chain, or 0 at the end of the chain
 }
+
+// none is the result of a search that finds no slot or node.
+const none = -1
+
+// longKey is the length from which a string is not hashed to look it up in a table without such keys.
+const longKey = 64
 
 // Size limits of the array part.
 const (
@@ -91,9 +102,9 @@ func (t *Table) Metatable() *Table { return t.meta }
 func (t *Table) SetMetatable(m *Table) { t.meta = m }
 
 func (t *Table) makeNodes(n int) {
-	t.nodes, t.lastFree = nil, 0
+	t.nodes, t.lastFree, t.shortcuts = nil, 0, nil
 	if n > 0 {
-		t.nodes, t.lastFree = make([]node, grown(n)), grown(n)
+		t.nodes, t.lastFree = make([]node, grown(n)), int32(grown(n))
 	}
 }
 
@@ -109,8 +120,8 @@ func (t *Table) Get(key Value) Value {
 			return t.GetInt(i)
 		}
 	}
-	if n := t.find(key); n != nil {
-		return n.value
+	if at := t.find(key); at != none {
+		return t.nodes[at].value
 	}
 	return nilValue
 }
@@ -121,8 +132,8 @@ func (t *Table) GetInt(i int) Value {
 		return t.array[i-1]
 	}
 	if len(t.nodes) > 0 {
-		if n := t.find(Num(float64(i))); n != nil {
-			return n.value
+		if at := t.find(Num(float64(i))); at != none {
+			return t.nodes[at].value
 		}
 	}
 	return nilValue
@@ -132,44 +143,52 @@ func (t *Table) GetInt(i int) Value {
 func (t *Table) GetString(key string) Value { return t.getString(&String{s: key}) }
 
 func (t *Table) getString(k *String) Value {
-	if n := t.findString(k); n != nil {
-		return n.value
+	if at := t.findString(k); at != none {
+		return t.nodes[at].value
 	}
 	return nilValue
 }
 
-// findString returns the hash node that holds the string key k, or nil if there is none.
-func (t *Table) findString(k *String) *node {
-	if len(t.nodes) == 0 {
-		return nil
+// findString returns the index of the node that holds the string key k, or none.
+func (t *Table) findString(k *String) int {
+	if len(t.nodes) == 0 || len(k.s) >= longKey && !t.hasLongKey {
+		return none
 	}
 	h := k.hashed()
-	for at := int32(h&uint32(len(t.nodes)-1)) + 1; at > 0; {
-		n := &t.nodes[at-1]
-		if s, is := n.key.ref.(*String); is && (s == k || s.hashed() == h && s.s == k.s) {
-			return n
+	at := int(h & uint32(len(t.nodes)-1))
+	for range longChain {
+		n := &t.nodes[at]
+		if s, is := n.key.ref.(*String); is && (s == k || s.hash == h && s.s == k.s) {
+			return at
 		}
-		at = n.next
+		if n.next == 0 {
+			return none
+		}
+		at = int(n.next) - 1
 	}
-	return nil
+	return t.keyIndex().findText(k.s)
 }
 
-// find returns the node of a key, or nil if there is none.
-func (t *Table) find(key Value) *node {
+// find returns the index of the node that holds a key other than nil, or none.
+func (t *Table) find(key Value) int {
 	if len(t.nodes) == 0 {
-		return nil
+		return none
 	}
 	if k, is := key.ref.(*String); is {
 		return t.findString(k)
 	}
-	for at := int32(t.mainPosition(key)) + 1; at > 0; {
-		n := &t.nodes[at-1]
+	at := t.mainPosition(key)
+	for range longChain {
+		n := &t.nodes[at]
 		if n.key.Equal(key) {
-			return n
+			return at
 		}
-		at = n.next
+		if n.next == 0 {
+			return none
+		}
+		at = int(n.next) - 1
 	}
-	return nil
+	return t.keyIndex().find(key)
 }
 
 // mainPosition returns the index in t.nodes that key hashes to, where its collision chain begins.
@@ -233,6 +252,7 @@ func (t *Table) SetInt(i int, value Value) { t.setInt(nil, i, value) }
 
 func (t *Table) setInt(l *Thread, i int, value Value) {
 	if uint(i-1) < uint(len(t.array)) {
+		t.noteWrite(i - 1)
 		t.array[i-1] = value
 		return
 	}
@@ -242,18 +262,28 @@ func (t *Table) setInt(l *Thread, i int, value Value) {
 // SetString assigns to a key that is a string.
 func (t *Table) SetString(key string, value Value) { t.Set(Str(key), value) }
 
-// place returns a pointer to the value of key, or nil if the key is absent.
-func (t *Table) place(key Value) *Value {
+// arrayIndex returns the index in t.array that belongs to key, or none.
+func (t *Table) arrayIndex(key Value) int {
 	if _, is := key.ref.(numberMark); is {
 		if i := int(key.num); float64(i) == key.num && uint(i-1) < uint(len(t.array)) {
-			return &t.array[i-1]
+			return i - 1
 		}
+	}
+	return none
+}
+
+// place returns a pointer through which the value of key can be assigned, or nil if the key is absent.
+func (t *Table) place(key Value) *Value {
+	if i := t.arrayIndex(key); i != none {
+		t.noteWrite(i)
+		return &t.array[i]
 	}
 	if key.ref == nil {
 		return nil
 	}
-	if n := t.find(key); n != nil {
-		return &n.value
+	if at := t.find(key); at != none {
+		t.noteWrite(len(t.array) + at)
+		return &t.nodes[at].value
 	}
 	return nil
 }
@@ -265,37 +295,54 @@ func (t *Table) insert(l *Thread, key Value) *Value {
 		return t.rehash(l, key)
 	}
 	at := t.mainPosition(key)
-	if !t.nodes[at].value.IsNil() {
+	if n := &t.nodes[at]; !n.value.IsNil() {
 		free := t.freeNode()
-		if free < 0 {
+		if free == none {
 			return t.rehash(l, key)
 		}
-		n := &t.nodes[at]
-		if other := t.mainPosition(n.key); other != at {
-			for t.nodes[other].next != int32(at+1) {
-				other = int(t.nodes[other].next) - 1
-			}
-			t.nodes[other].next = int32(free + 1)
-			t.nodes[free] = *n
+		if t.mainPosition(n.key) != at {
+			t.link(free, n.previous, n.next)
+			*t.setKey(free, n.key) = n.value
 			*n = node{}
 		} else {
-			t.nodes[free].next = n.next
-			n.next = int32(free + 1)
+			t.link(free, int32(at+1), n.next)
 			at = free
 		}
 	}
-	t.nodes[at].key = key
-	return &t.nodes[at].value
+	if text, _ := key.AsString(); len(text) >= longKey {
+		t.hasLongKey = true
+	}
+	return t.setKey(at, key)
+}
+
+// link puts a free node into a chain, between two neighbors as they are written in a node.
+func (t *Table) link(at int, previous, next int32) {
+	t.nodes[at].previous, t.nodes[at].next = previous, next
+	t.nodes[previous-1].next = int32(at + 1)
+	if next != 0 {
+		t.nodes[next-1].previous = int32(at + 1)
+	}
+}
+
+// setKey gives a key to a node that has no value, and returns a pointer to the value.
+func (t *Table) setKey(at int, key Value) *Value {
+	n := &t.nodes[at]
+	if t.shortcuts != nil {
+		t.shortcuts.noteKey(n.key, key, at)
+		t.noteWrite(len(t.array) + at)
+	}
+	n.key = key
+	return &n.value
 }
 
 func (t *Table) freeNode() int {
 	for t.lastFree > 0 {
 		t.lastFree--
 		if t.nodes[t.lastFree].key.IsNil() {
-			return t.lastFree
+			return int(t.lastFree)
 		}
 	}
-	return -1
+	return none
 }
 
 // sliceCounts counts the integer keys that could go in the array: element i counts those in (2^(i-1),
@@ -331,12 +378,41 @@ func (t *Table) rehash(l *Thread, key Value) *Value {
 	candidates += counts.count(key)
 	all++
 	size, inArray := counts.arraySize(candidates)
-	l.take(size*valueSize + 2*(all-inArray)*nodeSize)
-	t.resize(size, all-inArray)
-	if p := t.place(key); p != nil {
-		return p
+	keys := all - inArray
+	keys += t.reserve(size, keys)
+	l.take(size*valueSize + 2*keys*nodeSize)
+	t.resize(size, keys)
+	return t.placeNew(key)
+}
+
+// placeNew is like insert in a table that has just been resized, where the key may belong in the array.
+func (t *Table) placeNew(key Value) *Value {
+	if i := t.arrayIndex(key); i != none {
+		return &t.array[i]
 	}
-	return t.insert(l, key)
+	return t.insert(nil, key)
+}
+
+// reserve returns the number of nodes that a rehash adds to those that Lua 5.1 would make for the given sizes.
+//
+// Lua makes room only for the present keys. If they happen to fill the hash, and keys come and go, then nearly every
+// new key rehashes the whole table. A reserve ends that, but changes the order of pairs. So a table gets one only
+// after it has wasted milliseconds in this way.
+func (t *Table) reserve(list, keys int) int {
+	const (
+		small     = 256     // slots of a table that is cheap to rehash
+		tolerated = 1 << 18 // slots
+	)
+	slots, free := list+grown(keys), grown(keys)-keys
+	isFutile := slots <= t.slots() && free < slots/64
+	if slots < small || !isFutile {
+		return 0
+	}
+	if t.wasted < tolerated {
+		t.wasted += int32(min(slots, tolerated))
+		return 0
+	}
+	return slots / 16
 }
 
 // arraySize chooses the size of the array part: the largest power of 2 for which more than half of the
@@ -373,11 +449,7 @@ func (t *Table) resize(list, keys int) {
 	}
 	for i := len(nodes) - 1; i >= 0; i-- {
 		if n := &nodes[i]; !n.value.IsNil() {
-			p := t.place(n.key)
-			if p == nil {
-				p = t.insert(nil, n.key)
-			}
-			*p = n.value
+			*t.placeNew(n.key) = n.value
 		}
 	}
 }
@@ -425,62 +497,4 @@ func (t *Table) borderBehind(first int) int {
 		}
 	}
 	return first
-}
-
-// Next returns the key that follows key, and its value. A nil key starts the iteration, and a nil
-// result ends it. ok is false if key is not in the table.
-func (t *Table) Next(key Value) (k, v Value, ok bool) {
-	at, ok := t.index(key)
-	if !ok {
-		return nilValue, nilValue, false
-	}
-	for ; at < len(t.array); at++ {
-		if !t.array[at].IsNil() {
-			return Int(at + 1), t.array[at], true
-		}
-	}
-	for at -= len(t.array); at < len(t.nodes); at++ {
-		if n := &t.nodes[at]; !n.value.IsNil() {
-			return n.key, n.value, true
-		}
-	}
-	return nilValue, nilValue, true
-}
-
-// All goes through the keys and values in the order of Next. The table must not change
-// meanwhile.
-func (t *Table) All() iter.Seq2[Value, Value] {
-	return func(yield func(k, v Value) bool) {
-		for i, v := range t.array {
-			if !v.IsNil() && !yield(Int(i+1), v) {
-				return
-			}
-		}
-		for i := range t.nodes {
-			if n := &t.nodes[i]; !n.value.IsNil() && !yield(n.key, n.value) {
-				return
-			}
-		}
-	}
-}
-
-// index returns the position after key in iteration order.
-func (t *Table) index(key Value) (int, bool) {
-	if key.IsNil() {
-		return 0, true
-	}
-	if n, is := key.AsNumber(); is {
-		if i := int(n); float64(i) == n && uint(i-1) < uint(len(t.array)) {
-			return i, true
-		}
-	}
-	if len(t.nodes) == 0 {
-		return 0, false
-	}
-	for at := int32(t.mainPosition(key)) + 1; at > 0; at = t.nodes[at-1].next {
-		if t.nodes[at-1].key.Equal(key) {
-			return len(t.array) + int(at), true
-		}
-	}
-	return 0, false
 }
