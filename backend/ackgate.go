@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/format/aof"
 	"holdfast/backend/internal/group/identity"
@@ -239,6 +240,9 @@ func (p *perLoop) each(f func(*session)) {
 	}
 	clear(p.waiting[len(left):])
 	p.waiting = left
+	if len(left) == 0 {
+		p.waiting = dense.Reuse(left)
+	}
 }
 
 // onAckProgress is called when more writes may have reached enough replicas or the disk. It posts a

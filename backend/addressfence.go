@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/protocol"
 )
 
@@ -39,10 +40,10 @@ func (f *addressFence) current() protocol.Fence {
 }
 
 // enforce closes the links whose grant has ended. The engine lock is held.
-func (f *addressFence) enforce(links map[string]*session) {
+func (f *addressFence) enforce(links dense.Map[string, *session]) {
 	if now := f.current(); now != f.enforced {
 		f.enforced = now
-		for _, s := range links {
+		for s := range links.Values {
 			if s.linkGrant != (protocol.Grant{}) && !now.Admits(s.linkGrant) {
 				s.closeProxyLink()
 			}
@@ -53,7 +54,7 @@ func (f *addressFence) enforce(links map[string]*session) {
 // admit returns the error for a link with the grant g, or "" once the links of earlier grants are closed. promised is the
 // node's epoch. A proxy with limited rights must not end the links of others, so it waits until the leader names its
 // grant. Under a leader that names none, it is admitted and fences nobody. The engine lock is held.
-func (f *addressFence) admit(g protocol.Grant, promised uint64, limited bool, links map[string]*session) string {
+func (f *addressFence) admit(g protocol.Grant, promised uint64, limited bool, links dense.Map[string, *session]) string {
 	switch isNews := g.After(f.current().Latest()); {
 	case g.Epoch > promised:
 		return "TRYAGAIN the grant is from a later epoch than this node"

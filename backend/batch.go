@@ -3,6 +3,7 @@ package backend
 import (
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/repl"
@@ -187,7 +188,7 @@ func (n *Node) serve(s *session, x *commands.Ctx, args [][]byte) {
 	if s.keeper != nil {
 		s.keepReply(x, before, s.last)
 	}
-	if n.blocking.readyKeys() > 0 {
+	if n.blocking.isDue() {
 		n.serveReady()
 	}
 	n.served(s, x, before)
@@ -228,7 +229,7 @@ func (n *Node) served(s *session, x *commands.Ctx, before int) {
 	x.Proto = s.proto
 	if len(n.current.afterReply) > 0 {
 		x.Out = append(x.Out, n.current.afterReply...)
-		n.current.afterReply = n.current.afterReply[:0]
+		n.current.afterReply = dense.Reuse(n.current.afterReply)
 	}
 }
 

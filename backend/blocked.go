@@ -1,11 +1,12 @@
 package backend
 
 import (
-	"slices"
 	"time"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
+	"holdfast/backend/internal/clients/waitlist"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/repl/replycache"
@@ -17,9 +18,8 @@ import (
 
 // blocking tracks blocked clients and the keys that they wait for. The engine lock guards it.
 type blocking struct {
-	queues map[dbKey][]*session // clients blocked on each key, longest waiting first
-	orGone map[dbKey]int        // how many of them also unblock when the key is deleted
-	ready  []dbKey              // changed keys whose clients must be served
+	waitlist.Table[dbKey, *session]
+	paused bool // a slow script is paused, and no client may be served in the middle of it
 
 	*engine.State
 	timedOut func(*session, *waiter) // replies to a client whose timeout has expired
@@ -30,7 +30,8 @@ type blocking struct {
 type waiter struct {
 	h       *handler
 	args    [][]byte
-	keys    []dbKey // keys that the client waits for; empty if it waits for something else
+	keys    []dbKey                         // keys that the client waits for; empty if it waits for something else
+	queued  *waitlist.Wait[dbKey, *session] // its places in the queues of those keys; nil if there are none
 	db      int
 	timer   *netio.Timer
 	spent   int64      // time in ns for which the request has run so far
@@ -53,13 +54,18 @@ func (b *blocking) block(s *session, h *handler, args [][]byte, wait *commands.W
 	}
 	s.waiting = w
 	s.batch.replies--
-	for _, k := range w.keys {
-		if b.queues[k] = append(b.queues[k], s); w.onNoKey {
-			b.orGone[k]++
-		}
-	}
+	w.queued = b.Add(s, w.keys, w.onNoKey)
+	w.countMemory(s, 1)
 	if wait.Until > 0 {
 		w.timer = s.conn.Loop().After(untilMilli(wait.Until, b.DataNow), func() { b.timedOut(s, w) })
+	}
+}
+
+// countMemory adjusts the client's memory use for the request and its keys. sign is 1 to add them and -1 to remove them.
+func (w *waiter) countMemory(s *session, sign int64) {
+	s.bufferedBytes.Add(sign * int64(copiedSize(w.args)))
+	for _, k := range w.keys {
+		s.countName(len(k.key), sign)
 	}
 }
 
@@ -159,8 +165,9 @@ func (s *session) unblock() {
 		return
 	}
 	s.waiting = nil
-	for _, k := range w.keys {
-		s.node.blocking.leave(k, s, w)
+	if w.queued != nil {
+		s.node.blocking.Remove(w.queued)
+		w.countMemory(s, -1)
 	}
 	if w.timer != nil {
 		if s.conn.Loop() == s.node.current.loop {
@@ -171,99 +178,46 @@ func (s *session) unblock() {
 	}
 }
 
-func (b *blocking) leave(k dbKey, s *session, w *waiter) {
-	if w.onNoKey {
-		if b.orGone[k]--; b.orGone[k] == 0 {
-			delete(b.orGone, k)
-		}
-	}
-	queue := b.queues[k]
-	if i := slices.Index(queue, s); i == 0 {
-		queue[0], queue = nil, queue[1:]
-	} else if i > 0 {
-		queue = slices.Delete(queue, i, i+1) // in place, because thousands of a dead proxy's clients leave at once
-	}
-	if len(queue) == 0 {
-		delete(b.queues, k)
-	} else {
-		b.queues[k] = queue
-	}
-}
-
 // keyChanged records that the clients which wait for a key must be served again.
 func (b *blocking) keyChanged(db int, key []byte) {
-	if len(b.queues) > 0 {
-		k := dbKey{db, string(key)}
-		if len(b.queues[k]) > 0 {
-			b.ready = append(b.ready, k)
-		}
+	if keys, _ := b.Keys(); keys > 0 {
+		b.Changed(dbKey{db, dense.View(key)})
 	}
 }
 
 // databaseChanged is like keyChanged for every key of a flushed or swapped database. A negative db means
 // all databases.
 func (b *blocking) databaseChanged(db int) {
-	for k := range b.queues {
-		if k.db == db || db < 0 {
-			b.ready = append(b.ready, k)
-		}
-	}
+	b.ChangedWhere(func(k dbKey) bool { return k.db == db || db < 0 })
 }
 
-// readyKeys returns the number of changed keys that have blocked clients.
-func (b *blocking) readyKeys() int { return len(b.ready) }
-
-func (b *blocking) clearReady() { b.ready = b.ready[:0] }
-
-// swapReady replaces the list of changed keys that have blocked clients, and returns the old list.
-// While a slow script is paused, the list is set aside so that those clients are not served in the
-// middle of the script.
-func (b *blocking) swapReady(keys []dbKey) (old []dbKey) {
-	old, b.ready = b.ready, keys
-	return old
-}
+// isDue reports whether there are clients to serve now.
+func (b *blocking) isDue() bool { return b.HasReady() && !b.paused }
 
 // serveReady runs the requests of clients whose keys have changed, in the order in which they began
 // to wait. That may change further keys, whose clients then follow.
 func (n *Node) serveReady() {
-	if n.blocking.readyKeys() == 0 {
+	if !n.blocking.isDue() {
 		return
 	}
 	if !n.Mu.Yielded() {
 		n.tick() // the keys may have expired while the command that changed them ran
 	}
-	for i := 0; i < n.blocking.readyKeys(); i++ {
-		n.serveWaiters(n.blocking.ready[i])
-	}
-	n.blocking.clearReady()
+	n.blocking.Serve(n.alive, n.retryBlocked)
 }
 
-// serveWaiters serves the clients that wait for k, until the key is gone. A push usually has one element for the first
-// of them, so the others cost nothing then.
-func (n *Node) serveWaiters(k dbKey) {
-	serve := func(s *session) (more bool) {
-		n.links.sessions.denyJob(s)
-		if s.waiting != nil && !s.closing && !n.rejectForbidden(s) {
-			n.serveBlocked(s, k)
-		}
-		return n.blocking.orGone[k] > 0 || n.alive(k)
+// retryBlocked runs a blocked client's request again if key k, which has changed, concerns it and the client may still
+// run it. It reports whether the request has run.
+func (n *Node) retryBlocked(s *session, k dbKey) (ran bool) {
+	if w := s.waiting; !w.onNoKey && !n.canServe(k, w.keyType) {
+		return false
 	}
-	for len(n.blocking.queues[k]) > 0 {
-		first := n.blocking.queues[k][0]
-		if !serve(first) {
-			return
-		}
-		if first.waiting != nil {
-			break
-		}
+	n.links.sessions.denyJob(s)
+	if s.closing || n.rejectForbidden(s) {
+		return false
 	}
-	if queue := n.blocking.queues[k]; len(queue) > 1 { // the first still waits; a copy, because clients leave the queue
-		for _, s := range slices.Clone(queue[1:]) {
-			if !serve(s) {
-				return
-			}
-		}
-	}
+	n.serveBlocked(s)
+	return true
 }
 
 // rejectForbidden unblocks a client with a NOPERM error if the ACL no longer permits its blocked
@@ -284,12 +238,9 @@ func (n *Node) rejectForbidden(s *session) bool {
 	return true
 }
 
-// serveBlocked retries a blocked client's request after key k has changed. If the request no longer
-// blocks, the client is unblocked and gets the reply.
-func (n *Node) serveBlocked(s *session, k dbKey) {
-	if w := s.waiting; !w.onNoKey && !n.canServe(k, w.keyType) {
-		return
-	}
+// serveBlocked runs a blocked client's request. If the request no longer blocks, the client is unblocked
+// and gets the reply.
+func (n *Node) serveBlocked(s *session) {
 	w, x, began := s.waiting, &n.ctx.woken, n.timing.clock
 	n.current.woken = s
 	x.Out, x.Proto = x.Out[:0], s.proto
@@ -326,12 +277,8 @@ func (n *Node) serveBlocked(s *session, k dbKey) {
 		s.conn.Loop().Post(s.resume)
 	}
 	s.send(n.current.afterWoken, end, 0)
-	n.current.afterWoken = n.current.afterWoken[:0]
+	n.current.afterWoken = dense.Reuse(n.current.afterWoken)
 }
-
-// countKeys returns the number of keys with blocked clients, and how many of them have a client that also
-// unblocks when the key is deleted.
-func (b *blocking) countKeys() (all, orGone int) { return len(b.queues), len(b.orGone) }
 
 // canServe reports whether a key has the type that a client waits for. It does not delete an
 // expired key; the next command does.
@@ -345,7 +292,7 @@ func (n *Node) canServe(k dbKey, kind store.Type) bool {
 // changes. Clients receive text as an error. A proxy is told that the command was not executed, so
 // that it can send the command to another node.
 func (t *clientTable) unblockAll(text string) {
-	for _, s := range t.all {
+	for s := range t.all.Values {
 		if s.waiting == nil || s.waiting.onTimeout == nil {
 			continue
 		}
@@ -367,7 +314,7 @@ func (t *clientTable) refuseBlockedWriters() {
 	if t.IsPrimary() {
 		return
 	}
-	for _, s := range t.all {
+	for s := range t.all.Values {
 		if w := s.waiting; w != nil && len(w.keys) > 0 && w.h.cmd.Has(command.Write) {
 			w.countEnd(s, true)
 			s.unblock()

@@ -98,7 +98,7 @@ func clientReply(s *session, x *commands.Ctx) {
 func clientUnblock(s *session, x *commands.Ctx) {
 	asError := len(x.Args) == 4 && strings.EqualFold(string(x.Args[3]), "error")
 	id, ok := types.ParseInt(x.Args[2])
-	c := s.node.clients.all[id]
+	c := s.node.clients.all.Get(id)
 	switch {
 	case s.user.OnlyProxy(unblockCommand) && (c == nil || !s.proxy.owns(c)): // before the syntax, by which a proxy tests its clients' rights
 		x.Err(notOwnLink)

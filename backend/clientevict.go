@@ -6,6 +6,7 @@ import (
 	"time"
 	"unsafe"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/netio"
 	"holdfast/conf"
@@ -44,7 +45,7 @@ func (t *clientTable) evictOverLimit() {
 		return
 	}
 	var all []*session
-	for _, c := range t.all {
+	for c := range t.all.Values {
 		if c.native { // a proxy's connection does not count, because the proxy applies the limit to its own clients
 			total -= c.memory.Load()
 		} else if !c.noEvict && !c.closing {
@@ -77,7 +78,7 @@ func (t *clientTable) evict(c *session) (size int64) {
 // because the kernel might otherwise kill the node for lack of memory. The engine lock is held.
 func (t *clientTable) evictReaders(bytes int64) {
 	var slow []*session
-	for _, c := range t.all {
+	for c := range t.all.Values {
 		if c.unsent.Load() > maxmemory.LargeBuffer && !c.closing {
 			slow = append(slow, c)
 		}
@@ -118,8 +119,7 @@ func (t *clientTable) recount(p *perLoop) {
 		s.recounts = false
 		s.countMemory()
 	}
-	clear(p.recount)
-	p.recount = p.recount[:0]
+	p.recount = dense.Reuse(p.recount)
 	if limit := t.memoryLimit.Load(); limit > 0 && t.ClientMemory.Load() > limit {
 		t.Mu.LockDuringScript()
 		defer t.Mu.Unlock()
@@ -161,7 +161,7 @@ func (t *clientTable) sweep(server *netio.Server) {
 			t.Mu.LockDuringScript()
 			defer t.Mu.Unlock()
 			now := time.Now()
-			for _, s := range t.all {
+			for s := range t.all.Values {
 				if s.conn.Loop() == l {
 					s.limitOutput() // the time allowed above the soft output limit may have run out
 					s.closeIfIdle(now)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/clients/relay"
 	"holdfast/backend/internal/commands"
@@ -19,10 +20,10 @@ import (
 // clientTable tracks the connected clients and their memory use. The engine lock guards its non-atomic
 // fields.
 type clientTable struct {
-	all      map[int64]*session
+	all      dense.Map[int64, *session]
 	proxies  relay.Relay
 	lastID   int64
-	monitors map[*session]struct{} // clients that have called MONITOR
+	monitors dense.Set[*session] // clients that have called MONITOR
 
 	memoryLimit atomic.Int64 // maxmemory-clients in bytes; 0 means no limit
 
@@ -39,8 +40,8 @@ func (t *clientTable) nextID() int64 {
 
 // byID returns all clients, oldest first.
 func (t *clientTable) byID() []*session {
-	all := make([]*session, 0, len(t.all))
-	for _, c := range t.all {
+	all := make([]*session, 0, t.all.Len())
+	for c := range t.all.Values {
 		all = append(all, c)
 	}
 	return byID(all)
@@ -82,14 +83,14 @@ func (s *session) listLine(fd, free int, flags, cmd string, unsent, memory int64
 	now := time.Now().UnixMilli()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		s.id, s.addr, s.localAddr, fd, s.name, (now-s.created)/1000, (now-s.lastActive)/1000, flags, s.db, sub, psub, ssub, multi, len(s.watch.keys),
+		s.id, s.addr, s.localAddr, fd, s.name, (now-s.created)/1000, (now-s.lastActive)/1000, flags, s.db, sub, psub, ssub, multi, s.watch.keys.Len(),
 		s.unread, free, s.queuedBytes(), bufs, unsent, memory, events, cmd, s.userName(), s.tracking.RedirectID(), s.proto, s.libs[0], s.libs[1])
 }
 
 // flags returns the flags in CLIENT LIST.
 func (s *session) flags() string {
 	var b strings.Builder
-	_, monitors := s.node.clients.monitors[s]
+	monitors := s.node.clients.monitors.Has(s)
 	for _, f := range []struct {
 		letter byte
 		on     bool
@@ -178,7 +179,7 @@ func (s *session) clientType() string {
 // kill closes the matching clients, each on its own event loop, and removes them from the node's
 // tables immediately. If the calling client matches, it is closed after its reply.
 func (t *clientTable) kill(caller *session, match func(*session) bool) (killed int) {
-	for _, c := range t.all {
+	for c := range t.all.Values {
 		if c.closing || !match(c) {
 			continue
 		}

@@ -107,7 +107,7 @@ func (n *Node) hasWork() bool {
 			return true
 		}
 	}
-	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || len(n.expiry.ownKeys) > 0 || n.accesses.own.Pending()
+	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || n.expiry.ownKeys.Len() > 0 || n.accesses.own.Pending()
 }
 
 func (n *Node) everySecond() {
@@ -163,7 +163,7 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 		n.clock.announceStep()
 		n.pauseForDisk()
 		n.alone.Update()
-		n.hz.Store(int32(cronFrequency(n.Config(), len(n.clients.all))))
+		n.hz.Store(int32(cronFrequency(n.Config(), n.clients.all.Len())))
 		took := pacer.Worked()
 		if tidying {
 			n.rest.untidy = n.tidy()
@@ -200,13 +200,14 @@ func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
 // take a hundred times as long as the first, because each returns a page to the system.
 const tidyTime = 200 * time.Microsecond
 
-// tidy does one step of lazy freeing and rehashing. It reports whether work remains.
+// tidy does one step of lazy freeing, rehashing and sweeping the tracked keys. It reports whether work remains.
 func (n *Node) tidy() (more bool) {
 	for began := time.Now(); ; {
 		more = n.Store.Tidy(maxmemory.TidySlice)
 		if n.Config().ActiveRehashing {
 			more = n.Store.Rehash(maxmemory.TidySlice) || more
 		}
+		more = n.tracker.table.Sweep(maxmemory.TidySlice) || more
 		if !more || time.Since(began) >= tidyTime {
 			return more
 		}

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/clients/pubsub"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/role"
@@ -32,11 +33,11 @@ type cursors struct {
 	events   protocol.EventLevel
 	applying protocol.Position // within the unit from the master that is being applied
 
-	links     map[*cursorLink]struct{} // those with subscriptions
-	staged    []*cursorLink            // those with output that waits for the end of the open unit
-	flushFunc func()                   // c.flush, allocated once
-	renewedAt uint64                   // the log's index at the last renewal of all cursors
-	killed    map[uint64]struct{}      // client IDs of the subscribed links that this node has closed on purpose
+	links     dense.Set[*cursorLink] // those with subscriptions
+	staged    []*cursorLink          // those with output that waits for the end of the open unit
+	flushFunc func()                 // c.flush, allocated once
+	renewedAt uint64                 // the log's index at the last renewal of all cursors
+	killed    map[uint64]struct{}    // client IDs of the subscribed links that this node has closed on purpose
 
 	leads, isMaster bool // as of the last call of followRole
 	drained         bool // the node has stopped leading for a switchover
@@ -60,7 +61,7 @@ const keptOutput = 4 << 10
 
 func (c *cursors) init(state *engine.State, current *current, gate *ackGate, clients *clientTable) {
 	c.State, c.current, c.gate, c.clients, c.flushFunc = state, current, gate, clients, c.flush
-	c.links, c.killed = map[*cursorLink]struct{}{}, map[uint64]struct{}{}
+	c.killed = map[uint64]struct{}{}
 }
 
 // beginLog makes the log complete from here on, unless it has begun. It does not vouch for an earlier epoch than the
@@ -79,7 +80,7 @@ func (c *cursors) restartLog() {
 
 // interrupt makes all subscribed links resume, which then fails.
 func (c *cursors) interrupt() {
-	for _, s := range c.clients.all {
+	for s := range c.clients.all.Values {
 		if l := s.cursors; l != nil && (s.subs != nil || l.resuming != nil) {
 			s.closeProxyLink()
 		}
@@ -173,8 +174,7 @@ func (c *cursors) flush() {
 			l.output = nil
 		}
 	}
-	clear(c.staged)
-	c.staged = c.staged[:0]
+	c.staged = dense.Reuse(c.staged)
 }
 
 // here returns the cursor of a link that has received every message so far.
@@ -199,7 +199,7 @@ func (l *cursorLink) beforeChange(out []byte) []byte {
 		return out
 	}
 	out = append(out, l.current.afterReply...) // events of evictions that made room for this command
-	l.current.afterReply = l.current.afterReply[:0]
+	l.current.afterReply = dense.Reuse(l.current.afterReply)
 	return l.appendCursor(out)
 }
 
@@ -208,9 +208,9 @@ func (l *cursorLink) setSubscribed(is bool) {
 	switch {
 	case l == nil:
 	case is:
-		l.links[l] = struct{}{}
+		l.links.Add(l)
 	default:
-		delete(l.links, l)
+		l.links.Delete(l)
 	}
 }
 
@@ -243,7 +243,7 @@ func (c *cursors) renewWhere(wanted func(*cursorLink) bool) {
 }
 
 func (c *cursors) sendCursors(wanted func(*cursorLink) bool) {
-	for l := range c.links {
+	for l := range c.links.All {
 		if l.resuming == nil && wanted(l) && l.sent != l.here() {
 			l.stage(true)
 		}
@@ -265,7 +265,7 @@ func (c *cursors) followRole() {
 	}
 	// The other last cursors wait for the demotion. At the drain, writing to many links would keep the event loops from the
 	// last acknowledgements, and the replies that wait for those would be dropped.
-	if c.isMaster && !isMaster && len(c.links) > 0 {
+	if c.isMaster && !isMaster && c.links.Len() > 0 {
 		c.sendCursors(func(*cursorLink) bool { return true })
 		c.releaseConfirmed()
 	}
@@ -274,7 +274,7 @@ func (c *cursors) followRole() {
 
 // closeOutdated makes the links resume that may have missed the epoch of another master.
 func (c *cursors) closeOutdated() {
-	for l := range c.links {
+	for l := range c.links.All {
 		if l.sent.Epoch+1 < c.Role.ActedEpoch {
 			l.session.closeProxyLink()
 		}

@@ -78,7 +78,7 @@ func (c *cursors) canReplay() bool { return c.leads && c.Role.Serving && !c.Mu.Y
 func (l *cursorLink) resume(from protocol.Cursor) error {
 	l.beginLog()
 	if from.Log == l.log.ID() {
-		s, old := l.session, l.clients.all[int64(from.Client)]
+		s, old := l.session, l.clients.all.Get(int64(from.Client))
 		if old != nil && old != s && old.cursors != nil && (!s.proxy.limited || s.proxy.owns(old) && old.user == s.user) {
 			old.closeProxyLink() // its connection is dead, and PUBLISH would count it
 		}

@@ -119,7 +119,7 @@ func (n *Node) keyChanged(db int, key []byte) {
 	if n.tracker.table != nil {
 		n.tracker.invalidate(key, n.expiry.reporting)
 	}
-	if len(n.watchers) > 0 {
+	if n.watchers.Len() > 0 {
 		n.touched(db, key, n.expiry.reporting)
 	}
 	n.expiry.reporting = false
@@ -144,7 +144,7 @@ func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
 	closeWatchingLinks(n)
 	old = n.Store
 	n.Store, fresh.Stats = fresh, old.Stats
-	n.expiry.ownKeys = nil
+	n.expiry.ownKeys.Clear()
 	n.links.replies.Forget()
 	n.connectStore(fresh)
 	n.refreshFeatures()

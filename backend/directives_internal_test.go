@@ -109,7 +109,7 @@ func (n *Node) LoopCount() int {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	loops := map[*netio.Loop]bool{}
-	for _, s := range n.clients.all {
+	for s := range n.clients.all.Values {
 		loops[s.conn.Loop()] = true
 	}
 	return len(loops)

@@ -133,7 +133,7 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 // run executes a command and adds its changes to the replication unit that the caller has begun. EXEC and scripts call
 // it for each of their commands.
 func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
-	if len(n.clients.monitors) > 0 {
+	if n.clients.monitors.Len() > 0 {
 		if h.cmd.Name == "exec" { // MONITOR shows EXEC after its commands
 			defer n.clients.feedMonitors(s, false, h.cmd, args)
 		} else {

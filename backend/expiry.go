@@ -2,9 +2,11 @@ package backend
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/internal/store"
@@ -207,8 +209,8 @@ func (s *session) callHidingExpired(x *commands.Ctx, h *handler, args [][]byte) 
 // expireSlaveKeys).
 
 // volatileKeys is the set of keys with a TTL that clients have written directly to a writable replica.
-// It is nil if there are none. The engine lock guards it.
-type volatileKeys map[dbKey]struct{}
+// The engine lock guards it.
+type volatileKeys = dense.Set[dbKey]
 
 // rememberOwn records a key that a client has written directly to a writable replica. The master does
 // not know about that write, so the replica must expire the key itself.
@@ -216,33 +218,30 @@ func (n *Node) rememberOwn(db int, key []byte) {
 	if n.applying || n.Role.Kind != role.Replica {
 		return
 	}
-	if n.expiry.ownKeys == nil {
-		n.expiry.ownKeys = make(volatileKeys)
-	}
-	n.expiry.ownKeys[dbKey{db, string(key)}] = struct{}{}
+	n.expiry.ownKeys.Add(dbKey{db, string(key)})
 }
 
 // expireOwn examines some of the keys written locally on a replica. It deletes expired keys and hash
 // fields, and stops tracking the keys in which nothing has a TTL.
 func (n *Node) expireOwn() {
-	if len(n.expiry.ownKeys) == 0 || n.debug.noActiveExpiry {
+	if n.expiry.ownKeys.Len() == 0 || n.debug.noActiveExpiry {
 		return
 	}
 	if n.Role.Kind != role.Replica {
-		n.expiry.ownKeys = nil // tracking is no longer needed, because a master deletes all expired keys itself
+		n.expiry.ownKeys.Clear() // tracking is no longer needed, because a master deletes all expired keys itself
 		return
 	}
 	n.Store.SetExpiry(store.ExpiryDelete)
 	defer n.refreshFlags()
-	looked := 0
-	for k := range n.expiry.ownKeys {
+	keys := n.expiry.ownKeys
+	// The random start gives every key its turn.
+	for left, at, looked := keys.Len(), rand.IntN(keys.Len()), 0; left > 0 && looked < expireSlice; left-- {
+		at = (at + keys.Len() - 1) % keys.Len()
+		k, _ := keys.At(at)
 		db, key := n.Store.DB(k.db), []byte(k.key)
-		looked += db.ExpireDueFields(key)
+		looked += 1 + db.ExpireDueFields(key)
 		if o, ok := db.Inspect(key); !ok || o.Expire == store.NoExpire && !o.ExpiringFields {
-			delete(n.expiry.ownKeys, k)
-		}
-		if looked++; looked >= expireSlice {
-			break
+			keys.Delete(k)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (n *Node) ExpectDeparture() (begun func() bool) {
 func (n *Node) SkipRequests(link string, count uint64) {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
-	n.links.conns[link].request += count
+	n.links.conns.Get(link).request += count
 }
 
 // AnnounceGap sends the node's replicas a filler.

@@ -174,9 +174,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	}
 	n.Stream.Publish()
 	n.gate.updateReadable()
-	if len(n.upstream.reaching) > 0 {
-		n.upstream.reaching.advance(n.Stream.Position())
-	}
+	n.upstream.reaching.advance(n.Stream.Position())
 	return n.aof.Writer(), nil
 }
 

@@ -27,7 +27,7 @@ func (s *session) becomeClient() bool {
 // last reply, so that the proxy need not ask about a request that crosses the end.
 func (l *proxyLinks) closeOldestIdle() bool {
 	var oldest *session
-	for _, s := range l.conns {
+	for s := range l.conns.Values {
 		if s.isIdleLink() && (oldest == nil || s.lastActive < oldest.lastActive) {
 			oldest = s
 		}
@@ -49,6 +49,6 @@ func (s *session) isIdleLink() bool {
 	if s.linkShared || s.request == 0 || s.unread > 0 || s.waiting != nil || s.subs != nil {
 		return false
 	}
-	_, monitors := s.node.clients.monitors[s]
-	return !monitors && s.watch.keys == nil && s.multi == nil && s.tracking == nil && !s.noTouch && s.slot.Class() == admission.Client
+	monitors := s.node.clients.monitors.Has(s)
+	return !monitors && s.watch.keys.Len() == 0 && s.multi == nil && s.tracking == nil && !s.noTouch && s.slot.Class() == admission.Client
 }

@@ -129,17 +129,17 @@ func (r *rates) take(stats info.Stats) {
 func (r *rates) begin(stats info.Stats, now time.Time) { r.at, r.then = now, stats }
 
 func (n *Node) clientStats() info.Clients {
-	f := info.Clients{Connected: len(n.clients.all), Blocked: len(n.pause.stalled), Tracking: n.tracker.table.Stats().Clients}
-	f.BlockingKeys, f.BlockingKeysOnNoKey = n.blocking.countKeys()
-	f.WatchedKeys = len(n.watchers)
-	for _, c := range n.clients.all {
+	f := info.Clients{Connected: n.clients.all.Len(), Blocked: n.pause.stalled.Len(), Tracking: n.tracker.table.Stats().Clients}
+	f.BlockingKeys, f.BlockingKeysOnNoKey = n.blocking.Keys()
+	f.WatchedKeys = n.watchers.Len()
+	for c := range n.clients.all.Values {
 		if c.waiting != nil {
 			f.Blocked++
 		}
 		if c.subs != nil {
 			f.Subscribed++
 		}
-		if len(c.watch.keys) > 0 {
+		if c.watch.keys.Len() > 0 {
 			f.Watching++
 		}
 	}
@@ -155,7 +155,7 @@ func (n *Node) generalStats() info.Stats {
 		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
 		OverLimit: n.memory.OverLimit.Total(now), OverLimitNow: n.memory.OverLimit.Current(now), Defrag: defrag, DefragNow: defragNow,
 		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
-		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.ownKeys), Tracking: n.tracker.table.Stats(),
+		MigrateSockets: n.targets.Len(), OwnKeys: n.expiry.ownKeys.Len(), Tracking: n.tracker.table.Stats(),
 		RecentReads: n.recentReads.Rise(n.commands.reads(), now),
 		Timings:     protocol.Timings{n.timing.commands(now), n.gate.stats.Recent(now), n.aof.DiskTimes.Sum(protocol.StageDisk, now)},
 	}

@@ -204,7 +204,7 @@ func (n *Node) accept(c *netio.Conn) netio.Session {
 	s.slot = n.ports.slots.Admit(cfg.MaxClients, func() { c.Loop().Post(s.reject) })
 	s.logOut()
 	logInByCertificate(s)
-	n.clients.all[s.id] = s
+	n.clients.all.Put(s.id, s)
 	s.countMemory()
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/store/types"
 )
@@ -51,7 +52,7 @@ func memoryStats(s *session, x *commands.Ctx) {
 
 func (n *Node) diagnose() string {
 	n.collectStats()
-	return n.infoStats.Load().memory.Diagnose(len(n.clients.all))
+	return n.infoStats.Load().memory.Diagnose(n.clients.all.Len())
 }
 
 // allocatorText returns the reply to MEMORY MALLOC-STATS: the totals of the store's allocator and a
@@ -64,6 +65,12 @@ func (n *Node) allocatorText() string {
 		fmt.Fprintf(&b, "%8d %8d %10d %10d\n", size, slabs, blocks, used)
 	})
 	return b.String()
+}
+
+// tableBytes returns the memory of the tables that clients share. Each client's own entries count as that client's
+// memory (session.countName).
+func (n *Node) tableBytes() int64 {
+	return int64(n.tracker.table.Bytes() + n.hub.Bytes() + n.watchers.Bytes() + n.blocking.Bytes())
 }
 
 // makeRoomFor evicts keys before a command, if memory is limited or low.
@@ -96,5 +103,5 @@ func (s *session) reserve(need int64) bool {
 // sendPushes puts the invalidations for evicted keys (CLIENT TRACKING) before the reply to the next command.
 func (c *current) sendPushes(x *commands.Ctx) {
 	x.Out = append(x.Out, c.afterReply...)
-	c.afterReply = c.afterReply[:0]
+	c.afterReply = dense.Reuse(c.afterReply)
 }

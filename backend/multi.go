@@ -2,6 +2,7 @@ package backend
 
 import (
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/store"
@@ -26,9 +27,7 @@ type queued struct {
 // queue adds a request to the transaction. It copies the arguments, because they point into the
 // network buffer.
 func (t *transaction) queue(h *handler, facts *command.Command, args [][]byte) {
-	for _, a := range args {
-		t.bytes += len(a) + wordOverhead
-	}
+	t.bytes += copiedSize(args)
 	t.scripted = t.scripted || h.scripts
 	var own requestCopy
 	own.set(args)
@@ -41,9 +40,17 @@ func (s *session) endMulti() {
 	s.multi = nil
 }
 
-// wordOverhead is the memory in bytes that each argument queued by MULTI takes in addition to its
+// wordOverhead is the memory in bytes that each argument of a copied request takes in addition to its
 // contents.
 const wordOverhead = 24
+
+// copiedSize returns the memory in bytes of a copy of a request.
+func copiedSize(args [][]byte) (size int) {
+	for _, a := range args {
+		size += len(a) + wordOverhead
+	}
+	return size
+}
 
 // copyWords copies a request into one piece of memory.
 func copyWords(args [][]byte) [][]byte {
@@ -91,7 +98,7 @@ func discard(s *session, x *commands.Ctx) {
 // exec implements EXEC. The queued commands are replicated atomically. The transaction ends and all
 // keys are unwatched, whether or not the commands run.
 func exec(s *session, x *commands.Ctx) {
-	t, changed, watched := s.multi, s.watchBroken(), s.watch.keys != nil
+	t, changed, watched := s.multi, s.watchBroken(), s.watch.keys.Len() > 0
 	if t == nil {
 		x.Err("ERR EXEC without MULTI")
 		return
@@ -185,9 +192,9 @@ func (s *session) refusedAtExec(x *commands.Ctx, t *transaction) bool {
 
 // watchSet holds the keys that a session watches.
 type watchSet struct {
-	keys   map[dbKey]bool // for each watched key, whether it existed when WATCH was called
-	broken bool           // a watched key was changed
-	since  uint64         // on a link, the least offset of the next mark (rewatch.go)
+	keys   dense.Map[dbKey, bool] // for each watched key, whether it existed when WATCH was called
+	broken bool                   // a watched key was changed
+	since  uint64                 // on a link, the least offset of the next mark (rewatch.go)
 }
 
 // dbKey identifies a key and its database.
@@ -214,28 +221,19 @@ func watch(s *session, x *commands.Ctx) {
 }
 
 func (s *session) watchKey(k dbKey) {
-	if _, ok := s.watch.keys[k]; ok {
+	if s.watch.keys.Has(k) {
 		return
 	}
-	if s.watch.keys == nil {
-		s.watch.keys = make(map[dbKey]bool)
-	}
 	n := s.node
-	s.watch.keys[k] = n.alive(k)
+	s.watch.keys.Put(k, n.alive(k))
 	s.countName(len(k.key), 1)
-	if n.watchers[k] == nil {
-		n.watchers[k] = make(map[*session]struct{})
-	}
-	n.watchers[k][s] = struct{}{}
+	n.watchers.Add(k, s)
 }
 
 func (s *session) unwatch() {
-	for k := range s.watch.keys {
+	for k := range s.watch.keys.Keys {
 		s.countName(len(k.key), -1)
-		delete(s.node.watchers[k], s)
-		if len(s.node.watchers[k]) == 0 {
-			delete(s.node.watchers, k)
-		}
+		s.node.watchers.Remove(k, s)
 	}
 	s.watch = watchSet{}
 }
@@ -245,7 +243,7 @@ func (s *session) watchBroken() bool {
 	if s.watch.broken {
 		return true
 	}
-	for k, was := range s.watch.keys {
+	for k, was := range s.watch.keys.All {
 		if was && !s.node.alive(k) {
 			return true
 		}
@@ -264,9 +262,9 @@ func (n *Node) alive(k dbKey) bool {
 // touched marks the transactions that watch a key as failed. Deleting a key that had already expired at
 // WATCH does not count as a change.
 func (n *Node) touched(db int, key []byte, wasGone bool) {
-	k := dbKey{db, string(key)}
-	for s := range n.watchers[k] {
-		if !wasGone || s.watch.keys[k] {
+	k := dbKey{db, dense.View(key)}
+	for s := range n.watchers.Of(k).All {
+		if !wasGone || s.watch.keys.Get(k) {
 			s.watch.broken = true
 		}
 	}
@@ -278,13 +276,13 @@ func (n *Node) touched(db int, key []byte, wasGone bool) {
 func (n *Node) touchedAll(db int) {
 	n.blocking.databaseChanged(db)
 	n.touchAllKeys()
-	for k, all := range n.watchers {
+	for k, all := range n.watchers.All {
 		if db >= 0 && k.db != db {
 			continue
 		}
 		now := n.alive(k)
-		for s := range all {
-			s.watch.broken = s.watch.broken || now || s.watch.keys[k]
+		for s := range all.All {
+			s.watch.broken = s.watch.broken || now || s.watch.keys.Get(k)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func nativeLastID(s *session, x *commands.Ctx) {
 // watches keys and gets its mark too.
 func (n *Node) insertPosition(s *session, out []byte, start int) []byte {
 	now := n.Stream.Position()
-	if now == s.reported && s.watch.keys == nil || len(out) == start {
+	if now == s.reported && s.watch.keys.Len() == 0 || len(out) == start {
 		return out
 	}
 	s.reported = now
@@ -158,7 +158,7 @@ func settingsReport(n *Node) []byte {
 		settings[protocol.SiteField] = string(state)
 	}
 	n.pause.report().AddTo(settings)
-	for m := range n.clients.monitors {
+	for m := range n.clients.monitors.All {
 		if m.native {
 			settings[protocol.MonitoredField] = "yes"
 		}
@@ -170,7 +170,7 @@ func settingsReport(n *Node) []byte {
 // HOLDFAST SETTINGS. The engine lock is held.
 func reportSettings(n *Node) {
 	message := settingsReport(n)
-	for _, c := range n.clients.all {
+	for c := range n.clients.all.Values {
 		if c.followsSettings {
 			c.send(message, 0, 0)
 		}

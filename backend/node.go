@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/backup"
 	"holdfast/backend/internal/clients/migrate"
 	"holdfast/backend/internal/clients/rename"
@@ -110,7 +111,7 @@ type Node struct {
 	clients  clientTable
 	links    proxyLinks
 	blocking blocking
-	watchers map[dbKey]map[*session]struct{}
+	watchers dense.Index[dbKey, *session]
 	pause    pause
 	hub      broker
 	tracker  tracker
@@ -238,12 +239,10 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 // blankNode creates a node that has neither a store nor a role yet.
 func blankNode(settings *conf.Settings[conf.NodeConfig], log *slog.Logger) *Node {
 	return &Node{
-		State:    engine.State{Settings: settings, Log: log, Tasks: engine.NewTasks(), Started: time.Now(), RunID: repl.NewID()},
-		life:     lifecycle{fatal: make(chan error, 1)},
-		links:    proxyLinks{conns: make(map[string]*session)},
-		watchers: make(map[dbKey]map[*session]struct{}),
-		timing:   timing{batchTime: batchTime},
-		errors:   make(map[string]int64),
+		State:  engine.State{Settings: settings, Log: log, Tasks: engine.NewTasks(), Started: time.Now(), RunID: repl.NewID()},
+		life:   lifecycle{fatal: make(chan error, 1)},
+		timing: timing{batchTime: batchTime},
+		errors: make(map[string]int64),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/group/groupsetup"
@@ -28,7 +29,7 @@ type pause struct {
 
 	inExec  bool // the running transaction began the pause
 	freed   int  // number of shared proxy connections whose other clients were moved away from a paused write
-	stalled map[*session]struct{}
+	stalled dense.Set[*session]
 	timer   *time.Timer // fires at the earlier of the two deadlines
 }
 
@@ -109,10 +110,11 @@ func (p *pause) update() {
 		p.inExec = false
 	}
 	if p.asked.Until == 0 { // a request that the node's own pause covers stalls again
-		for s := range p.stalled {
+		for s := range p.stalled.All {
 			s.conn.Loop().Post(s.resume)
 		}
-		p.stalled, p.freed = nil, 0
+		p.stalled.Clear()
+		p.freed = 0
 	}
 	p.RefreshFlags()
 }
@@ -158,10 +160,7 @@ func (n *Node) stallsFor(s *session, args [][]byte, pipeline []byte) bool {
 	if !p.asked.All && !n.mayWrite(s, h, args) || n.commands.endsPause(args) || p.spares(s, h.cmd, pipeline) {
 		return false
 	}
-	if p.stalled == nil {
-		p.stalled = make(map[*session]struct{})
-	}
-	p.stalled[s] = struct{}{}
+	p.stalled.Add(s)
 	return true
 }
 

@@ -35,7 +35,7 @@ func (p *pause) followRole() {
 		p.changed()
 		return
 	}
-	for s := range p.stalled {
+	for s := range p.stalled.All {
 		if s.linkID != "" {
 			s.refusedWith = handedOverText
 		} else {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/clients/deadproxy"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
@@ -32,7 +33,7 @@ import (
 // proxyLinks tracks the proxy connections that have registered with HOLDFAST LINK. The engine lock
 // guards all fields except "long", "dead", "address" and "sessions".
 type proxyLinks struct {
-	conns    map[string]*session // proxy connections, by the ID that each was given with HOLDFAST LINK
+	conns    dense.Map[string, *session] // proxy connections, by the ID that each was given with HOLDFAST LINK
 	long     health.RequestFeed
 	dead     deadproxy.Watcher[*session]
 	address  addressFence
@@ -53,7 +54,7 @@ type proxyLinks struct {
 // still retransmitting the originals. They would take effect a second time here.
 func (l *proxyLinks) fence(dataEpoch, epoch uint64) {
 	if l.ledEpoch != 0 && dataEpoch != l.ledEpoch {
-		for _, s := range l.conns {
+		for s := range l.conns.Values {
 			if s.linkEpoch <= l.ledEpoch {
 				s.closeProxyLink()
 			}
@@ -95,14 +96,14 @@ func nativeLink(s *session, x *commands.Ctx) {
 		x.Err(admission.Full)
 		return
 	}
-	if other := n.links.conns[id]; other != nil && other != s {
+	if other := n.links.conns.Get(id); other != nil && other != s {
 		other.closeProxyLink()
 	}
 	s.endProxyLink()
 	s.linkID, s.linkShared, s.request, s.shownLink = id, shared, 0, &enginelock.Link{ID: id}
 	s.linkProxy, s.linkToMaster = protocol.ProxyOfLink(id), n.Role.Kind == role.Master
 	s.keeper, s.linkGrant, s.linkPass, s.linkExpired = nil, grant, pass, expired
-	n.links.conns[id] = s
+	n.links.conns.Put(id, s)
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
 		n.links.dead.Add(s, s.conn, s.linkProxy)
 	}
@@ -126,7 +127,7 @@ func nativeBundle(s *session, x *commands.Ctx) {
 	netio.NewBundle(s.conn, func(id []byte) *netio.Conn {
 		s.node.Mu.LockDuringScript()
 		defer s.node.Mu.Unlock()
-		if link := s.node.links.conns[string(id)]; link != nil && link.user == s.user && s.proxy.mayName(link.linkID) {
+		if link := s.node.links.conns.Get(string(id)); link != nil && link.user == s.user && s.proxy.mayName(link.linkID) {
 			return link.conn
 		}
 		return nil
@@ -221,7 +222,7 @@ func nativeLinkPos(s *session, x *commands.Ctx) {
 		x.Err(notOwnLink)
 		return
 	}
-	if other := n.links.conns[l.ID]; other != nil && other != s {
+	if other := n.links.conns.Get(l.ID); other != nil && other != s {
 		other.closeProxyLink()
 	}
 	s.batch.waitsFor = max(s.batch.waitsFor, n.Stream.Offset())
@@ -256,8 +257,8 @@ func (n *Node) unrelated(at protocol.Position, runID string) bool {
 
 // endProxyLink unregisters the link ID that a proxy gave this connection with HOLDFAST LINK, if any.
 func (s *session) endProxyLink() {
-	if s.linkID != "" && s.node.links.conns[s.linkID] == s {
-		delete(s.node.links.conns, s.linkID)
+	if s.linkID != "" && s.node.links.conns.Get(s.linkID) == s {
+		s.node.links.conns.Delete(s.linkID)
 	}
 	if s.linkID != "" {
 		s.node.links.dead.Remove(s)
@@ -281,7 +282,7 @@ func (n *Node) assureWaiting() {
 func (l *proxyLinks) assure(now protocol.Position) {
 	l.assured = now
 	frame := protocol.AppendStillBlocked(nil, now)
-	for _, s := range l.conns {
+	for s := range l.conns.Values {
 		switch {
 		case s.waiting == nil: // or the next request of a quiet link would be dated by its last reply
 			s.send(frame, 0, 0)

@@ -67,7 +67,7 @@ func (p *proxyRights) maySeeStream(user *acl.User, key []byte) bool {
 
 // proxyAdvice says what to narrow in the user of one of a master's proxies, or returns "".
 func proxyAdvice(clients *clientTable) (advice string) {
-	for _, c := range clients.all {
+	for c := range clients.all.Values {
 		if c.followsSettings { // each proxy has one such connection
 			advice = max(advice, c.user.ProxyAdvice("auth-user"))
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/netio"
@@ -37,7 +38,9 @@ type reachWait struct {
 
 // reachWaits holds the connections that wait for the stream, and the position that each needs. The engine lock
 // guards it.
-type reachWaits map[*session]protocol.Position
+type reachWaits struct {
+	targets dense.Map[*session, protocol.Position]
+}
 
 // nativeReach implements HOLDFAST REACH epoch offset. It replies at once: only the later requests wait.
 func nativeReach(s *session, x *commands.Ctx) {
@@ -74,10 +77,8 @@ func callFresh(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 
 // add suspends the requests of s. It runs on the event loop of s.
 func (w *reachWaits) add(s *session, target protocol.Position) {
-	if *w == nil {
-		*w = reachWaits{}
-	}
-	(*w)[s], s.reach.active = target, true
+	w.targets.Put(s, target)
+	s.reach.active = true
 	s.reach.timer.Stop()
 	s.reach.timer = s.conn.Loop().After(reachTimeout, func() {
 		s.node.Mu.LockDuringScript()
@@ -90,16 +91,16 @@ func (w *reachWaits) add(s *session, target protocol.Position) {
 }
 
 // advance resumes the connections whose position the node has applied.
-func (w reachWaits) advance(applied protocol.Position) {
-	for s, target := range w {
+func (w *reachWaits) advance(applied protocol.Position) {
+	for s, target := range w.targets.All {
 		if applied.Epoch == target.Epoch && !applied.Before(target) {
 			w.end(s)
 		}
 	}
 }
 
-func (w reachWaits) end(s *session) {
-	delete(w, s)
+func (w *reachWaits) end(s *session) {
+	w.targets.Delete(s)
 	s.reach.active = false
 	s.conn.Loop().Post(s.resume)
 }

@@ -55,8 +55,8 @@ func usesData(s *session, args [][]byte) bool {
 
 // anyListens reports whether one of the selected clients can learn of a change without sending another request.
 func (t *clientTable) anyListens(selects func(*session) bool) bool {
-	for _, c := range t.all {
-		_, monitors := t.monitors[c]
+	for c := range t.all.Values {
+		monitors := t.monitors.Has(c)
 		if (monitors || c.waiting != nil || c.tracking != nil || c.subs != nil && !c.subs.IsOnly(helloChannel)) && selects(c) {
 			return true
 		}

@@ -26,7 +26,7 @@ func nativeReceived(s *session, x *commands.Ctx) {
 	}
 	receipts = slices.DeleteFunc(receipts, func(r protocol.Receipt) bool { return !s.proxy.mayName(r.Link) })
 	for _, r := range receipts {
-		switch link := n.links.conns[r.Link]; {
+		switch link := n.links.conns.Get(r.Link); {
 		case link == nil:
 		case r.Through == protocol.WholeLink: // a delayed request would bring the link's entry back
 			link.closeProxyLink()

@@ -24,7 +24,7 @@ import (
 func appendWatchMark(b []byte, s *session) []byte {
 	n := s.node
 	switch {
-	case s.watch.keys == nil || !s.native || !n.Role.Managed:
+	case s.watch.keys.Len() == 0 || !s.native || !n.Role.Managed:
 		return b
 	case s.watch.broken, (n.Store.Follows() || n.expiry.grace.active) && s.watchBroken(): // a read may have found a key expired
 		return protocol.WatchMark{}.AppendTo(b)
@@ -48,11 +48,11 @@ const markEvery = 64 << 10
 // renewWatchMarks applies rule 5.
 func renewWatchMarks(n *Node) {
 	confirmed := min(n.gate.HighestConfirmed(), n.Stream.Offset())
-	if len(n.watchers) == 0 || n.Role.Kind != role.Master || confirmed-n.links.markedAt < markEvery {
+	if n.watchers.Len() == 0 || n.Role.Kind != role.Master || confirmed-n.links.markedAt < markEvery {
 		return
 	}
 	n.links.markedAt = confirmed
-	for _, s := range n.links.conns {
+	for s := range n.links.conns.Values {
 		s.send(appendWatchMark(nil, s), 0, 0)
 	}
 }
@@ -62,8 +62,8 @@ func closeWatchingLinks(n *Node) {
 	if !n.Role.Managed || n.Role.Kind == role.Master {
 		return
 	}
-	for _, s := range n.links.conns {
-		if s.watch.keys != nil {
+	for s := range n.links.conns.Values {
+		if s.watch.keys.Len() > 0 {
 			s.closeProxyLink()
 		}
 	}

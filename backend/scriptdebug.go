@@ -213,11 +213,7 @@ func (r *scriptRunner) stalls(s *session) bool {
 	if left <= 0 {
 		return false
 	}
-	if r.stalled == nil {
-		r.stalled = make(map[*session]struct{})
-	}
-	if _, waits := r.stalled[s]; !waits {
-		r.stalled[s] = struct{}{}
+	if r.stalled.Add(s) {
 		s.conn.Loop().After(left, s.resume)
 	}
 	return true
@@ -225,10 +221,10 @@ func (r *scriptRunner) stalls(s *session) bool {
 
 // endStall resumes the clients that were waiting for a script stopped at a breakpoint.
 func (r *scriptRunner) endStall() {
-	for s := range r.stalled {
+	for s := range r.stalled.All {
 		s.conn.Loop().Post(s.resume)
 	}
-	clear(r.stalled)
+	r.stalled.Clear()
 }
 
 // takeConsole returns the debugger's output since the script paused last.
@@ -244,7 +240,7 @@ func (r *scriptRunner) takeConsole() []byte {
 // endDebugging ends all SCRIPT DEBUG sessions by treating their clients as disconnected. The caller
 // must hold the engine lock.
 func (t *clientTable) endDebugging() {
-	for _, s := range t.all {
+	for s := range t.all.Values {
 		if s.console != nil {
 			s.console.leave()
 		}

@@ -40,15 +40,15 @@ func monitor(s *session, x *commands.Ctx) {
 		x.Err("ERR MONITOR isn't allowed for DENY BLOCKING client")
 		return
 	}
-	s.node.clients.monitors[s] = struct{}{}
+	s.node.clients.monitors.Add(s)
 	reportSettings(s.node)
 	x.OK()
 }
 
 // endMonitor ends the client's MONITOR, if any, and tells the proxies, which may then read at replicas again.
 func (s *session) endMonitor() {
-	if _, monitors := s.node.clients.monitors[s]; monitors {
-		delete(s.node.clients.monitors, s)
+	if s.node.clients.monitors.Has(s) {
+		s.node.clients.monitors.Delete(s)
 		reportSettings(s.node)
 	}
 }
@@ -74,7 +74,7 @@ func (t *clientTable) feedMonitors(s *session, inScript bool, c *command.Command
 		b.WriteString(quote(redact.Word(c, args, i)))
 	}
 	b.WriteString("\r\n")
-	for m := range t.monitors {
+	for m := range t.monitors.All {
 		if !m.native || !s.isHousekeeping(c) {
 			m.push([]byte(b.String()))
 		}

@@ -255,10 +255,10 @@ func (s *session) forget() {
 	s.untrack()
 	s.endMulti()
 	n.clients.proxies.Remove(s.enlisted)
-	delete(n.clients.all, s.id)
+	n.clients.all.Delete(s.id)
 	s.endMonitor()
-	delete(n.scripts.stalled, s)
-	delete(n.pause.stalled, s)
+	n.scripts.stalled.Delete(s)
+	n.pause.stalled.Delete(s)
 }
 
 // closeIfIdle closes a client that has been idle for as long as the timeout directive allows. It runs
@@ -277,8 +277,8 @@ func (s *session) closeIfIdle(now time.Time) {
 // the timeout to their own clients.
 func (s *session) canTimeOut() bool {
 	n := s.node
-	_, monitors := n.clients.monitors[s]
-	_, paused := n.pause.stalled[s]
+	monitors := n.clients.monitors.Has(s)
+	paused := n.pause.stalled.Has(s)
 	waits := s.waiting != nil || paused || !s.pending.Empty() || s.posted.Load() > 0 || n.Mu.Yielded()
 	return !waits && !monitors && s.subs == nil && !s.native && !s.replica.detached && s.console == nil
 }

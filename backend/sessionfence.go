@@ -93,8 +93,8 @@ func (f *sessionFence) endInterval(from time.Duration, doubts proxysession.Doubt
 func (f *sessionFence) enforce() {
 	n, closed := f.node, 0
 	n.Mu.LockDuringScript()
-	for _, s := range n.links.conns {
-		_, paused := n.pause.stalled[s]
+	for s := range n.links.conns.Values {
+		paused := n.pause.stalled.Has(s)
 		if s.linkPass.Ended() && (s.linkPass.Balanced() || s.waiting.takesJob() || paused && !s.linkShared) {
 			s.closeSilentLink()
 			closed++

@@ -290,7 +290,7 @@ func (n *Node) resumeWork() {
 	defer n.Mu.Unlock()
 	n.Stopped = false
 	n.pause.end()
-	for _, s := range n.clients.all {
+	for s := range n.clients.all.Values {
 		s.conn.Loop().Post(s.resume)
 	}
 }

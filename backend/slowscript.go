@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/health"
@@ -46,9 +47,9 @@ type scriptRunner struct {
 	stop   func()
 	yield  func(done bool) bool // called by the coroutine to return control
 
-	running      bool                  // the coroutine is running
-	atBreakpoint bool                  // the script waits for its debugger, which waits for the client
-	stalled      map[*session]struct{} // sessions whose requests wait for the debugger (scriptdebug.go)
+	running      bool                // the coroutine is running
+	atBreakpoint bool                // the script waits for its debugger, which waits for the client
+	stalled      dense.Set[*session] // sessions whose requests wait for the debugger (scriptdebug.go)
 	began        time.Time
 	dead         bool // the paused script was abandoned because the node is stopping
 
@@ -58,7 +59,6 @@ type scriptRunner struct {
 	x          commands.Ctx
 	wait       *waiter // marks the script's client as blocked; nil until the script first pauses
 	afterReply []byte
-	ready      []dbKey
 }
 
 const (
@@ -163,12 +163,12 @@ func (r *scriptRunner) resumeCoroutine() (done bool) {
 	return done
 }
 
-// yieldEngine prepares to pause a slow script. It sets aside the script's pending push messages and
-// the changed keys that blocked clients wait for. It also marks the engine lock, so that only
+// yieldEngine prepares to pause a slow script. It sets aside the script's pending push messages, and
+// suspends the service of blocked clients. It also marks the engine lock, so that only
 // LockDuringScript can acquire it during the pause. The caller holds the lock.
 func (r *scriptRunner) yieldEngine() {
 	r.afterReply, r.current.afterReply = r.current.afterReply, nil
-	r.ready = r.blocking.swapReady(nil)
+	r.blocking.paused = true
 	r.Mu.Yield()
 	r.RefreshFlags()
 }
@@ -177,8 +177,7 @@ func (r *scriptRunner) yieldEngine() {
 // The engine lock is held.
 func (r *scriptRunner) resumeEngine() {
 	r.current.afterReply, r.afterReply = r.afterReply, nil
-	r.blocking.swapReady(r.ready)
-	r.ready = nil
+	r.blocking.paused = false
 	r.Mu.Resume()
 	r.RefreshFlags()
 }
@@ -228,7 +227,7 @@ func (n *Node) resumeScript() {
 // that it changed.
 func (n *Node) finishScript() {
 	r, s := &n.scripts, n.scripts.s
-	if n.blocking.readyKeys() > 0 {
+	if n.blocking.isDue() {
 		n.serveReady()
 	}
 	pushed := n.current.afterReply
@@ -237,7 +236,7 @@ func (n *Node) finishScript() {
 		s.unblock()
 		s.conn.Loop().Post(s.resume)
 	}
-	if n.clients.all[s.id] == s {
+	if n.clients.all.Get(s.id) == s {
 		n.Counters.NetOut += int64(len(r.x.Out))
 		s.reply(r.x.Out, max(s.batch.waitsFor, n.gate.readIndexFor(&s.batch)))
 		s.push(pushed)

@@ -90,7 +90,7 @@ func (s *session) parseRedirect(mode *tracking.Mode, word []byte) (problem strin
 	case id == 0 && s.native:
 		mode.Pushes = true
 		return ""
-	case s.node.clients.all[id] == nil, s.node.clients.all[id].isBundle:
+	case s.node.clients.all.Get(id) == nil, s.node.clients.all.Get(id).isBundle:
 		return "ERR The client ID you want redirect to does not exist"
 	}
 	mode.Redirect = id
@@ -176,14 +176,14 @@ func (t *tracker) remember(s *session, c *command.Command, args [][]byte) {
 	if !s.tracking.Remembers() || !c.Has(command.ReadOnly) || c.Cats&command.CatScripting != 0 {
 		return
 	}
-	c.Keys(args, func(i int, _ command.KeyFlags) { t.table.Remember(args[i], s.id) })
+	c.Keys(args, func(i int, _ command.KeyFlags) { t.table.Remember(args[i], s.tracking) })
 	t.limit(t.Config().TrackingTableMaxKeys)
 }
 
 // limit enforces tracking-table-max-keys and sends invalidations for the keys that it drops.
 func (t *tracker) limit(limit int) {
 	if t.table != nil {
-		t.table.Limit(limit, func(key []byte, readers []int64) { t.invalidateAt(readers, key, nil) })
+		t.table.Limit(limit, func(key []byte, readers []*tracking.Client) { t.invalidateAt(readers, key, nil) })
 	}
 }
 
@@ -206,9 +206,9 @@ func (c *current) author() *session {
 	return c.client
 }
 
-func (t *tracker) invalidateAt(readers []int64, key []byte, author *session) {
-	for _, id := range readers {
-		if s := t.clients.all[id]; s != nil && s.tracking != nil && !s.tracking.BCast && !(s == author && s.tracking.NoLoop) {
+func (t *tracker) invalidateAt(readers []*tracking.Client, key []byte, author *session) {
+	for _, c := range readers {
+		if s := t.clients.all.Get(c.ID); s != nil && s.tracking != nil && !s.tracking.BCast && !(s == author && s.tracking.NoLoop) {
 			s.sendInvalidation(key)
 		}
 	}
@@ -234,7 +234,7 @@ func (t *tracker) broadcast() {
 		return
 	}
 	t.table.Broadcast(func(c *tracking.Client, keys [][]byte) {
-		if s := t.clients.all[c.ID]; s != nil {
+		if s := t.clients.all.Get(c.ID); s != nil {
 			s.sendInvalidation(keys...)
 		}
 	})
@@ -245,7 +245,7 @@ func (t *tracker) broadcast() {
 func (s *session) sendInvalidation(keys ...[]byte) {
 	to := s
 	if id := s.tracking.Redirect; id != 0 {
-		if to = s.node.clients.all[id]; to == nil || to.closing {
+		if to = s.node.clients.all.Get(id); to == nil || to.closing {
 			s.redirectBroken()
 			return
 		}

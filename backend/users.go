@@ -96,7 +96,7 @@ func (n *Node) forbidsQueued(s *session, q queued) string {
 // connections that subscribe to channels that are now forbidden. If the default user no longer needs a
 // password, the request size limits for unauthenticated clients are lifted.
 func (n *Node) rulesChanged(user *acl.User) {
-	for _, c := range n.clients.all {
+	for c := range n.clients.all.Values {
 		c.parser.Unauthenticated = !c.authed && !n.users.Open()
 		c.proxy.narrow()
 	}

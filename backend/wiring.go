@@ -57,7 +57,7 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.journal.State, n.journal.Users, n.users.OnChange = state, n.users, n.journal.UserChanged
 	n.wireClients(state)
 	n.wireScripting(state) // creates the script engine, which the following steps use
-	n.memory.Init(maxmemory.Deps{State: state, Scripts: n.scripts.Engine, EvictReaders: n.clients.evictReaders})
+	n.memory.Init(maxmemory.Deps{State: state, Scripts: n.scripts.Engine, TableBytes: n.tableBytes, EvictReaders: n.clients.evictReaders})
 	n.wirePersistence(state)
 	n.wireGroup(state)
 	n.wireReplication(state) // must come last, because it uses n.aof and n.setup
@@ -65,8 +65,8 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 
 func (n *Node) wireClients(state *engine.State) {
 	n.ports.State, n.pause.State, n.timing.State, n.denials.State = state, state, state, state
-	n.clients = clientTable{State: state, all: make(map[int64]*session), monitors: make(map[*session]struct{})}
-	n.blocking = blocking{State: state, timedOut: n.endWait, queues: make(map[dbKey][]*session), orGone: make(map[dbKey]int)}
+	n.clients = clientTable{State: state}
+	n.blocking = blocking{State: state, timedOut: n.endWait}
 	n.links.dead.Heartbeat, n.links.dead.Close = sendHeartbeat, closeDeadLinks
 	n.links.sessions.node, n.links.sessions.used = n, make(chan struct{}, 1)
 	n.hub = broker{Hub: pubsub.NewHub[*session]()}

@@ -114,12 +114,15 @@ func (m Map[K, V]) Values(yield func(V) bool) {
 	m.All(func(_ K, value V) bool { return yield(value) })
 }
 
+// MapBytes is the memory of a map without its entries.
+const MapBytes = int(unsafe.Sizeof(table[int, int]{}))
+
 // Bytes returns the memory of the map, without what its keys and values refer to.
 func (m Map[K, V]) Bytes() int {
 	if m.t == nil {
 		return 0
 	}
-	return sizeOf[table[K, V]]() + m.t.slots.bytes()
+	return MapBytes + m.t.slots.bytes()
 }
 
 // View returns b as a string without copying it, to look up or delete a key. The string must not be stored.

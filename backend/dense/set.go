@@ -40,4 +40,4 @@ func (x *Index[K, M]) Remove(key K, member M) {
 func (x *Index[K, M]) All(yield func(K, Set[M]) bool) { x.sets.All(yield) }
 
 // Bytes returns the memory that the keys take. It leaves out the members, and what the keys refer to.
-func (x *Index[K, M]) Bytes() int { return x.sets.Bytes() + x.Len()*sizeOf[table[M, struct{}]]() }
+func (x *Index[K, M]) Bytes() int { return x.sets.Bytes() + x.Len()*MapBytes }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"io"
+
+	"holdfast/backend/dense"
 )
 
 // Bundle carries the small writes of many connections between the same two event loops over one further connection, so
@@ -25,7 +27,7 @@ type Bundle struct {
 	conn    *Conn
 	owner   Session
 	find    func(name []byte) *Conn
-	members map[uint64]*Conn
+	members dense.Map[uint64, *Conn]
 	joins   uint64
 }
 
@@ -57,7 +59,7 @@ const (
 // NewBundle takes over c, whose session is only told of its end from now on. On the side that has accepted c, find
 // returns the connection that Join has named, or nil. On the other side, find is nil.
 func NewBundle(c *Conn, find func(name []byte) *Conn) *Bundle {
-	b := &Bundle{conn: c, owner: c.session, find: find, members: map[uint64]*Conn{}}
+	b := &Bundle{conn: c, owner: c.session, find: find}
 	c.session = b
 	return b
 }
@@ -66,7 +68,7 @@ func NewBundle(c *Conn, find func(name []byte) *Conn) *Bundle {
 func (b *Bundle) Usable() bool { return b != nil && !b.conn.closed && !b.conn.closing }
 
 // Empty reports whether the bundle has no members.
-func (b *Bundle) Empty() bool { return len(b.members) == 0 }
+func (b *Bundle) Empty() bool { return b.members.Len() == 0 }
 
 // Close closes the bundle and its members.
 func (b *Bundle) Close() { b.conn.CloseAfterWrite() }
@@ -86,12 +88,13 @@ func (b *Bundle) admits(c *Conn) bool {
 }
 
 func (b *Bundle) add(c *Conn, number uint64) {
-	b.members[number], c.member = c, membership{bundle: b, number: number}
+	b.members.Put(number, c)
+	c.member = membership{bundle: b, number: number}
 	c.updateEvents()
 }
 
 func (b *Bundle) remove(c *Conn) {
-	delete(b.members, c.member.number)
+	b.members.Delete(c.member.number)
 	c.member = membership{}
 }
 
@@ -127,7 +130,7 @@ func (b *Bundle) Data(_ *Conn, in []byte) (consumed int) {
 }
 
 func (b *Bundle) take(kind byte, number uint64, content []byte) {
-	switch c := b.members[number]; {
+	switch c := b.members.Get(number); {
 	case kind == frameJoin && c == nil && b.find != nil && len(content) > 8:
 		b.accept(b.find(content[8:]), number, binary.BigEndian.Uint64(content))
 	case kind != frameData && kind != frameLeave && kind != frameEnd:
@@ -158,7 +161,7 @@ func (b *Bundle) accept(c *Conn, number, received uint64) {
 
 // Closed implements Session.
 func (b *Bundle) Closed(_ *Conn, err error) {
-	for _, c := range b.members {
+	for c := range b.members.Values {
 		b.remove(c)
 		c.end(cmp.Or(err, io.EOF))
 	}

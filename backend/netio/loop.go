@@ -6,6 +6,7 @@ import (
 
 	"github.com/panjf2000/gnet/v2"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio/bufpool"
 )
 
@@ -81,7 +82,7 @@ func (l *Loop) drain(any) error {
 		work[i] = nil
 	}
 	l.mu.Lock()
-	l.spare = work[:0]
+	l.spare = dense.Reuse(work[:0])
 	l.mu.Unlock()
 	return nil
 }
@@ -114,8 +115,7 @@ func (l *Loop) flushDirty() {
 			c.flush()
 		}
 	}
-	clear(l.toFlush)
-	l.toFlush = l.toFlush[:0]
+	l.toFlush = dense.Reuse(l.toFlush)
 }
 
 func (l *Loop) beginTurn(now time.Time) {
@@ -150,8 +150,7 @@ func (l *Loop) flushDeferred() {
 		c.willFlushAtTurnEnd = false
 		c.flush()
 	}
-	clear(l.toFlushAtTurnEnd)
-	l.toFlushAtTurnEnd = l.toFlushAtTurnEnd[:0]
+	l.toFlushAtTurnEnd = dense.Reuse(l.toFlushAtTurnEnd)
 }
 
 func (l *Loop) aboutToWrite() {

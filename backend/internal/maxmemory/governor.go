@@ -14,6 +14,7 @@ import (
 type Deps struct {
 	*engine.State
 	Scripts      *script.Engine
+	TableBytes   func() int64      // returns the memory of the tables of tracked, watched and awaited keys, and of channels
 	EvictReaders func(bytes int64) // disconnects clients with unsent replies of that total size
 }
 
@@ -114,11 +115,12 @@ func (g *Governor) Used() int64 {
 	return g.Store.UsedMemory() + g.Store.PendingMemory() + g.Overhead()
 }
 
-// Overhead returns the bytes used for everything but keys and values: the memory at startup, clients,
-// the replication backlog and cached scripts.
+// Overhead returns the bytes used for everything but keys and values: the memory at startup, clients and
+// their tables, the replication backlog and cached scripts.
 func (g *Governor) Overhead() int64 {
 	scripts := g.Scripts.Stats()
-	return g.AtStart + g.ClientMemory.Load() + g.Stream.Backlog().Memory() + int64(scripts.Bytes+scripts.FunctionBytes)
+	clients := g.ClientMemory.Load() + g.TableBytes()
+	return g.AtStart + clients + g.Stream.Backlog().Memory() + int64(scripts.Bytes+scripts.FunctionBytes)
 }
 
 // Uncounted returns the bytes that do not count toward maxmemory: deleted values that are about

@@ -4,9 +4,9 @@ import (
 	"container/list"
 	"crypto/sha1"
 	"encoding/hex"
-	"maps"
 	"slices"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/internal/script/lua"
 )
 
@@ -22,6 +22,7 @@ type compiled struct {
 	sha    string // 40 hexadecimal digits in lower case
 	text   string
 	proto  *lua.Prototype
+	bytes  int // its memory
 	flags  Flags
 	recent *list.Element // the script's element in cache.recent; nil if it was loaded with SCRIPT LOAD
 	told   int           // value of the counter cache.told when this script was last replicated
@@ -30,7 +31,7 @@ type compiled struct {
 // cache holds the compiled scripts by their SHA1.
 type cache struct {
 	engine *Engine
-	bySHA  map[string]*compiled
+	bySHA  dense.Map[string, *compiled]
 	recent *list.List // scripts that came with EVAL, the most recently used first
 	last   *compiled  // the script found last, since it is often looked up again immediately
 	bytes  int
@@ -38,7 +39,7 @@ type cache struct {
 }
 
 func (c *cache) init() {
-	c.bySHA = make(map[string]*compiled)
+	c.bySHA.Clear()
 	c.recent = list.New()
 	c.last, c.bytes = nil, 0
 }
@@ -58,7 +59,7 @@ func (c *cache) get(sha []byte) *compiled {
 		}
 		lower[i] = b
 	}
-	s := c.bySHA[string(lower[:])]
+	s := c.bySHA.Get(dense.View(lower[:]))
 	if s != nil && s.recent != nil {
 		c.recent.MoveToFront(s.recent)
 		if c.told-s.told > maxEvaluated/2 {
@@ -114,13 +115,13 @@ func (c *cache) add(text []byte) (s *compiled, isNew bool, fail string) {
 	if s, fail = c.engine.newCompiled(string(digits[:]), text); fail != "" {
 		return nil, false, fail
 	}
-	c.bySHA[s.sha] = s
-	c.bytes += len(s.text)
+	c.bySHA.Put(s.sha, s)
+	c.bytes += s.bytes
 	s.recent = c.recent.PushFront(s)
 	if c.recent.Len() > maxEvaluated {
 		oldest := c.recent.Remove(c.recent.Back()).(*compiled)
-		delete(c.bySHA, oldest.sha)
-		c.bytes -= len(oldest.text)
+		c.bySHA.Delete(oldest.sha)
+		c.bytes -= oldest.bytes
 		c.engine.Evicted++
 	}
 	return s, true, ""
@@ -130,8 +131,8 @@ func (c *cache) add(text []byte) (s *compiled, isNew bool, fail string) {
 // stays set to true because they are never evicted. Scripts from EVAL follow, the least recently used
 // first.
 func (c *cache) each(visit func(text string, stays bool)) {
-	for _, sha := range slices.Sorted(maps.Keys(c.bySHA)) {
-		if s := c.bySHA[sha]; s.recent == nil {
+	for _, sha := range slices.Sorted(c.bySHA.Keys) {
+		if s := c.bySHA.Get(sha); s.recent == nil {
 			visit(s.text, true)
 		}
 	}
@@ -162,7 +163,13 @@ func (e *Engine) newCompiled(sha string, text []byte) (*compiled, string) {
 	case err != nil:
 		return nil, "ERR Error compiling script (new function): " + err.Error()
 	}
-	return &compiled{sha: sha, text: string(text), proto: proto, flags: flags}, ""
+	return &compiled{sha: sha, text: string(text), proto: proto, bytes: memoryOf(text, proto), flags: flags}, ""
+}
+
+// memoryOf estimates the bytes that a cached script or a library takes.
+func memoryOf(text []byte, proto *lua.Prototype) int {
+	const entry = 200 // its name, its struct, and its slots in the maps
+	return entry + len(text) + proto.Bytes()
 }
 
 func shaOf(text []byte) (digits [shaLen]byte) {

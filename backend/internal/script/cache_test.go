@@ -51,8 +51,8 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Error("a loaded or a used script was dropped")
 	}
 	size := 0
-	for _, s := range e.cache.bySHA {
-		size += len(s.text)
+	for s := range e.cache.bySHA.Values {
+		size += memoryOf([]byte(s.text), s.proto)
 	}
 	if e.cache.bytes != size {
 		t.Errorf("counted %d bytes, are %d", e.cache.bytes, size)

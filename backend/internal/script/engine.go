@@ -81,7 +81,6 @@ func New(version string) *Engine {
 	e := &Engine{version: version, random: newRandom(firstSeed)}
 	e.cache.engine = e
 	e.cache.init()
-	e.libs = newLibraries()
 	return e
 }
 

@@ -46,7 +46,7 @@ func (e *Engine) LoadLibrary(h Host, code []byte, replace, fromMaster bool) (nam
 	if fromMaster {
 		limit = 0
 	}
-	if name, _, fail := header(code); fail == "" && !replace && e.libs.byName[name] != nil {
+	if name, _, fail := header(code); fail == "" && !replace && e.libs.byName.Get(name) != nil {
 		return "", "ERR Library '" + name + "' already exists"
 	}
 	lib, fail := e.buildAllowed(h, code, limit)
@@ -61,7 +61,7 @@ func (e *Engine) LoadLibrary(h Host, code []byte, replace, fromMaster bool) (nam
 
 // DeleteLibrary implements FUNCTION DELETE. It returns false if there is no such library.
 func (e *Engine) DeleteLibrary(name []byte) bool {
-	lib := e.libs.byName[string(name)]
+	lib := e.libs.byName.Get(string(name))
 	if lib != nil {
 		e.libs.unlink(lib)
 	}
@@ -75,7 +75,7 @@ func (e *Engine) FlushFunctions() { e.dropFunctions() }
 // snapshot. It returns an error reply, or "" on success. After an error the existing functions are
 // unchanged.
 func (e *Engine) Restore(h Host, codes [][]byte, policy Policy) (fail string) {
-	fresh := newLibraries()
+	var fresh libraries
 	for _, code := range codes {
 		lib, fail := e.buildAllowed(h, code, 0)
 		if fail != "" {
@@ -91,7 +91,7 @@ func (e *Engine) Restore(h Host, codes [][]byte, policy Policy) (fail string) {
 	}
 	joined := e.libs.clone()
 	for _, lib := range fresh.sorted() {
-		old := joined.byName[lib.name]
+		old := joined.byName.Get(lib.name)
 		if old != nil && policy == Append {
 			return "ERR Library " + lib.name + " already exists"
 		}

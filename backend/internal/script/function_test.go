@@ -147,7 +147,7 @@ func TestRestorePolicies(t *testing.T) {
 }
 
 func TestSizeOfLibraries(t *testing.T) {
-	s := newLibraries()
+	s := libraries{}
 	f := []*function{{name: "f"}}
 	for _, step := range []struct {
 		lib  library
@@ -158,6 +158,7 @@ func TestSizeOfLibraries(t *testing.T) {
 		{library{name: "b", code: "1"}, 4},
 		{library{name: "b", code: "refused", functions: f}, 4},
 	} {
+		step.lib.bytes = len(step.lib.code)
 		if s.add(&step.lib, true); s.clone().bytes != step.want {
 			t.Errorf("after %q the size is %d, want %d", step.lib.code, s.bytes, step.want)
 		}

@@ -2,11 +2,11 @@ package script
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/resp"
 
 	"holdfast/backend/internal/script/lua"
@@ -16,6 +16,7 @@ import (
 type library struct {
 	name, code string
 	functions  []*function // in the order of their registration
+	bytes      int         // its memory, without the Lua values that its code has created
 	newer      bool        // its top-level code reads the global "server", so earlier releases cannot load it
 }
 
@@ -28,46 +29,42 @@ type function struct {
 }
 
 // libraries holds all loaded libraries. The names of functions are case-insensitive, those of libraries
-// are not (functions.c).
+// are not (functions.c). The zero value is empty.
 type libraries struct {
-	byName    map[string]*library
-	functions map[string]*function
-	bytes     int // the size of all codes; kept up to date because each check of maxmemory needs it
-}
-
-func newLibraries() libraries {
-	return libraries{byName: make(map[string]*library), functions: make(map[string]*function)}
+	byName    dense.Map[string, *library]
+	functions dense.Map[string, *function]
+	bytes     int // the sum of library.bytes; kept up to date because each check of maxmemory needs it
 }
 
 func (s *libraries) function(name []byte) *function {
-	return s.functions[strings.ToLower(string(name))]
+	return s.functions.Get(strings.ToLower(string(name)))
 }
 
 func (s *libraries) link(lib *library) {
-	s.byName[lib.name] = lib
-	s.bytes += len(lib.code)
+	s.byName.Put(lib.name, lib)
+	s.bytes += lib.bytes
 	for _, f := range lib.functions {
-		s.functions[strings.ToLower(f.name)] = f
+		s.functions.Put(strings.ToLower(f.name), f)
 	}
 }
 
 func (s *libraries) unlink(lib *library) {
-	delete(s.byName, lib.name)
-	s.bytes -= len(lib.code)
+	s.byName.Delete(lib.name)
+	s.bytes -= lib.bytes
 	for _, f := range lib.functions {
-		delete(s.functions, strings.ToLower(f.name))
+		s.functions.Delete(strings.ToLower(f.name))
 	}
 }
 
 // clone returns a copy. Changes that may fail midway are made on the copy.
 func (s *libraries) clone() libraries {
-	return libraries{maps.Clone(s.byName), maps.Clone(s.functions), s.bytes}
+	return libraries{s.byName.Clone(), s.functions.Clone(), s.bytes}
 }
 
 // add adds lib. If replace is true, lib may replace a library of the same name. add returns an error
 // text, or "" on success. After an error nothing has changed.
 func (s *libraries) add(lib *library, replace bool) string {
-	old := s.byName[lib.name]
+	old := s.byName.Get(lib.name)
 	if old != nil && !replace {
 		return "Library '" + lib.name + "' already exists"
 	}
@@ -86,7 +83,7 @@ func (s *libraries) add(lib *library, replace bool) string {
 
 func (s *libraries) clash(lib *library) string {
 	for _, f := range lib.functions {
-		if s.functions[strings.ToLower(f.name)] != nil {
+		if s.functions.Get(strings.ToLower(f.name)) != nil {
 			return "Function " + f.name + " already exists"
 		}
 	}
@@ -95,9 +92,9 @@ func (s *libraries) clash(lib *library) string {
 
 // sorted returns the libraries, sorted by name.
 func (s *libraries) sorted() []*library {
-	all := make([]*library, 0, len(s.byName))
-	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
-		all = append(all, s.byName[name])
+	all := make([]*library, 0, s.byName.Len())
+	for _, name := range slices.Sorted(s.byName.Keys) {
+		all = append(all, s.byName.Get(name))
 	}
 	return all
 }
@@ -174,7 +171,7 @@ func (e *Engine) build(h Host, code []byte, limit time.Duration) (lib *library, 
 	if e.library == nil {
 		e.library = newWorld(e, Function)
 	}
-	lib = &library{name: name, code: string(code)}
+	lib = &library{name: name, code: string(code), bytes: memoryOf(code, proto)}
 	r := run{engine: e, world: e.library, host: h, proto: 2, loads: lib, limit: limit}
 	if err := e.library.load(&r, proto); err != nil {
 		lib, fail = nil, "Error registering functions: "+r.text(err)
@@ -201,5 +198,5 @@ func (e *Engine) rebuild(h Host) {
 
 func (e *Engine) dropFunctions() {
 	e.library = nil
-	e.libs = newLibraries()
+	e.libs = libraries{}
 }

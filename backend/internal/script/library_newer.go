@@ -15,7 +15,7 @@ type LibraryGate interface {
 
 // HasNewerLibrary reports whether there is a library that earlier releases cannot load.
 func (e *Engine) HasNewerLibrary() bool {
-	for _, lib := range e.libs.byName {
+	for lib := range e.libs.byName.Values {
 		if lib.newer {
 			return true
 		}

@@ -10,17 +10,17 @@ import (
 // Stats holds the script and function statistics for INFO.
 type Stats struct {
 	Scripts       int // number of cached scripts
-	Bytes         int // total size of the cached scripts' source code
+	Bytes         int // memory of the cached scripts, as source and as compiled code
 	Libraries     int
 	Functions     int
-	FunctionBytes int // total size of the libraries' source
+	FunctionBytes int // the same for the libraries
 }
 
 // Stats returns the size of the cache and of the libraries.
 func (e *Engine) Stats() Stats {
 	return Stats{
-		Scripts: len(e.cache.bySHA), Bytes: e.cache.bytes,
-		Libraries: len(e.libs.byName), Functions: len(e.libs.functions), FunctionBytes: e.libs.bytes,
+		Scripts: e.cache.bySHA.Len(), Bytes: e.cache.bytes,
+		Libraries: e.libs.byName.Len(), Functions: e.libs.functions.Len(), FunctionBytes: e.libs.bytes,
 	}
 }
 

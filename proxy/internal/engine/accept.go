@@ -27,7 +27,7 @@ func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
 	c.beginSession(tenure{eng.grantFor(conn), proxySession})
 	c.access.certificateLogin = certificateLogin(c)
 	l.memory.spend(clientOverhead + conn.TLSFootprint())
-	l.clients[c.id] = c
+	l.clients.Put(c.id, c)
 	eng.floating.Add(conn)
 	c.leaving = eng.awaitsMove(c)
 	l.stats.Connections++

@@ -98,8 +98,8 @@ func (b *balancer) sample(ctx context.Context) (loads []loopload.Load, idleCores
 	loads = make([]loopload.Load, len(b.worked))
 	b.engine.sumLoops(func(l *loop) int {
 		i := slices.Index(b.engine.server.Loops(), l.io)
-		loads[i] = loopload.Load{Busy: float64(b.worked[i].Load()) / float64(time.Since(began)), Clients: len(l.clients)}
-		for _, c := range l.clients {
+		loads[i] = loopload.Load{Busy: float64(b.worked[i].Load()) / float64(time.Since(began)), Clients: l.clients.Len()}
+		for c := range l.clients.Values {
 			if isActive(c) {
 				loads[i].Active++
 			}

@@ -311,8 +311,8 @@ func (c *client) Closed(*netio.Conn, error) {
 	c.closed = true
 	c.stopwatch.finish(c, nil) // a client that gives up has waited too
 	c.loop.meter.collect(c)
-	delete(c.loop.clients, c.id)
-	delete(c.loop.halfClosed, c)
+	c.loop.clients.Delete(c.id)
+	c.loop.halfClosed.Delete(c)
 	c.reads.noteWaitingMove(c.pinnedPool().shard, false)
 	c.loop.engine.clients.Add(-1)
 	c.loop.engine.floating.Remove(c.conn)

@@ -161,11 +161,11 @@ func (c *client) describe(asking int) string {
 	var sub [3]int
 	redirection := -1
 	for kind, set := range c.shared.topics() {
-		sub[kind] = len(set)
+		sub[kind] = set.Len()
 	}
 	if s := c.mirror(); s != nil {
 		for kind, set := range s.topics {
-			sub[kind] += len(set)
+			sub[kind] += set.Len()
 		}
 	}
 	if s := trackingState(c); s.isOn() {

@@ -4,7 +4,7 @@ import "testing"
 
 // nthClient returns the client of the proxy's nth connection, counted from 1.
 func nthClient(l *loop, n int64) *client {
-	return l.clients[l.engine.nextID.Load()-l.engine.counters.accepted.Load()+n]
+	return l.clients.Get(l.engine.nextID.Load() - l.engine.counters.accepted.Load() + n)
 }
 
 func TestClientIDsLeaveRoomIn14Digits(t *testing.T) {

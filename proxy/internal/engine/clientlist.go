@@ -34,7 +34,7 @@ func (eng *Engine) matching(f command.ClientFilter, caller *client, line func(*c
 	eng.sumLoops(func(l *loop) int {
 		var lines strings.Builder
 		now := eng.clock.now()
-		for id, c := range l.clients {
+		for id, c := range l.clients.All {
 			if _, named := slices.BinarySearch(ids, id); ids != nil && !named || c.conn.Closed() {
 				continue
 			}

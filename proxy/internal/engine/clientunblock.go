@@ -70,7 +70,7 @@ func unblockAs(eng *Engine, args []string, asker *gathering) string {
 	var conn *queueConn // the node knows the client by its dedicated connection
 	isBlocking := func(e *entry) bool { return e.kind == kindBlocking }
 	found := eng.sumLoops(func(at *loop) int {
-		c := at.clients[id]
+		c := at.clients.Get(id)
 		if c == nil {
 			return 0
 		}

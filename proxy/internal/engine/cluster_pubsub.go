@@ -82,10 +82,10 @@ func (v *clusterView) eventSources() (all []*shard) {
 
 // moveListeners moves the monitors and tracking clients to the masters of the current layout.
 func (v *clusterView) moveListeners() {
-	for t := range v.trackers {
+	for t := range v.trackers.All {
 		t.followLayout()
 	}
-	for _, m := range v.monitors {
+	for m := range v.monitors.Values {
 		m.followLayout()
 	}
 }

@@ -23,7 +23,7 @@ func (s *sharedSubscriptions) followUser() {
 
 func (h *hub) servesOnly(c *client) bool {
 	for t := range h.topics.All {
-		if _, listens := h.topics.Of(t).clients[c]; !listens || h.topics.Of(t).wanted > 1 {
+		if !h.topics.Of(t).clients.Has(c) || h.topics.Of(t).wanted > 1 {
 			return false
 		}
 	}
@@ -32,8 +32,8 @@ func (h *hub) servesOnly(c *client) bool {
 
 // logIn moves the hub and its feeds to a set that differs in its credentials, unless subscribers use that set.
 func (h *hub) logIn(set *queueSet) {
-	old, hubs := h.set, set.loop.hubs
-	if other := hubs[set]; other != nil {
+	old, hubs := h.set, &set.loop.hubs
+	if other := hubs.Get(set); other != nil {
 		if other.topics.Len() > 0 {
 			return
 		}
@@ -46,8 +46,9 @@ func (h *hub) logIn(set *queueSet) {
 	for b := range h.feeds {
 		b.logIn(set)
 	}
-	delete(hubs, old)
-	h.set, hubs[set] = set, h
+	hubs.Delete(old)
+	hubs.Put(set, h)
+	h.set = set
 	set.sessions++
 	old.sessions--
 	old.forgetUnused()

@@ -70,7 +70,7 @@ func (m *monitorTaps) start() {
 		}
 	}
 	c.noteMonitor(true)
-	c.loop.cluster.monitors[c] = m
+	c.loop.cluster.monitors.Put(c, m)
 	m.followLayout()
 }
 
@@ -97,12 +97,12 @@ func (m *monitorTaps) close() {
 	for _, nq := range m.taps {
 		nq.discard()
 	}
-	delete(m.client.loop.cluster.monitors, m.client)
+	m.client.loop.cluster.monitors.Delete(m.client)
 }
 
 // endMonitor closes the connections of a client that has left MONITOR mode. v may be nil.
 func (v *clusterView) endMonitor(c *client) {
-	if v != nil && v.monitors[c] != nil {
-		v.monitors[c].close()
+	if v != nil && v.monitors.Get(c) != nil {
+		v.monitors.Get(c).close()
 	}
 }

@@ -71,7 +71,7 @@ func TestClusterPatternMessageWaitsForThePreviousHome(t *testing.T) {
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	c.want("[psubscribe * 2]", "PSUBSCRIBE", "*")
 	runOnLoops(p, func(l *loop) {
-		for _, h := range l.hubs {
+		for h := range l.hubs.Values {
 			previous, next := h.feed(h.home), h.feed(l.cluster.active[0])
 			l.cluster.home = next.nq.shard
 			h.moveHome(l.delayPublishers(patience))

@@ -36,7 +36,7 @@ func TestClusterPubSubLooksLikeOneServer(t *testing.T) {
 	run := func(name string, test func(t *testing.T, sub, app *conn)) {
 		t.Run(name, func(t *testing.T) { test(t, connect(t, addr), connect(t, addr)) })
 		testkit.Eventually(t, "the listeners are gone after "+name, func() bool {
-			return p.sumLoops(func(l *loop) int { return len(l.hubs) + int(l.engine.links.subscribers.Load()) }) == 0
+			return p.sumLoops(func(l *loop) int { return l.hubs.Len() + int(l.engine.links.subscribers.Load()) }) == 0
 		})
 		for _, n := range servers.Nodes {
 			awaitReplyOf(t, n, "", "CLIENT", "LIST", "TYPE", "pubsub")

@@ -50,7 +50,7 @@ func (r *routing) await(t *testing.T, what string, n int, measure func(*router) 
 	t.Helper()
 	testkit.Eventually(t, what, func() bool {
 		return n <= r.proxy.sumLoops(func(l *loop) (sum int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				sum += measure(c.router)
 			}
 			return sum

@@ -87,7 +87,7 @@ func TestClusterLoginOutlivesItsMaster(t *testing.T) {
 	sendTagged(c, "", "AUTH app pw")
 	testkit.Eventually(t, "AUTH is sent", func() bool {
 		return p.sumLoops(func(l *loop) (pending int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				pending += c.pending
 			}
 			if l.cluster.standIn != nil { // it has already moved

@@ -56,7 +56,7 @@ func newTracker(c *client) *tracker {
 		t.conns[nq.conn] = nil
 	}
 	l.countDedicated(t.counted)
-	l.cluster.trackers[t] = struct{}{}
+	l.cluster.trackers.Add(t)
 	return t
 }
 
@@ -362,9 +362,9 @@ func (t *tracker) close() {
 	t.home.sessions--
 	t.feeds.sessions--
 	l.countDedicated(-t.counted)
-	delete(l.cluster.trackers, t)
+	l.cluster.trackers.Delete(t)
 	l.io.Post(func() {
-		for key, set := range l.queueSets {
+		for key, set := range l.queueSets.All {
 			if key.tracker == t {
 				set.forgetUnused()
 			}

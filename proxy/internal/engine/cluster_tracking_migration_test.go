@@ -85,7 +85,7 @@ func TestClusterInvalidationOlderThanTheLayout(t *testing.T) {
 	target := trackInto(t, addr, reader, "BCAST")
 	runOnLoops(p, func(l *loop) {
 		l.cluster.moveListeners()
-		for tracker := range l.cluster.trackers {
+		for tracker := range l.cluster.trackers.All {
 			tracker.takePush(tracker.feeds.to(l.anyShard()).master, resp.AppendCommand(bytes.Clone(invalidation), "a"))
 		}
 	})
@@ -134,7 +134,7 @@ func TestClusterReadStaysUntrackedWhenSentAgain(t *testing.T) {
 		reader.want("OK", "CLIENT", "CACHING", "NO")
 		runOnLoops(p, func(l *loop) { // the loop routes the read before it can notice the change
 			cause.before()
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if itoa(int(c.id)) == id {
 					c.Data(c.conn, resp.AppendCommand(nil, "GET", key))
 				}

@@ -91,7 +91,7 @@ func TestClusterTrackingChangesBeforeItIsRestored(t *testing.T) {
 	c := connect(t, addr)
 	c.want("OK", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "a")
 	runOnLoops(p, func(l *loop) {
-		for tracker := range l.cluster.trackers {
+		for tracker := range l.cluster.trackers.All {
 			tracker.timer.Stop()
 			for qc := range tracker.conns {
 				tracker.conns[qc] = nil

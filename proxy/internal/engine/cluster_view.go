@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/proxy/internal/cluster"
 )
 
@@ -14,8 +15,8 @@ type clusterView struct {
 	home     *shard              // the shard for work without keys; nil while no shard owns a slot
 	standIn  *shard              // takes the work without keys since another master left it unanswered; usually nil
 	watched  map[*nodeQueue]bool // the node queues for which watchKeyless runs
-	monitors map[*client]*monitorTaps
-	trackers map[*tracker]struct{}
+	monitors dense.Map[*client, *monitorTaps]
+	trackers dense.Set[*tracker]
 	order    messageOrder
 
 	// placeholder is the value of client.current while the client's router has requests pending. It never holds a
@@ -31,7 +32,7 @@ type clusterView struct {
 const unsettledFor = 500 * time.Millisecond
 
 func newClusterView(l *loop) *clusterView {
-	v := &clusterView{loop: l, watched: map[*nodeQueue]bool{}, monitors: map[*client]*monitorTaps{}, trackers: map[*tracker]struct{}{}, placeholder: &nodeQueue{loop: l, shard: &shard{loop: l, serves: true}}}
+	v := &clusterView{loop: l, watched: map[*nodeQueue]bool{}, placeholder: &nodeQueue{loop: l, shard: &shard{loop: l, serves: true}}}
 	v.order.view = v
 	return v
 }
@@ -56,7 +57,7 @@ func (v *clusterView) install(layout *cluster.Layout) {
 			sh.setTopology(t)
 		}
 	}
-	l.hubs.followLayout()
+	l.reviewHubs()
 	v.moveListeners()
 	v.reviewDedicated()
 }
@@ -77,7 +78,7 @@ func (v *clusterView) ownerOfHighestSlot() *shard {
 func (l *loop) addShard() {
 	sh := &shard{loop: l, index: len(l.shards), fresh: l.shards[0].fresh, lookups: l.engine.lookupGateOf(len(l.shards))}
 	l.shards = append(l.shards, sh)
-	for _, s := range l.queueSets {
+	for s := range l.queueSets.Values {
 		s.addPool(sh)
 	}
 }

@@ -64,7 +64,7 @@ func (t *transaction) execWatched() bool {
 		return c.reply(resp.AppendNullArray(nil, c.proto()))
 	}
 	if !pin.unguarded && !keys.includes(pin.watched) {
-		t.addSlotGuard(existsRequest(sortedNames(pin.watched)))
+		t.addSlotGuard(existsRequest(sortedNames(maps.Keys(pin.watched))))
 	}
 	t.send(c.dedicated)
 	return true

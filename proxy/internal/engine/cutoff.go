@@ -114,7 +114,7 @@ func (eng *Engine) CheckContact() {
 func (eng *Engine) AnyLogin() nodeconn.Credentials {
 	found := make(chan nodeconn.Credentials, 1)
 	eng.sumLoops(func(l *loop) int {
-		for key := range l.queueSets {
+		for key := range l.queueSets.Keys {
 			if key.cred.Login && !key.cred.ByCertificate && key.cred != eng.own {
 				tasks.TrySend(found, key.cred)
 			}

@@ -74,7 +74,7 @@ func (qc *queueConn) compareGenerations() {
 	if nq.leadsToMaster() {
 		set.generation = now
 	}
-	for _, c := range nq.loop.clients {
+	for c := range nq.loop.clients.Values {
 		switch {
 		case c.queues.key.cred.User != set.key.cred.User:
 		case c.generation != 0 && c.generation < now:

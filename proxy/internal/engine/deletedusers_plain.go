@@ -23,7 +23,7 @@ func (eng *Engine) noticeDeletion(request []byte) *extra {
 	v, _ := resp.Parse(request)
 	words := v.Strings()
 	closeClients := func(l *loop) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			if c.generation == 0 && c.queues.hasDeletableUser() && slices.Contains(words[2:], c.queues.key.cred.User) {
 				l.closeDeleted(c)
 			}
@@ -56,7 +56,7 @@ func (qc *queueConn) noteLogin() {
 	if !nq.login.Open(qc.handshake.deletions) {
 		return
 	}
-	for _, c := range nq.loop.clients {
+	for c := range nq.loop.clients.Values {
 		if c.queues == nq.set {
 			nq.loop.closeDeleted(c)
 		}

@@ -43,7 +43,7 @@ func TestDialSlotIsKeptDuringTheHandshake(t *testing.T) {
 	c.flush()
 	testkit.Eventually(t, "a connection in its handshake has a slot", func() bool {
 		return g.p.sumLoops(func(l *loop) int {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if nq := c.current; nq != nil && nq.conn != nil && !nq.conn.open {
 					return nq.conn.node.dials.running
 				}

@@ -18,7 +18,7 @@ import (
 // sumClients adds up a number over all clients.
 func sumClients(p *Proxy, of func(*client) int) int {
 	return p.sumLoops(func(l *loop) (sum int) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			sum += of(c)
 		}
 		return sum

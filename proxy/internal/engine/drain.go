@@ -39,7 +39,7 @@ func (eng *Engine) Drain() {
 
 // closeAnswered closes every client after its last reply.
 func (l *loop) closeAnswered() {
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		drain(c)
 	}
 }
@@ -98,7 +98,7 @@ func (c *client) Ended(*netio.Conn) (stay bool) {
 		return false
 	}
 	c.halfClosed = true
-	c.loop.halfClosed[c] = struct{}{}
+	c.loop.halfClosed.Add(c)
 	if c.current != nil {
 		c.current.settleSoon() // newMaster.admit closes a client that it holds back
 	}
@@ -126,10 +126,10 @@ func (nq *nodeQueue) isDown() bool {
 // closeHalfClosed closes the clients that have shut down their sending side and have requests in nq, if nq is down and
 // the requests would have to wait for a new connection.
 func (nq *nodeQueue) closeHalfClosed() {
-	if len(nq.loop.halfClosed) == 0 || !nq.isDown() {
+	if nq.loop.halfClosed.Len() == 0 || !nq.isDown() {
 		return
 	}
-	for c := range nq.loop.halfClosed {
+	for c := range nq.loop.halfClosed.All {
 		if c.current == nq || c.router.awaitsMaster() {
 			c.conn.Close()
 		}

@@ -44,7 +44,7 @@ func (eng *Engine) awaitsMove(c *client) bool {
 
 func (eng *Engine) sumFloating(fn func(*client) int) int {
 	return eng.sumLoops(func(l *loop) (sum int) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			if eng.floating.Has(c.conn) {
 				sum += fn(c)
 			}

@@ -72,7 +72,7 @@ func (s *queueSet) awaitsFence(c *client) (waits, handled bool) {
 func (s *queueSet) closeFenced() {
 	eng := s.loop.engine
 	eng.grants.NoteRefusal(s.key.grant)
-	for _, c := range s.loop.clients {
+	for c := range s.loop.clients.Values {
 		if c.queues.key.grant == s.key.grant && !eng.awaitsMove(c) {
 			c.conn.Close()
 		}

@@ -12,7 +12,7 @@ func TestAnotherQuerysTimeoutDoesNotEndTheWaitForTheFence(t *testing.T) {
 	p, addr := startProxy(t, "--master", startNode(t, "run-a", "master").addr)
 	connect(t, addr).want("PONG", "PING")
 	waiting := p.sumLoops(func(l *loop) (n int) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			key := c.queues.key
 			key.grant, c.access.queryUnanswered = protocol.Grant{Holder: "a"}, true
 			if waits, handled := l.queueSetFor(key).awaitsFence(c); waits && !handled {

@@ -58,7 +58,7 @@ func (c *conn) sendNow(args ...string) {
 // unreadInput returns how many bytes of its clients' input the proxy has received and not dispatched.
 func (g *group) unreadInput() int {
 	return g.p.sumLoops(func(l *loop) (n int) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			n += int(c.input.received - c.input.consumed)
 		}
 		return n

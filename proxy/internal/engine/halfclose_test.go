@@ -28,7 +28,7 @@ func (r *raw) finish(requests ...string) {
 func (p *Proxy) finished() (n int) {
 	for _, l := range p.allLoops() {
 		count := make(chan int, 1)
-		l.io.Post(func() { count <- len(l.halfClosed) })
+		l.io.Post(func() { count <- l.halfClosed.Len() })
 		n += <-count
 	}
 	return n

@@ -139,7 +139,7 @@ func (a *arrival) resume(l *loop) int {
 	for nq, link := range links {
 		nq.resumeLink(link)
 	}
-	l.hubs.followLayout()
+	l.reviewHubs()
 	if l.cluster != nil {
 		l.cluster.moveListeners()
 	}

@@ -70,7 +70,7 @@ func (eng *Engine) staleLogins() map[nodeconn.Credentials]bool {
 	eng.sumLoops(func(l *loop) int {
 		mu.Lock()
 		defer mu.Unlock()
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			if cred := c.queues.key.cred; c.access.authenticated && !cred.ByCertificate && !(cred.Login && cred.Ordinary() == eng.own.Ordinary()) {
 				inUse[cred] = true
 			}
@@ -136,7 +136,7 @@ func (b *clientBatch) assemble(h *handover) error {
 // of clients to the new process during a reload. It returns the number of clients that are not ready
 // for the next step yet.
 func (s *batchLoop) stop() (left int) {
-	for _, c := range s.loop.clients {
+	for c := range s.loop.clients.Values {
 		if c.moving == immovable || !c.canEverMove() {
 			c.markImmovable()
 			c.closeWhenAnswered() // this client cannot move to the new process, and its requests would keep a shared connection from moving
@@ -171,7 +171,7 @@ func (s *batchLoop) tryToStop(c *client) {
 // process with their clients during a reload. It returns the number of connections that could not be
 // suspended yet.
 func (s *batchLoop) freeze() (left int) {
-	for _, c := range s.loop.clients {
+	for c := range s.loop.clients.Values {
 		if c.moving != stopped || !c.hasOnlyBlocked() {
 			continue
 		}
@@ -272,7 +272,7 @@ func (b *clientBatch) settle(moved bool) {
 }
 
 func (s *batchLoop) leave() {
-	for _, c := range s.loop.clients {
+	for c := range s.loop.clients.Values {
 		if c.moving == offered {
 			c.movedAway()
 		} else {

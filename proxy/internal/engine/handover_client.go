@@ -22,12 +22,12 @@ const (
 // handover still has to wait for.
 func (l *loop) offerClients(h *handover) (left int) {
 	waiting := 0
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		if c.moving == stopped && c.conn.Untaken() == 0 && !c.current.isBlocked() { // count the suspended clients, which maxStopped limits, except slow readers and those in a blocking command
 			waiting++
 		}
 	}
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		if c.moving < offered && (!c.canEverMove() || h.batch == nil && (c.redirection() != nil || c.shared.needsItsConnection())) { // a suspended client may have begun to close in the meantime
 			c.markImmovable()
 		}
@@ -58,7 +58,7 @@ func (l *loop) offerClients(h *handover) (left int) {
 func (l *loop) mayBeInOtherProcess(id int64) bool {
 	r := &l.engine.reload
 	if r.adopting.Load() {
-		return id <= r.lastID && l.clients[id] == nil
+		return id <= r.lastID && l.clients.Get(id) == nil
 	}
 	return r.clientsMove.Load() || r.handingOver.Load() && id > l.engine.nextID.Load()
 }
@@ -181,7 +181,7 @@ func (nq *nodeQueue) share(blocked int) (s *reload.NodeQueue, fds []int) {
 // resumes serving the clients that were to move that way but have not been offered to the new process
 // in time.
 func (l *loop) offerNoMore(h *handover) int {
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		if c.moving != offered && !h.leavesToBatch(c) {
 			c.markImmovable()
 		}
@@ -191,7 +191,7 @@ func (l *loop) offerNoMore(h *handover) int {
 
 // keepClients resumes serving all clients that the new proxy process has not taken over in a reload.
 func (l *loop) keepClients() int {
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		c.keep()
 	}
 	return 0

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 
 	"holdfast/backend/command"
@@ -67,7 +68,7 @@ func (r *router) state() *reload.Slots {
 	c := r.client
 	pin := &c.tx.pin
 	written, lost := c.wait.writes.shards(c.loop)
-	s := &reload.Slots{Slot: pin.slot, Pinned: pin.pinned, Watched: sortedNames(pin.watched), Asking: pin.asking, Unguarded: pin.unguarded, Lost: lost, Settled: c.wait.writes.settled}
+	s := &reload.Slots{Slot: pin.slot, Pinned: pin.pinned, Watched: sortedNames(maps.Keys(pin.watched)), Asking: pin.asking, Unguarded: pin.unguarded, Lost: lost, Settled: c.wait.writes.settled}
 	for _, sh := range written {
 		s.Written = append(s.Written, sh.topology.Master.Addr)
 	}

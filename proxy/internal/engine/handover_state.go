@@ -2,7 +2,7 @@ package engine
 
 import (
 	"bytes"
-	"maps"
+	"iter"
 	"net"
 	"slices"
 	"strings"
@@ -54,8 +54,8 @@ func (nq *nodeQueue) state() *reload.NodeQueue {
 	return s
 }
 
-func sortedNames[V any](set map[string]V) (names [][]byte) {
-	for _, name := range slices.Sorted(maps.Keys(set)) {
+func sortedNames(set iter.Seq[string]) (names [][]byte) {
+	for _, name := range slices.Sorted(set) {
 		names = append(names, []byte(name))
 	}
 	return names
@@ -114,7 +114,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.router.restore(s.Slots)
 	c.wait.watchMasters()
 	eng.clients.Add(1)
-	l.clients[c.id] = c
+	l.clients.Put(c.id, c)
 	eng.floating.Add(nc)
 	return c
 }

@@ -151,7 +151,7 @@ func TestReplacedWithBytesUnderWay(t *testing.T) {
 	fmt.Fprint(nc, "*2\r\n$3\r\nGET\r\n$4\r\nlong\r\n*3\r\n$3\r\nSET\r\n$4\r\nha")
 	testkit.Eventually(t, "answered", func() bool {
 		return p.sumLoops(func(l *loop) (n int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				n += c.conn.Unsent()
 			}
 			return n
@@ -202,7 +202,7 @@ func TestReplacedWithMuchUnderWay(t *testing.T) {
 	}
 	testkit.Eventually(t, "under way", func() bool {
 		return p.sumLoops(func(l *loop) (n int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if c.conn.UnreadBytes()+c.conn.Unsent()+c.tx.bytes > maxMoved {
 					n++
 				}
@@ -284,7 +284,7 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 		defer direct.want("OK", "CLIENT", "UNPAUSE")
 		testkit.Eventually(t, "asked to stop", func() bool {
 			return p.sumLoops(func(l *loop) (n int) {
-				for _, c := range l.clients {
+				for c := range l.clients.Values {
 					if c.pending > 0 && c.moving == stopped {
 						n++
 					}
@@ -293,7 +293,7 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 			}) == 1
 		})
 		_ = leaves.(*net.TCPConn).CloseWrite()
-		testkit.Eventually(t, "known to leave", func() bool { return p.sumLoops(func(l *loop) int { return len(l.halfClosed) }) == 1 })
+		testkit.Eventually(t, "known to leave", func() bool { return p.sumLoops(func(l *loop) int { return l.halfClosed.Len() }) == 1 })
 	}()
 	replace(t, p, addr, flags...)
 	<-finished

@@ -65,7 +65,7 @@ func (qc *queueConn) loginFailed(text string) {
 		owner.logOut()
 	}
 	if barred && nq == nq.pool.master {
-		for _, c := range nq.loop.clients {
+		for c := range nq.loop.clients.Values {
 			if c.queues == nq.set {
 				explain(c)
 				c.logOut()

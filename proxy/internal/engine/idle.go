@@ -22,14 +22,14 @@ func (l *loop) closeIdle() {
 		}
 		s.bundles.closeEmpty()
 	}
-	for key, s := range l.queueSets {
+	for key, s := range l.queueSets.All {
 		switch {
 		case s.sessions > 0:
 			s.idleSince = 0
 		case s.idleSince == 0:
 			s.idleSince = max(1, now)
 		case idle(s.idleSince) > cfg.DedicatedIdleTimeout && s.close():
-			delete(l.queueSets, key)
+			l.queueSets.Delete(key)
 		}
 	}
 	l.receipts.sendSoon()
@@ -41,7 +41,7 @@ func (l *loop) closeIdle() {
 // allows, and returns the delay until the next check.
 func (l *loop) closeIdleClients() (next time.Duration) {
 	timeout, now := l.engine.settings.Current().Timeout, time.Now()
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		if idle := c.conn.SampleIdle(now); timeout > 0 && idle >= timeout && canTimeOut(c) {
 			l.engine.log.Debug("closing idle client", "addr", c.conn.RemoteAddr())
 			c.conn.Close()
@@ -64,8 +64,8 @@ func canTimeOut(c *client) bool {
 // it. Each combination of credentials and database has its own set, so a client could otherwise
 // accumulate sets by trying many combinations.
 func (s *queueSet) forgetUnused() {
-	if s.sessions == 0 && s.loop.queueSets[s.key] == s && s.close() {
-		delete(s.loop.queueSets, s.key)
+	if s.sessions == 0 && s.loop.queueSets.Get(s.key) == s && s.close() {
+		s.loop.queueSets.Delete(s.key)
 	}
 }
 

@@ -90,7 +90,7 @@ func (eng *Engine) takeCensus() aggregate.Counts {
 		mu.Lock()
 		defer mu.Unlock()
 		paused := eng.clock.coarse() < max(eng.masterOnly.pausedUntil.Load(), eng.masterOnly.groupPause.until.Load())
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			n.add(c, paused)
 		}
 		return 0

@@ -87,7 +87,7 @@ func TestOneClientCannotFillTheNodeWithSharedConnections(t *testing.T) {
 	for i := range 2 * maxUnusedLogins {
 		c.want("OK", "AUTH", "default", itoa(i))
 	}
-	if sets := p.sumLoops(func(l *loop) int { return len(l.queueSets) }); sets > maxUnusedLogins*3/2 {
+	if sets := p.sumLoops(func(l *loop) int { return l.queueSets.Len() }); sets > maxUnusedLogins*3/2 {
 		t.Errorf("%d queue sets are open", sets)
 	}
 }

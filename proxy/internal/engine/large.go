@@ -2,9 +2,9 @@ package engine
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio/bufpool"
 	"holdfast/proxy/internal/subscriber"
 )
@@ -149,7 +149,8 @@ func (qc *queueConn) limitLargeReply(partial []byte, size int) {
 		}
 	}
 	audit := &qc.nodeQueue.loop.memory
-	qc.large.recipients, audit.receiving[qc] = recipients, struct{}{}
+	qc.large.recipients = recipients
+	audit.receiving.Add(qc)
 	audit.spend(readSize)
 	if slices.ContainsFunc(recipients, func(c *client) bool { return !c.closed }) {
 		return
@@ -174,8 +175,8 @@ func (nq *nodeQueue) recipientsOf(partial []byte) (recipients []*client, isMessa
 		if kind < 0 || name == nil {
 			return nil, false, false
 		}
-		if a := nq.broadcast.hub.topics[kind][string(name)]; a != nil {
-			recipients = slices.Collect(maps.Keys(a.clients))
+		if a := nq.broadcast.hub.topics[kind].Get(dense.View(name)); a != nil {
+			recipients = slices.Collect(a.clients.All)
 		}
 		return recipients, true, true
 	case partial[0] == '>' || nq.fifo.inFlight() == 0 || nq.fifo.peek().kind == kindOwn:

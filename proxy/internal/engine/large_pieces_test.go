@@ -35,7 +35,7 @@ func pauseReply(t *testing.T, count, size, withheld int) *pausedReply {
 	r.reader = rawConnect(t, r.addr)
 	r.reader.send(append([]string{"MGET"}, slices.Repeat([]string{"k"}, count)...)...)
 	r.await("all but the end has arrived", func(l *loop) bool {
-		for qc := range l.memory.receiving {
+		for qc := range l.memory.receiving.All {
 			r.qc, r.inPieces = qc, qc.large.inPieces
 		}
 		return r.qc != nil && r.qc.large.size+r.qc.nc.UnreadBytes() == len(r.want)-withheld
@@ -99,7 +99,7 @@ func TestReplyInPiecesIsInterrupted(t *testing.T) {
 	closeReader := func(r *pausedReply) {
 		_ = r.reader.Conn.(*net.TCPConn).SetLinger(0) // after an orderly close the proxy would still answer
 		r.reader.Close()
-		r.await("the client is gone", func(l *loop) bool { return len(l.clients) == 1 })
+		r.await("the client is gone", func(l *loop) bool { return l.clients.Len() == 1 })
 		r.resume()
 	}
 	for name, c := range map[string]struct {

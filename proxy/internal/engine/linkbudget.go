@@ -160,7 +160,7 @@ func (l *loop) limitUnusedSets() {
 		db   int
 	}
 	logins := map[account]int{}
-	for key, s := range l.queueSets {
+	for key, s := range l.queueSets.All {
 		switch a := (account{key.cred.UserName(), key.DB}); {
 		case s.sessions > 0 || key.cred == l.engine.own:
 		case room == 0 || logins[a] == maxUnusedLogins:

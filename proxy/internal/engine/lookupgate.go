@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/route"
 )
@@ -24,10 +25,10 @@ type lookupGate struct {
 	closed atomic.Bool // true while the held slice is not empty, so that writes may have to wait
 
 	mu      sync.Mutex
-	held    []*streamLookup         // pending queries that resolve an XREAD's $ to a stream ID, oldest first; later writes wait for them
-	waiting map[*nodeQueue]struct{} // node queues whose next write must wait until an XREAD's $ is resolved
-	limit   *time.Timer             // lets all writes through when they have waited too long; started when the first write is blocked
-	timed   *nodeQueue              // the node queue of the write that started limit
+	held    []*streamLookup       // pending queries that resolve an XREAD's $ to a stream ID, oldest first; later writes wait for them
+	waiting dense.Set[*nodeQueue] // node queues whose next write must wait until an XREAD's $ is resolved
+	limit   *time.Timer           // lets all writes through when they have waited too long; started when the first write is blocked
+	timed   *nodeQueue            // the node queue of the write that started limit
 }
 
 // lookupWait is the longest time that writes wait for the queries that resolve XREAD's $. It is long enough for a node
@@ -121,10 +122,10 @@ func (g *lookupGate) advance(n int) {
 		g.held, g.limit, g.timed = nil, nil, nil
 		g.closed.Store(false)
 	}
-	for nq := range g.waiting {
+	for nq := range g.waiting.All {
 		nq.loop.io.Post(nq.settleSoon)
 	}
-	clear(g.waiting)
+	g.waiting.Clear()
 }
 
 // admits returns how many of nq's unsent requests may be sent now without a write overtaking a query that resolves
@@ -149,10 +150,7 @@ func (g *lookupGate) admits(nq *nodeQueue) int {
 			wait := min(lookupWait, nq.loop.engine.cfg.HoldTimeout/2) // the blocked writes must not reach hold-timeout
 			g.limit, g.timed = time.AfterFunc(wait, g.giveUp), nq
 		}
-		if g.waiting == nil {
-			g.waiting = map[*nodeQueue]struct{}{}
-		}
-		g.waiting[nq] = struct{}{}
+		g.waiting.Add(nq)
 	}
 	return n
 }

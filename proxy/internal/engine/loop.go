@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -21,10 +22,10 @@ type loop struct {
 	shards  []*shard
 	cluster *clusterView // nil without a cluster
 
-	clients       map[int64]*client
-	halfClosed    map[*client]struct{} // the clients that have closed their sending side (drain.go)
-	queueSets     map[sessionKey]*queueSet
-	hubs          hubs
+	clients       dense.Map[int64, *client]
+	halfClosed    dense.Set[*client] // the clients that have closed their sending side (drain.go)
+	queueSets     dense.Map[sessionKey, *queueSet]
+	hubs          dense.Map[*queueSet, *hub] // by the set of connections that each uses
 	nodes         []*node
 	toSettle      []*nodeQueue // node queues with deferred work (nodeQueue.settle), which runs when the current event handler returns
 	toSend        []*nodeQueue // node queues on which to call send at the end of the loop iteration
@@ -65,13 +66,12 @@ type loop struct {
 }
 
 func newLoop(eng *Engine, io *netio.Loop) *loop {
-	l := &loop{engine: eng, io: io, clients: make(map[int64]*client), halfClosed: make(map[*client]struct{}), queueSets: make(map[sessionKey]*queueSet)}
+	l := &loop{engine: eng, io: io}
 	io.Local, l.replicaWatch.loop, l.pauseWatch.loop = l, l, l
-	l.hubs = hubs{}
 	l.meter = meter{Meter: usage.NewMeter(), loop: l}
 	l.pausedClients.loop, l.receipts.loop = l, l
 	l.learner = learner{l, catalog.Catalog{}}
-	l.memory.loop, l.memory.receiving = l, make(map[*queueConn]struct{})
+	l.memory.loop = l
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
 	l.fence.loop, l.fence.shard = l, l.anyShard()
 	l.timings.loop = l
@@ -109,13 +109,11 @@ func (l *loop) settle() {
 		for i := 0; i < len(l.toSettle); i++ {
 			l.toSettle[i].settle()
 		}
-		clear(l.toSettle)
-		l.toSettle = l.toSettle[:0]
+		l.toSettle = dense.Reuse(l.toSettle)
 		for i := 0; i < len(l.toResume); i++ {
 			l.toResume[i].resume()
 		}
-		clear(l.toResume)
-		l.toResume = l.toResume[:0]
+		l.toResume = dense.Reuse(l.toResume)
 	}
 }
 
@@ -126,8 +124,7 @@ func (l *loop) sendQueued() {
 		nq.willSend = false
 		nq.send()
 	}
-	clear(l.toSend)
-	l.toSend = l.toSend[:0]
+	l.toSend = dense.Reuse(l.toSend)
 }
 
 // wake schedules a stalled client to resume when the current event handler ends.
@@ -140,7 +137,7 @@ func (l *loop) wake(c *client) {
 
 // pools iterates over all queue pools of the loop.
 func (l *loop) pools(yield func(*queuePool) bool) {
-	for _, s := range l.queueSets {
+	for s := range l.queueSets.Values {
 		for _, p := range s.pools {
 			if !yield(p) {
 				return

@@ -165,7 +165,7 @@ func TestWindowOfALink(t *testing.T) {
 	c := connect(t, g.addr)
 	c.want("1", "INCR", "n")
 	runOnLoops(g.p, func(l *loop) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			c.share.Lift(math.MaxInt)
 		}
 	})
@@ -409,7 +409,7 @@ func TestLateAnswerAfterAMissedSwitchover(t *testing.T) {
 			g := startGroup(t)
 			countQueues := func(matches func(*nodeQueue) bool) int {
 				return g.p.sumLoops(func(l *loop) (n int) {
-					for _, c := range l.clients {
+					for c := range l.clients.Values {
 						if matches(c.queues.anyMaster()) {
 							n++
 						}

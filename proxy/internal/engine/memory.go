@@ -7,6 +7,7 @@ import (
 	"time"
 	"unsafe"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio"
 )
 
@@ -56,10 +57,10 @@ func (eng *Engine) clientBudgets() (limits [budgetKinds]int64) {
 // fields.
 type memoryAudit struct {
 	loop      *loop
-	credit    int                     // bytes of traffic left until the clients' memory is measured again
-	step      int                     // bytes of traffic allowed between two measurements, derived from the memory limits
-	tight     bool                    // memory is scarce, so less input is buffered for clients whose requests have to wait
-	receiving map[*queueConn]struct{} // connections that may hold the beginning of a large reply
+	credit    int                   // bytes of traffic left until the clients' memory is measured again
+	step      int                   // bytes of traffic allowed between two measurements, derived from the memory limits
+	tight     bool                  // memory is scarce, so less input is buffered for clients whose requests have to wait
+	receiving dense.Set[*queueConn] // connections that may hold the beginning of a large reply
 	timer     *netio.Timer
 
 	requested atomic.Bool // another event loop has already scheduled a call of run on this loop
@@ -103,7 +104,7 @@ func (m *memoryAudit) run() {
 		}
 	}
 	m.step = int(step)
-	m.credit = max(m.step, len(l.clients)*auditStepPerClient)
+	m.credit = max(m.step, l.clients.Len()*auditStepPerClient)
 	used := m.published[processBudget].total.Load()
 	m.tight = used > limits[processBudget]/4/share
 	l.engine.memory.MakeRoom(2 * (used + step))
@@ -120,7 +121,7 @@ func (m *memoryAudit) runSoon() { m.loop.arm(&m.timer, auditInterval, m.run) }
 // recheckSoftLimits closes the clients that have been over their soft output limit for too long, and
 // reports whether any client was over it.
 func (m *memoryAudit) recheckSoftLimits() (found bool) {
-	for _, c := range m.loop.clients {
+	for c := range m.loop.clients.Values {
 		if c.overSoftLimitSince != 0 {
 			c.checkOutputLimit()
 			found = true
@@ -197,8 +198,8 @@ const (
 // measure returns the memory of the loop's clients.
 func (m *memoryAudit) measure() []clientUsage {
 	queued, arriving := queuedBytes(m.loop.clients), m.arrivingBytes()
-	usages := make([]clientUsage, 0, len(m.loop.clients))
-	for _, c := range m.loop.clients {
+	usages := make([]clientUsage, 0, m.loop.clients.Len())
+	for c := range m.loop.clients.Values {
 		if c.closed {
 			continue
 		}
@@ -240,9 +241,9 @@ func (m *memoryAudit) trimBuffers() {
 
 // queuedBytes returns the size of each client's unanswered requests, and of the proxy's own replies
 // that wait behind them.
-func queuedBytes(clients map[int64]*client) map[*client]int {
+func queuedBytes(clients dense.Map[int64, *client]) map[*client]int {
 	sizes, inUse := map[*client]int{}, map[*nodeQueue]bool{}
-	for _, c := range clients {
+	for c := range clients.Values {
 		if c.current != nil {
 			inUse[c.current] = true
 		}
@@ -266,9 +267,9 @@ func queuedBytes(clients map[int64]*client) map[*client]int {
 // arrivingBytes returns the size of the incomplete large replies that are meant for each client.
 func (m *memoryAudit) arrivingBytes() map[*client]int {
 	sizes := map[*client]int{}
-	for qc := range m.receiving {
+	for qc := range m.receiving.All {
 		if qc.nodeQueue == nil || qc.large.recipients == nil {
-			delete(m.receiving, qc)
+			m.receiving.Delete(qc)
 			continue
 		}
 		for _, c := range qc.large.recipients {
@@ -303,12 +304,12 @@ func sessionBytes(c *client) int {
 }
 
 // namesBytes estimates the size of a set of names from a sample, since a client may have millions.
-func namesBytes[V any](set map[string]V) int {
+func namesBytes[V any](set dense.Map[string, V]) int {
 	const sample = 32
 	size, n := 0, 0
-	for name := range set {
+	for name := range set.Keys {
 		if size, n = size+len(name)+nameOverhead, n+1; n == sample {
-			return size / sample * len(set)
+			return size / sample * set.Len()
 		}
 	}
 	return size

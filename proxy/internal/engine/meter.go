@@ -28,7 +28,7 @@ type metered struct {
 // advance collects the clients' totals, so that each measurement has exactly those of its period, and then ends the
 // measurements that are due.
 func (m *meter) advance() {
-	for _, c := range m.loop.clients {
+	for c := range m.loop.clients.Values {
 		m.collect(c)
 	}
 	m.timer.Stop()

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"maps"
 
 	"holdfast/backend/command"
 	"holdfast/backend/netio/bufpool"
@@ -133,7 +132,7 @@ func (t *transaction) addSubscribe(cmd *command.Command, args [][]byte) {
 func (t *transaction) namesAfterMulti(kind subscriber.Kind) [][]byte {
 	var after subscriber.Topics
 	if m := t.client.mirror(); m != nil {
-		after[kind] = maps.Clone(m.topics[kind])
+		after[kind] = m.topics[kind].Clone()
 	}
 	for _, p := range t.parts {
 		if what, is := subscriber.Changes[p.cmd.Name]; is && what.Kind == kind {

@@ -189,7 +189,7 @@ func (m *newMaster) admit(nq *nodeQueue) int {
 	sendable := nq.fifo.len() - nq.fifo.inFlight()
 	nq.fifo.pushAll(&held)
 	bufpool.Put(held.log)
-	for c := range nq.loop.halfClosed { // the application may have given up, and repeat its write elsewhere
+	for c := range nq.loop.halfClosed.All { // the application may have given up, and repeat its write elsewhere
 		if waits[c] && m.replicas.missed.Load() && !m.replicas.over.Load() {
 			nq.loop.io.Post(c.conn.Close)
 		}

@@ -98,7 +98,7 @@ func (w *pausedClients) review() {
 		w.arm()
 		return
 	}
-	for _, c := range w.loop.clients {
+	for c := range w.loop.clients.Values {
 		if c.stalled {
 			w.loop.wake(c)
 		}

@@ -28,7 +28,7 @@ func (eng *Engine) CloseEnded() { eng.eachLoop((*loop).closeEnded) }
 
 func (l *loop) closeEnded() {
 	current := l.engine.sessions.Current().ID
-	for _, c := range l.clients {
+	for c := range l.clients.Values {
 		if c.queues.key.predates(current) {
 			c.conn.Close()
 		}

@@ -23,7 +23,7 @@ func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
 	}
 	m, what := c.dedicated.beginChange(), subscriber.Changes[cmd.Name]
 	if len(args) == 1 {
-		args = append(args[:1:1], sortedNames(m.topics[what.Kind])...)
+		args = append(args[:1:1], sortedNames(m.topics[what.Kind].Keys)...)
 	}
 	want, muted, awaited := int32(max(1, len(args)-1)), c.muted(), c.dedicated.awaitNewSubscriber()
 	x := &extra{replies: want, onReply: func(frame []byte) ([]byte, bool) {

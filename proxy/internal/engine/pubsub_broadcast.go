@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"maps"
 	"slices"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/subscriber"
 )
@@ -14,7 +14,7 @@ type topic = subscriber.Topic
 // audience is the set of clients subscribed to one topic.
 type audience struct {
 	wanted  int // number of clients that are subscribed or have a SUBSCRIBE pending
-	clients map[*client]struct{}
+	clients dense.Set[*client]
 }
 
 // audiences lists topics with their subscribers.
@@ -37,11 +37,11 @@ func (h *hub) deliver(frame []byte) bool {
 	default:
 		return false
 	}
-	a := h.topics[kind][string(name)] // the string conversion in a map lookup does not allocate
+	a := h.topics[kind].Get(dense.View(name))
 	if a == nil {
 		return true
 	}
-	for c := range a.clients {
+	for c := range a.clients.All {
 		first := byte('*') // a message differs between RESP2 and RESP3 only in its first byte
 		if c.proto() == 3 {
 			first = '>'
@@ -153,9 +153,9 @@ func (s *sharedSubscriptions) count() int { return s.topics().Len() }
 // of the given kind. Shard channels are counted separately from channels and patterns.
 func (s *sharedSubscriptions) countOf(kind subscriber.Kind) int {
 	if kind == subscriber.ShardChannels {
-		return len(s.names[subscriber.ShardChannels])
+		return s.names[subscriber.ShardChannels].Len()
 	}
-	return len(s.names[subscriber.Channels]) + len(s.names[subscriber.Patterns])
+	return s.names[subscriber.Channels].Len() + s.names[subscriber.Patterns].Len()
 }
 
 // nextHub returns the hub for the client's next subscription. The client keeps its hub, and so the order
@@ -178,7 +178,7 @@ func (s *sharedSubscriptions) nextHub() *hub {
 func (s *sharedSubscriptions) join(h *hub, t topic) {
 	if !s.names.Has(t) {
 		s.names.Put(t, h)
-		h.want(t).clients[s.client] = struct{}{}
+		h.want(t).clients.Add(s.client)
 	}
 }
 
@@ -186,7 +186,7 @@ func (s *sharedSubscriptions) join(h *hub, t topic) {
 func (s *sharedSubscriptions) leave(t topic) {
 	if h := s.names.Of(t); h != nil {
 		s.names.Remove(t)
-		delete(h.topics.Of(t).clients, s.client)
+		h.topics.Of(t).clients.Delete(s.client)
 		h.release(t)
 	}
 }
@@ -202,7 +202,7 @@ func (s *sharedSubscriptions) leaveAll() {
 // confirmations.
 func (s *sharedSubscriptions) leaveNamed(cmd *command.Command, kind subscriber.Kind, names []string) (out []byte) {
 	if len(names) == 0 {
-		names = slices.Sorted(maps.Keys(s.names[kind]))
+		names = slices.Sorted(s.names[kind].Keys)
 	}
 	if len(names) == 0 {
 		return s.client.subscriptionReply(cmd, nil, s.countOf(kind))

@@ -1,7 +1,5 @@
 package engine
 
-import "maps"
-
 // hasSubscribers reports whether the node queue delivers published messages.
 func (nq *nodeQueue) hasSubscribers() bool { return nq.mirror.count() > 0 || nq.broadcast.any() }
 
@@ -14,7 +12,9 @@ func (nq *nodeQueue) subscribers(ofEvents bool) map[*client]struct{} {
 	if nq.broadcast != nil {
 		for t, a := range nq.broadcast.All {
 			if !ofEvents || t.MayMatchEvents() {
-				maps.Copy(clients, a.clients)
+				for c := range a.clients.All {
+					clients[c] = struct{}{}
+				}
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // subscriberAddr returns the local address of the connection to the master of the only subscriber.
 func subscriberAddr(p *Proxy) (addr string) {
 	runOnLoops(p, func(l *loop) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			if c.shared != nil {
 				addr = c.pinnedPool().broadcast.nq.conn.nc.LocalAddr().String()
 			} else if c.dedicated != nil {

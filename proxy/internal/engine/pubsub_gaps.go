@@ -37,7 +37,7 @@ func (h *hub) closeAtGap(t topic, reason string) {
 		return
 	}
 	l, closed := h.set.loop, 0
-	for c := range h.topics.Of(t).clients {
+	for c := range h.topics.Of(t).clients.All {
 		if !c.leaving {
 			closed++
 			l.fence.release(c)

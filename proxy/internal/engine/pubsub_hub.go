@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/subscriber"
@@ -28,9 +29,9 @@ type hub struct {
 	previous *shard         // the home before the latest change
 	draining *newSubscriber // delays publishers until previous has sent its last message; may be nil
 
-	moving     map[topic]struct{} // topics that have left their main shard and are not confirmed at the new one
-	publishers *newSubscriber     // delays publishers while topics are moving
-	review     *netio.Timer       // the next call of followLayout; nil if none is due
+	moving     dense.Set[topic] // topics that have left their main shard and are not confirmed at the new one
+	publishers *newSubscriber   // delays publishers while topics are moving
+	review     *netio.Timer     // the next call of followLayout; nil if none is due
 }
 
 const (
@@ -40,11 +41,9 @@ const (
 	maxMoveWait = 500 * time.Millisecond
 )
 
-// hubs holds an event loop's hubs, by the set of connections that each uses.
-type hubs map[*queueSet]*hub
-
-func (all hubs) followLayout() {
-	for _, h := range all {
+// reviewHubs makes each of the loop's hubs follow the layout.
+func (l *loop) reviewHubs() {
+	for h := range l.hubs.Values {
 		h.followLayout()
 	}
 }
@@ -52,19 +51,19 @@ func (all hubs) followLayout() {
 // hub returns the hub that uses the set's connections, creating it if necessary.
 func (s *queueSet) hub() *hub {
 	l := s.loop
-	if l.hubs[s] == nil {
-		l.hubs[s] = &hub{view: l.cluster, set: s, home: l.anyShard(), moving: map[topic]struct{}{}}
-		l.hubs[s].reviewSoon()
+	if l.hubs.Get(s) == nil {
+		l.hubs.Put(s, &hub{view: l.cluster, set: s, home: l.anyShard()})
+		l.hubs.Get(s).reviewSoon()
 		l.engine.hubs.Add(1)
 		s.sessions++ // keeps the set open
 	}
-	return l.hubs[s]
+	return l.hubs.Get(s)
 }
 
 // want counts one more subscriber of a topic, and returns the topic's audience.
 func (h *hub) want(t topic) *audience {
 	if !h.topics.Has(t) {
-		h.topics.Put(t, &audience{clients: map[*client]struct{}{}})
+		h.topics.Put(t, new(audience))
 	}
 	a := h.topics.Of(t)
 	a.wanted++
@@ -133,8 +132,8 @@ func (h *hub) followLayout() {
 			b.close()
 		}
 	}
-	if hubs := h.set.loop.hubs; !inUse && hubs[h.set] == h {
-		delete(hubs, h.set)
+	if hubs := h.set.loop.hubs; !inUse && hubs.Get(h.set) == h {
+		hubs.Delete(h.set)
 		h.set.loop.engine.hubs.Add(-1)
 		h.set.sessions--
 		h.set.forgetUnused()
@@ -195,7 +194,7 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 	default: // usually the user lacks the permission on this node; the clients would miss messages
 		clients := b.Of(t).clients
 		b.Remove(t)
-		for c := range clients {
+		for c := range clients.All {
 			c.loop.engine.log.Warn("closing a subscriber because a master refuses its subscription: give its user the same permissions on all nodes",
 				"node", b.nq.addr(), "err", string(bytes.TrimSpace(reply[1:])))
 			c.closeWhenAnswered()
@@ -206,10 +205,10 @@ func (h *hub) answered(b *broadcast, t topic, reply []byte) {
 // noteMoving makes publishers wait if feed b, which lacks the topic, leads to the topic's main shard.
 // They do not wait for a topic that no client has been promised yet, whose shard may be down.
 func (h *hub) noteMoving(b *broadcast, t topic) {
-	if _, known := h.moving[t]; known || b.nq.shard != h.mainShard(t) || len(h.topics.Of(t).clients) == 0 {
+	if h.moving.Has(t) || b.nq.shard != h.mainShard(t) || h.topics.Of(t).clients.Len() == 0 {
 		return
 	}
-	h.moving[t] = struct{}{}
+	h.moving.Add(t)
 	if h.publishers == nil || h.publishers.over {
 		h.publishers = h.set.loop.delayPublishers(maxMoveWait)
 	}
@@ -217,7 +216,8 @@ func (h *hub) noteMoving(b *broadcast, t topic) {
 
 // noteSettled lets publishers continue if t was the last topic that they were waiting for.
 func (h *hub) noteSettled(t topic) {
-	if delete(h.moving, t); len(h.moving) == 0 {
+	h.moving.Delete(t)
+	if h.moving.Len() == 0 {
 		h.publishers.end()
 	}
 }

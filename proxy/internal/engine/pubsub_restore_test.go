@@ -203,7 +203,7 @@ func TestUnavailableSubscriptionsLeaveNoState(t *testing.T) {
 			}
 		}
 		runOnLoops(g.p, func(l *loop) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if c.dedicated != nil || c.shared != nil {
 					t.Errorf("client %d keeps a connection", c.id)
 				}
@@ -282,7 +282,7 @@ func TestSubscriberIsClosedWhenARefusingMasterWithoutCursorsServesAgain(t *testi
 	c := connect(t, g.addr)
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	runOnLoops(g.p, func(l *loop) {
-		for _, subscriber := range l.clients {
+		for subscriber := range l.clients.Values {
 			if nq := subscriber.dedicated; nq != nil {
 				nq.conn.refused("MASTERDOWN", "the lease has lapsed")
 			}

@@ -201,7 +201,7 @@ func TestSubscriberDroppedBeforeASwitchoverIsClosed(t *testing.T) {
 		l, connected := g.p.allLoops()[0], make(chan bool, 1)
 		l.io.Post(func() {
 			open := false
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				open = open || c.dedicated != nil && !c.dedicated.restorer.Missing()
 			}
 			connected <- open

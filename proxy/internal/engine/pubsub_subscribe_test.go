@@ -120,7 +120,7 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 	g := startMasterPair(t)
 	runOnLoops(g.p, func(l *loop) { l.engine.links.subscribers.Add(maxOwnSubscribers) })
 	awaitNoHub := func() {
-		testkit.Eventually(t, "the hub is gone", func() bool { return g.p.sumLoops(func(l *loop) int { return len(l.hubs) }) == 0 })
+		testkit.Eventually(t, "the hub is gone", func() bool { return g.p.sumLoops(func(l *loop) int { return l.hubs.Len() }) == 0 })
 	}
 	c, master := connect(t, g.addr), connect(t, g.a.addr)
 	c.pipeline("AUTH bob old|SUBSCRIBE ok|UNSUBSCRIBE")
@@ -136,7 +136,7 @@ func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 // A hub that moves to another shard still delivers what the previous one has sent, whatever its size.
 func TestLargeMessageHasTheRecipientsOfASmallOne(t *testing.T) {
 	h, c := &hub{}, &client{}
-	h.want(subscriber.Channels.Named("a")).clients[c] = struct{}{}
+	h.want(subscriber.Channels.Named("a")).clients.Add(c)
 	nq := &nodeQueue{broadcast: &broadcast{hub: h}}
 	if got, _, _ := nq.recipientsOf([]byte("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$999999\r\n")); len(got) != 1 {
 		t.Errorf("got %d recipients", len(got))

@@ -102,7 +102,7 @@ func (x *trackingChange) findTarget(apply func()) bool {
 	var found atomic.Pointer[client]
 	c, id := x.client, x.to.id
 	find := func(l *loop) int {
-		if to := l.clients[id]; to != nil {
+		if to := l.clients.Get(id); to != nil {
 			to.isRedirectTarget = true
 			found.Store(to)
 		}

@@ -89,11 +89,11 @@ func (s *queuePool) dryRunQueue() *nodeQueue {
 // queueSetFor returns the set of node connections for the RESP version, user and database in key, creating it if
 // necessary.
 func (l *loop) queueSetFor(key sessionKey) *queueSet {
-	s := l.queueSets[key]
+	s := l.queueSets.Get(key)
 	if s == nil {
 		s = &queueSet{loop: l, key: key}
-		l.queueSets[key] = s
-		if len(l.queueSets) > maxUnusedLogins {
+		l.queueSets.Put(key, s)
+		if l.queueSets.Len() > maxUnusedLogins {
 			l.io.Post(l.limitUnusedSets)
 		}
 		for _, sh := range l.shards {

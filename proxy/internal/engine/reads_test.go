@@ -235,7 +235,7 @@ func TestHoldfastReplicaOfAPlainMasterIsNotReadAfterAWrite(t *testing.T) {
 	testkit.Eventually(t, "the replica is ready for reads", func() bool {
 		c.want("1", "GET", "k")
 		return p.sumLoops(func(l *loop) (ready int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if c.pinnedPool().replicas[0].takesReads(false) {
 					ready++
 				}

@@ -12,7 +12,7 @@ import (
 // sessionState describes all state of the client with the given id.
 func sessionState(p *Proxy, id string) (state string) {
 	p.sumLoops(func(l *loop) int {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			if fmt.Sprint(c.id) == id {
 				state = fmt.Sprintf("%+v dedicated:%t lookup:%t monitors:%t move:%t awaits:%t",
 					[]any{c.session, c.access.authenticated}, c.dedicated != nil, c.lookup != nil, c.monitors, c.reads.waitsForMove, c.awaitsAnswer)

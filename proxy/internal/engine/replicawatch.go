@@ -120,7 +120,7 @@ func (w *replicaWatch) returnTo(n *node) {
 		}
 	}
 	w.loop.io.After(stallCheck, func() {
-		for _, c := range w.loop.clients {
+		for c := range w.loop.clients.Values {
 			c.reads.lastReplica = 0
 		}
 	})

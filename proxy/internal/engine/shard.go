@@ -58,7 +58,7 @@ func (sh *shard) ownPool() *queuePool {
 
 // pools iterates over the loop's queue pools to this shard.
 func (sh *shard) pools(yield func(*queuePool) bool) {
-	for _, s := range sh.loop.queueSets {
+	for s := range sh.loop.queueSets.Values {
 		if !yield(s.to(sh)) {
 			return
 		}

@@ -73,7 +73,7 @@ func awaitShare(t *testing.T, p *Proxy, share, size int) {
 	t.Helper()
 	testkit.Eventually(t, "all is read, and one share is pending", func() bool {
 		return share == p.sumLoops(func(l *loop) (pending int) {
-			for _, c := range l.clients {
+			for c := range l.clients.Values {
 				if c.input.received > uint64(size) {
 					pending += c.pending
 				}

@@ -191,7 +191,7 @@ func TestSubscriber(t *testing.T) {
 			r.Kill()
 			testkit.Eventually(t, "the proxy finds the port closed", func() (found bool) {
 				runOnLoops(p, func(l *loop) {
-					for _, c := range l.clients {
+					for c := range l.clients.Values {
 						found = found || c.dedicated != nil && strings.Contains(c.dedicated.attempts.reason, "refused")
 					}
 				})
@@ -494,7 +494,7 @@ func TestFailedLoginsLeaveNothing(t *testing.T) {
 	}
 	c.want("OK", "SET", "k", "v")
 	sets := make(chan int)
-	p.eachLoop(func(l *loop) { sets <- len(l.queueSets) })
+	p.eachLoop(func(l *loop) { sets <- l.queueSets.Len() })
 	most := 0
 	for range p.allLoops() {
 		most += <-sets

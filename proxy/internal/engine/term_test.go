@@ -48,7 +48,7 @@ func TestTermOfAFixedMaster(t *testing.T) {
 			test.event(t, r, c)
 			c.do("GET", "k")
 			lost := p.sumLoops(func(l *loop) (n int) {
-				for _, c := range l.clients {
+				for c := range l.clients.Values {
 					if _, lost := c.wait.writes.shards(l); lost {
 						n++
 					}

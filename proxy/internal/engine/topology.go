@@ -110,8 +110,8 @@ func (eng *Engine) awaitAdoptedSubscribers() {
 func (eng *Engine) changeGroup(t *topology.Topology) {
 	eng.masterOnly.otherProcess.Store(true) // send all reads to the master until resumeReplicaReads has learned the new master's replication position
 	closed := eng.sumLoops(func(l *loop) int {
-		n := len(l.clients)
-		for _, c := range l.clients {
+		n := l.clients.Len()
+		for c := range l.clients.Values {
 			c.conn.Close()
 		}
 		l.shards[0].setTopology(t)

@@ -44,7 +44,7 @@ func (eng *Engine) transferClients(from, to *netio.Loop, n int, idleToo bool) in
 	logins := map[nodeconn.Credentials]bool{}
 	eng.onBothLoops(from, to, func() {
 		t.from, t.to = eng.loopOf(from), eng.loopOf(to)
-		for _, c := range t.from.clients {
+		for c := range t.from.clients.Values {
 			if len(t.clients) < min(n, maxTransferred) && (isActive(c) || idleToo && c.pending == 0) && mayChangeLoop(c) {
 				t.clients = append(t.clients, c)
 				if cred := c.queues.key.cred; !cred.ByCertificate {
@@ -158,11 +158,11 @@ func replaceClient(old *client, conn *netio.Conn, set *queueSet) *client {
 	c.wait.writes.scattered = len(old.wait.writes.terms) > 0
 	c.router.restore(old.router.state())
 	c.wait.watchMasters()
-	to.clients[c.id] = c
+	to.clients.Put(c.id, c)
 
 	old.closed = true
 	old.queues.sessions--
-	delete(from.clients, old.id)
+	from.clients.Delete(old.id)
 	from.memory.runSoon()
 	to.memory.runSoon()
 	return c

@@ -20,7 +20,7 @@ import (
 // emptyLoop moves all that can move from one of two loops to the other.
 func emptyLoop(p *Proxy, from int) (moved int) {
 	runOnLoops(p, func(l *loop) {
-		for _, c := range l.clients {
+		for c := range l.clients.Values {
 			c.transfer.barredUntil = 0
 		}
 	})
@@ -82,7 +82,7 @@ func TestClientsChangeLoopsUnderLoad(t *testing.T) {
 	testkit.Eventually(t, "the replaced connections are gone", func() bool { return p.clients.Load() == clients+1 })
 	load.Go(func() {
 		for !stop.Load() && !t.Failed() {
-			list, found := admin.do("CLIENT", "LIST"), p.sumLoops(func(l *loop) int { return len(l.clients) })
+			list, found := admin.do("CLIENT", "LIST"), p.sumLoops(func(l *loop) int { return l.clients.Len() })
 			if strings.Count(list, "name=app") != clients || found != clients+1 {
 				t.Errorf("the loops have %d clients, and list:\n%s", found, list)
 			}
@@ -115,7 +115,7 @@ func TestClientsThatKeepTheirLoop(t *testing.T) {
 func TestClientsGatherOnTheLoopsInUse(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8))
 	p, addr := startProxy(t, "--master", redistest.Start(t).Addr)
-	occupied := func() int { return p.sumLoops(func(l *loop) int { return min(len(l.clients), 1) }) }
+	occupied := func() int { return p.sumLoops(func(l *loop) int { return min(l.clients.Len(), 1) }) }
 	for _, loops := range []int{1, 3} {
 		p.balancer.wanted.Store(int64(loops))
 		for range 4 {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/backend/dense"
 	"holdfast/election/topology"
 	"holdfast/proxy/internal/tasks"
 )
@@ -24,8 +25,8 @@ type Clients struct {
 	inherited chan struct{} // signaled when there are new sleepers
 
 	mu        sync.Mutex
-	listed    map[topology.FloatingClient]int // a count, because a client's port may be in use again before Remove is called
-	sleepers  *sleepers                       // they are listed too, so that the next holder or process continues to wake them
+	listed    dense.Map[topology.FloatingClient, int] // a count, because a client's port may be in use again before Remove is called
+	sleepers  *sleepers                               // they are listed too, so that the next holder or process continues to wake them
 	feeds     map[*feed]struct{}
 	abandoned bool // the address is given up, so a client may never learn that its connection was closed
 }
@@ -40,7 +41,7 @@ type feed struct {
 func NewClients(address netip.Addr) *Clients {
 	return &Clients{
 		address: address, inherited: make(chan struct{}, 1),
-		listed: map[topology.FloatingClient]int{}, sleepers: newSleepers(), feeds: map[*feed]struct{}{},
+		sleepers: newSleepers(), feeds: map[*feed]struct{}{},
 	}
 }
 
@@ -84,10 +85,12 @@ func addrPort(addr net.Addr) netip.AddrPort {
 
 // count changes a client's count, and tells the feeds if it enters or leaves the list. The caller holds cs.mu.
 func (cs *Clients) count(c topology.FloatingClient, delta int) {
-	before := cs.listed[c]
+	before := cs.listed.Get(c)
 	opened, closed := before == 0, before+delta == 0
-	if cs.listed[c] = before + delta; closed {
-		delete(cs.listed, c)
+	if closed {
+		cs.listed.Delete(c)
+	} else {
+		cs.listed.Put(c, before+delta)
 	}
 	if !opened && (!closed || cs.abandoned) {
 		return
@@ -106,7 +109,7 @@ func (cs *Clients) inherit(clients []topology.FloatingClient) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, c := range clients {
-		if cs.listed[c] == 0 {
+		if cs.listed.Get(c) == 0 {
 			cs.count(c, +1)
 			if cs.sleepers.add(c); cs.abandoned { // the feeds return it to the sentinels
 				cs.dropSleeper(c)
@@ -168,8 +171,8 @@ func (cs *Clients) settle(holds bool) {
 func (cs *Clients) follow(f *feed) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	f.changes = make(map[topology.FloatingClient]bool, len(cs.listed))
-	for c := range cs.listed {
+	f.changes = make(map[topology.FloatingClient]bool, cs.listed.Len())
+	for c := range cs.listed.Keys {
 		f.changes[c] = true
 	}
 	cs.feeds[f] = struct{}{}

@@ -88,7 +88,7 @@ func TestClientsStayListedForTheNextHolder(t *testing.T) {
 	cs.Remove(connFrom(2))
 	cs.Add(connFrom(3))
 	cs.Remove(connFrom(3))
-	if got.update(cs, f); len(got) != 3 || len(cs.listed) != 0 {
+	if got.update(cs, f); len(got) != 3 || cs.listed.Len() != 0 {
 		t.Errorf("the sentinel has %v and the proxy %v, want all three and none", got, cs.listed)
 	}
 }

@@ -54,8 +54,8 @@ func TestWakingEnds(t *testing.T) {
 			_, stalled, _ := cs.asleep(now)
 			reported = reported || stalled > 0
 		}
-		if len(waiting) != c.left || len(cs.listed) > 0 || reported != c.reported || sent > c.maxSent {
-			t.Errorf("%+v: %d wait, %d are listed, %d were sent, reported: %v", c, len(waiting), len(cs.listed), sent, reported)
+		if len(waiting) != c.left || cs.listed.Len() > 0 || reported != c.reported || sent > c.maxSent {
+			t.Errorf("%+v: %d wait, %d are listed, %d were sent, reported: %v", c, len(waiting), cs.listed.Len(), sent, reported)
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestReusedPortIsNotWoken(t *testing.T) {
 	cs := NewClients(address)
 	cs.inherit([]topology.FloatingClient{{From: netip.MustParseAddrPort("192.0.2.9:1"), Port: 6380}})
 	cs.Add(connFrom(1))
-	if round, _ := cs.nextRound(time.Now()); len(round) > 0 || len(cs.listed) != 1 {
+	if round, _ := cs.nextRound(time.Now()); len(round) > 0 || cs.listed.Len() != 1 {
 		t.Errorf("woke %v, and listed %v", round, cs.listed)
 	}
 }

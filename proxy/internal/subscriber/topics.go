@@ -1,10 +1,10 @@
 package subscriber
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/reload"
 )
@@ -59,7 +59,7 @@ var Changes = map[string]Change{
 }
 
 // Table maps topics to values. It is indexed by Kind, and its zero value is empty.
-type Table[V any] [3]map[string]V
+type Table[V any] [3]dense.Map[string, V]
 
 // Topics is a set of subscriptions.
 type Topics = Table[struct{}]
@@ -77,7 +77,7 @@ func TopicsOf(names reload.Names) (s Topics) {
 // Names lists the topics in sorted order.
 func (s *Table[V]) Names() (names reload.Names) {
 	for kind, set := range s {
-		for _, name := range slices.Sorted(maps.Keys(set)) {
+		for _, name := range slices.Sorted(set.Keys) {
 			names[kind] = append(names[kind], []byte(name))
 		}
 	}
@@ -85,27 +85,19 @@ func (s *Table[V]) Names() (names reload.Names) {
 }
 
 // Len returns the number of topics.
-func (s *Table[V]) Len() int { return len(s[Channels]) + len(s[Patterns]) + len(s[ShardChannels]) }
+func (s *Table[V]) Len() int { return s[Channels].Len() + s[Patterns].Len() + s[ShardChannels].Len() }
 
 // Of returns the value of a topic, or the zero value.
-func (s *Table[V]) Of(t Topic) V { return s[t.Kind][t.Name] }
+func (s *Table[V]) Of(t Topic) V { return s[t.Kind].Get(t.Name) }
 
 // Has reports whether the topic is listed.
-func (s *Table[V]) Has(t Topic) bool {
-	_, has := s[t.Kind][t.Name]
-	return has
-}
+func (s *Table[V]) Has(t Topic) bool { return s[t.Kind].Has(t.Name) }
 
 // Put sets the value of a topic.
-func (s *Table[V]) Put(t Topic, v V) {
-	if s[t.Kind] == nil {
-		s[t.Kind] = map[string]V{}
-	}
-	s[t.Kind][t.Name] = v
-}
+func (s *Table[V]) Put(t Topic, v V) { s[t.Kind].Put(t.Name, v) }
 
 // Remove deletes a topic.
-func (s *Table[V]) Remove(t Topic) { delete(s[t.Kind], t.Name) }
+func (s *Table[V]) Remove(t Topic) { s[t.Kind].Delete(t.Name) }
 
 // Apply adds a topic with the zero value, or removes it.
 func (s *Table[V]) Apply(c Change, name string) {
@@ -119,7 +111,7 @@ func (s *Table[V]) Apply(c Change, name string) {
 // All iterates over the topics and their values.
 func (s *Table[V]) All(yield func(Topic, V) bool) {
 	for kind, set := range s {
-		for name, v := range set {
+		for name, v := range set.All {
 			if !yield(Topic{Kind(kind), name}, v) {
 				return
 			}
@@ -140,7 +132,7 @@ func (s *Table[V]) HearsEvents() bool {
 // Requests iterates over the requests that subscribe to the topics, each with its number of replies.
 func (s *Table[V]) Requests(yield func([]byte, int) bool) {
 	for kind, set := range s {
-		if len(set) > 0 && !yield(resp.AppendCommand(nil, slices.AppendSeq([]string{Kind(kind).Subscribe()}, maps.Keys(set))...), len(set)) {
+		if set.Len() > 0 && !yield(resp.AppendCommand(nil, slices.AppendSeq([]string{Kind(kind).Subscribe()}, set.Keys)...), set.Len()) {
 			return
 		}
 	}

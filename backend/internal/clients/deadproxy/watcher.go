@@ -26,6 +26,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/backend/dense"
 	"holdfast/backend/netio/pace"
 )
 
@@ -53,7 +54,7 @@ type Watcher[L comparable] struct {
 
 	mu      sync.Mutex
 	proxies map[proxyName]*proxy[L]
-	owners  map[L]proxyName
+	owners  dense.Map[L, proxyName]
 	added   uint64 // number of links so far
 }
 
@@ -61,7 +62,7 @@ type Watcher[L comparable] struct {
 type proxyName struct{ ip, id string }
 
 type proxy[L comparable] struct {
-	links   map[L]*link[L]
+	links   dense.Map[L, *link[L]]
 	witness *link[L] // nil if it has ended, or no link is known to work
 }
 
@@ -93,29 +94,30 @@ func (w *Watcher[L]) Add(id L, conn Conn, proxyID string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.proxies == nil {
-		w.proxies, w.owners = map[proxyName]*proxy[L]{}, map[L]proxyName{}
+		w.proxies = map[proxyName]*proxy[L]{}
 	}
 	if w.proxies[name] == nil {
-		w.proxies[name] = &proxy[L]{links: map[L]*link[L]{}}
+		w.proxies[name] = new(proxy[L])
 	}
 	w.added++
-	w.owners[id], w.proxies[name].links[id] = name, &link[L]{id: id, fd: conn.Fd(), serial: w.added}
+	w.owners.Put(id, name)
+	w.proxies[name].links.Put(id, &link[L]{id: id, fd: conn.Fd(), serial: w.added})
 }
 
 // Remove stops watching a link. It ignores one that is not watched.
 func (w *Watcher[L]) Remove(id L) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	name, watched := w.owners[id]
+	name, watched := w.owners.Take(id)
 	if !watched {
 		return
 	}
 	p := w.proxies[name]
-	if p.witness == p.links[id] {
+	if p.witness == p.links.Get(id) {
 		p.witness = nil
 	}
-	delete(w.owners, id)
-	if delete(p.links, id); len(p.links) == 0 {
+	p.links.Delete(id)
+	if p.links.Len() == 0 {
 		delete(w.proxies, name)
 	}
 }
@@ -147,7 +149,7 @@ func (w *Watcher[L]) look(read func(fd int) tcpState) (dead map[proxyName][]L, w
 		if l := p.witness; l != nil && (l.sending.Load() || read(l.fd).answers()) {
 			w.beat(l)
 		} else if silence, unanswered := w.survey(p, read); silence >= w.Limit() && unanswered {
-			for id := range p.links {
+			for id := range p.links.Keys {
 				dead[name] = append(dead[name], id)
 			}
 		}
@@ -160,7 +162,7 @@ func (w *Watcher[L]) look(read func(fd int) tcpState) (dead map[proxyName][]L, w
 // links have been silent, and whether any has a packet that went unanswered repeatedly.
 func (w *Watcher[L]) survey(p *proxy[L], read func(fd int) tcpState) (silence time.Duration, unanswered bool) {
 	p.witness, silence = nil, 1<<63-1
-	for _, l := range p.links {
+	for l := range p.links.Values {
 		s := read(l.fd)
 		silence, unanswered = min(silence, s.silence), unanswered || s.unanswered
 		switch {

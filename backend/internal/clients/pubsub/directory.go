@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 )
 
 // directory lists the messages of a chunk by channel, so that a replay need not read those of other subscribers.
@@ -143,8 +144,9 @@ func (s *selection) begin(c *chunk, index uint64, subs *Subscriptions) (work int
 	}
 	for _, k := range [...]Kind{Channels, Shards} {
 		names, latest := subs.names[k], d.latest[k]
-		if work += min(len(names), len(latest)); len(names) < len(latest) {
-			for name := range names {
+		work += min(names.Len(), len(latest))
+		if names.Len() < len(latest) {
+			for name := range names.All {
 				if i, found := c.search(k, []byte(name)); found {
 					s.messages.addChannel(d, latest[i])
 				}
@@ -152,7 +154,7 @@ func (s *selection) begin(c *chunk, index uint64, subs *Subscriptions) (work int
 			continue
 		}
 		for _, number := range latest {
-			if _, has := names[string(c.channel(number))]; has {
+			if names.Has(dense.View(c.channel(number))) {
 				s.messages.addChannel(d, number)
 			}
 		}

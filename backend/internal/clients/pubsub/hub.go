@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/resp"
 )
 
@@ -43,7 +44,7 @@ func (k Kind) Confirmation(subscribed bool) string {
 
 // Subscriptions holds one client's channels and patterns. The zero value is empty.
 type Subscriptions struct {
-	names  [kinds]map[string]struct{}
+	names  [kinds]dense.Set[string]
 	events int // how many of them may match keyspace events
 }
 
@@ -51,7 +52,7 @@ type Subscriptions struct {
 func (s *Subscriptions) HearsEvents() bool { return s.events > 0 }
 
 // Len returns the number of the client's subscriptions of kind k.
-func (s *Subscriptions) Len(k Kind) int { return len(s.names[k]) }
+func (s *Subscriptions) Len(k Kind) int { return s.names[k].Len() }
 
 // Count returns the subscription count for the reply to a subscribe or unsubscribe command of kind k.
 // As in Redis, channels and patterns are counted together, and shard channels separately.
@@ -64,8 +65,7 @@ func (s *Subscriptions) Count(k Kind) int {
 
 // IsOnly reports whether the channel is the client's only subscription.
 func (s *Subscriptions) IsOnly(channel string) bool {
-	_, has := s.names[Channels][channel]
-	return has && s.Count(Channels)+s.Count(Shards) == 1
+	return s.names[Channels].Has(channel) && s.Count(Channels)+s.Count(Shards) == 1
 }
 
 // Empty reports whether the client has no subscriptions.
@@ -74,7 +74,7 @@ func (s *Subscriptions) Empty() bool { return s.Len(Channels)+s.Len(Patterns)+s.
 // Each calls f with every subscription. f may end the one that it is called with.
 func (s *Subscriptions) Each(f func(k Kind, name string)) {
 	for k, names := range s.names {
-		for name := range names {
+		for name := range names.All {
 			f(Kind(k), name)
 		}
 	}
@@ -83,53 +83,35 @@ func (s *Subscriptions) Each(f func(k Kind, name string)) {
 // Hub maps each channel and pattern to its subscribers. C identifies a client. The engine lock guards
 // all methods.
 type Hub[C comparable] struct {
-	listeners [kinds]map[string]map[C]struct{}
+	listeners [kinds]dense.Index[string, C]
 	matching  []string // Publish reuses it for the patterns that match
 }
 
 // NewHub returns a hub without listeners.
-func NewHub[C comparable]() *Hub[C] {
-	h := new(Hub[C])
-	for k := range h.listeners {
-		h.listeners[k] = make(map[string]map[C]struct{})
-	}
-	return h
-}
+func NewHub[C comparable]() *Hub[C] { return new(Hub[C]) }
 
 // Subscribe subscribes client c, whose subscriptions are s, to name. It returns false if c was already
 // subscribed.
 func (h *Hub[C]) Subscribe(c C, s *Subscriptions, k Kind, name string) (added bool) {
-	if _, known := s.names[k][name]; known {
+	if !s.names[k].Add(name) {
 		return false
 	}
-	if s.names[k] == nil {
-		s.names[k] = make(map[string]struct{})
-	}
-	s.names[k][name] = struct{}{}
 	if k.mayMatchEvents(name) {
 		s.events++
 	}
-	if h.listeners[k][name] == nil {
-		h.listeners[k][name] = make(map[C]struct{})
-	}
-	h.listeners[k][name][c] = struct{}{}
+	h.listeners[k].Add(name, c)
 	return true
 }
 
 // Unsubscribe ends a subscription. It returns false if there was none.
 func (h *Hub[C]) Unsubscribe(c C, s *Subscriptions, k Kind, name string) (removed bool) {
-	if _, known := s.names[k][name]; !known {
+	if !s.names[k].Delete(name) {
 		return false
 	}
-	delete(s.names[k], name)
 	if k.mayMatchEvents(name) {
 		s.events--
 	}
-	listeners := h.listeners[k][name]
-	delete(listeners, c)
-	if len(listeners) == 0 {
-		delete(h.listeners[k], name)
-	}
+	h.listeners[k].Remove(name, c)
 	return true
 }
 
@@ -139,26 +121,26 @@ func (h *Hub[C]) Unsubscribe(c C, s *Subscriptions, k Kind, name string) (remove
 // in sorted order.
 func (h *Hub[C]) Publish(channel []byte, shard bool, send func(c C, k Kind, pattern string)) (receivers int) {
 	k := channelKind(shard)
-	for c := range h.listeners[k][string(channel)] {
+	for c := range h.listeners[k].Of(dense.View(channel)).All {
 		send(c, k, "")
 		receivers++
 	}
-	if shard || len(h.listeners[Patterns]) == 0 {
+	if shard || h.listeners[Patterns].Len() == 0 {
 		return receivers
 	}
-	h.matching = h.matching[:0]
-	for pattern := range h.listeners[Patterns] {
+	for pattern := range h.listeners[Patterns].All {
 		if command.Match([]byte(pattern), channel, false) {
 			h.matching = append(h.matching, pattern)
 		}
 	}
 	slices.Sort(h.matching)
 	for _, pattern := range h.matching {
-		for c := range h.listeners[Patterns][pattern] {
+		for c := range h.listeners[Patterns].Of(pattern).All {
 			send(c, Patterns, pattern)
 			receivers++
 		}
 	}
+	h.matching = dense.Reuse(h.matching)
 	return receivers
 }
 
@@ -183,7 +165,7 @@ func AppendMessage(b []byte, proto int, k Kind, pattern string, channel, message
 // Names returns the channels or patterns of kind k that have subscribers and match the glob pattern. A
 // nil pattern matches all.
 func (h *Hub[C]) Names(k Kind, pattern []byte) (names []string) {
-	for name := range h.listeners[k] {
+	for name := range h.listeners[k].All {
 		if pattern == nil || command.Match(pattern, []byte(name), false) {
 			names = append(names, name)
 		}
@@ -192,7 +174,15 @@ func (h *Hub[C]) Names(k Kind, pattern []byte) (names []string) {
 }
 
 // Len returns the number of channels or patterns of kind k that have subscribers.
-func (h *Hub[C]) Len(k Kind) int { return len(h.listeners[k]) }
+func (h *Hub[C]) Len(k Kind) int { return h.listeners[k].Len() }
 
 // Listeners returns the number of subscribers of a channel or pattern.
-func (h *Hub[C]) Listeners(k Kind, name []byte) int { return len(h.listeners[k][string(name)]) }
+func (h *Hub[C]) Listeners(k Kind, name []byte) int { return h.listeners[k].Of(dense.View(name)).Len() }
+
+// Bytes returns the memory that the hub takes for its channels and patterns, without the subscriptions to them.
+func (h *Hub[C]) Bytes() (bytes int) {
+	for k := range h.listeners {
+		bytes += h.listeners[k].Bytes()
+	}
+	return bytes
+}

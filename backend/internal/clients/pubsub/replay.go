@@ -2,11 +2,11 @@ package pubsub
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
 	"holdfast/backend/command"
+	"holdfast/backend/dense"
 	"holdfast/backend/protocol"
 )
 
@@ -60,7 +60,7 @@ func (r *Replay) Step(b []byte, proto int, s *Subscriptions) (_ []byte, done boo
 		return b, true, ErrBeyondLog
 	}
 	if r.patterns == nil {
-		r.patterns = slices.Sorted(maps.Keys(s.names[Patterns]))
+		r.patterns = slices.Sorted(s.names[Patterns].All)
 	}
 	maxWork := r.work + stepWork + min(l.appended-r.appended, catchUpMessages)*catchUpWork*(1+len(r.patterns))
 	caughtUp := r.index + l.end - r.end // as far from the end as after the last step
@@ -104,7 +104,7 @@ func (r *Replay) appendFrames(b []byte, proto int, s *Subscriptions, c *chunk, p
 	var m Message
 	m, r.index = c.read(r.index)
 	r.work += 1 + len(patterns)
-	if _, has := s.names[channelKind(m.Shard)][string(m.Channel)]; has && r.isNew(m.Channel) {
+	if s.names[channelKind(m.Shard)].Has(dense.View(m.Channel)) && r.isNew(m.Channel) {
 		b = AppendMessage(b, proto, channelKind(m.Shard), "", m.Channel, m.Payload)
 	}
 	for _, pattern := range patterns {

@@ -26,12 +26,7 @@ func (c *Client) Prefixes() []string {
 	if c == nil {
 		return nil
 	}
-	out := make([]string, 0, len(c.prefixes))
-	for p := range c.prefixes {
-		out = append(out, p)
-	}
-	slices.Sort(out)
-	return out
+	return slices.Sorted(c.prefixes.All)
 }
 
 // Flags returns the client's flags as CLIENT TRACKINGINFO prints them.

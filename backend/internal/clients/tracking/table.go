@@ -3,27 +3,31 @@
 // changes. The caller sends the invalidations.
 package tracking
 
-import "slices"
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"unsafe"
+
+	"holdfast/backend/dense"
+)
 
 // Table holds what the node remembers for all tracking clients. Keys have no database here, because
 // invalidation messages carry only key names. The engine lock guards all methods.
 type Table struct {
 	clients  int
-	readers  map[string][]int64 // by key: ascending ids of the clients that may have it cached
-	items    int                // total number of IDs in readers
-	prefixes map[string]*prefix
+	reads    reads
+	prefixes dense.Map[string, *prefix]
 }
 
 // prefix is one prefix of BCAST mode.
 type prefix struct {
-	clients map[*Client]struct{}
-	changed map[string]int64 // keys changed since the last broadcast, with the writing client's ID (0 for the node)
+	clients dense.Set[*Client]
+	changed dense.Map[string, int64] // keys changed since the last broadcast, with the writing client's ID (0 for the node)
 }
 
 // NewTable returns an empty table.
-func NewTable() *Table {
-	return &Table{readers: make(map[string][]int64), prefixes: make(map[string]*prefix)}
-}
+func NewTable() *Table { return new(Table) }
 
 // Client is a tracking client.
 type Client struct {
@@ -32,7 +36,9 @@ type Client struct {
 	Caching bool // CLIENT CACHING was called for the next command
 	Broken  bool // an invalidation could not be sent, because the client named by CLIENT TRACKING REDIRECT had disconnected
 
-	prefixes map[string]struct{}
+	left      bool
+	readBytes int // the most memory that the table can hold for the client's reads
+	prefixes  dense.Set[string]
 }
 
 // Join adds a client.
@@ -41,33 +47,33 @@ func (t *Table) Join(id int64) *Client {
 	return &Client{ID: id}
 }
 
-// AddPrefix subscribes a client to changes of keys that start with p. It returns false if the client
+// AddPrefix subscribes a client to changes of keys that start with name. It returns false if the client
 // was already subscribed.
-func (t *Table) AddPrefix(c *Client, p string) (added bool) {
-	if _, known := c.prefixes[p]; known {
+func (t *Table) AddPrefix(c *Client, name string) (added bool) {
+	if !c.prefixes.Add(name) {
 		return false
 	}
-	if c.prefixes == nil {
-		c.prefixes = make(map[string]struct{})
+	p := t.prefixes.Get(name)
+	if p == nil {
+		p = new(prefix)
+		t.prefixes.Put(name, p)
 	}
-	c.prefixes[p] = struct{}{}
-	if t.prefixes[p] == nil {
-		t.prefixes[p] = &prefix{make(map[*Client]struct{}), make(map[string]int64)}
-	}
-	t.prefixes[p].clients[c] = struct{}{}
+	p.clients.Add(c)
 	return true
 }
 
-// Leave removes a client. The client's ID stays recorded for each key that it has read until that key
-// changes, so callers of Changed must skip IDs of clients that no longer track.
+// Leave removes a client. It remains a reader of the keys that it has read until they change or Sweep
+// reaches them, so callers of Changed must skip the IDs of clients that no longer track.
 func (t *Table) Leave(c *Client) {
-	for name := range c.prefixes {
-		p := t.prefixes[name]
-		delete(p.clients, c)
-		if len(p.clients) == 0 {
-			delete(t.prefixes, name)
+	for name := range c.prefixes.All {
+		p := t.prefixes.Get(name)
+		p.clients.Delete(c)
+		if p.clients.Len() == 0 {
+			t.prefixes.Delete(name)
 		}
 	}
+	c.prefixes.Clear()
+	t.reads.abandon(c)
 	t.clients--
 }
 
@@ -75,40 +81,21 @@ func (t *Table) Leave(c *Client) {
 func (t *Table) Empty() bool { return t.clients == 0 }
 
 // Remember notes that a client has read a key.
-func (t *Table) Remember(key []byte, id int64) {
-	ids := t.readers[string(key)]
-	at, known := slices.BinarySearch(ids, id)
-	if known {
-		return
-	}
-	t.readers[string(key)] = slices.Insert(ids, at, id)
-	t.items++
-}
-
-// forget removes a key and returns the clients that had read it.
-func (t *Table) forget(key string) []int64 {
-	ids := t.readers[key]
-	delete(t.readers, key)
-	t.items -= len(ids)
-	return ids
-}
+func (t *Table) Remember(key []byte, c *Client) { t.reads.add(key, c) }
 
 // Changed records that a key has changed and returns the clients that had read it. author is the ID of
 // the client that changed the key, or 0 for the node itself. An expiry is attributed to the node even
 // if a client's read triggered it, so that this client is notified in BCAST mode despite NOLOOP.
-func (t *Table) Changed(key []byte, author int64, expired bool) (readers []int64) {
+func (t *Table) Changed(key []byte, author int64, expired bool) (readers []*Client) {
 	if expired {
 		author = 0
 	}
-	for name, p := range t.prefixes {
-		if len(key) >= len(name) && string(key[:len(name)]) == name {
-			p.changed[string(key)] = author
+	for i := range t.prefixes.Len() {
+		if name, p := t.prefixes.At(i); strings.HasPrefix(dense.View(key), name) {
+			p.changed.Put(string(key), author)
 		}
 	}
-	if len(t.readers[string(key)]) == 0 {
-		return nil
-	}
-	return t.forget(string(key))
+	return t.reads.forget(dense.View(key))
 }
 
 // maxEvictions bounds how many keys one call of Limit removes.
@@ -117,48 +104,52 @@ const maxEvictions = 1000
 // Limit removes random keys until the table has at most limit keys, but no more than maxEvictions per
 // call. It calls evicted with each removed key and the clients that must invalidate it. A limit of 0
 // means unlimited.
-func (t *Table) Limit(limit int, evicted func(key []byte, readers []int64)) {
-	left := maxEvictions
-	for key := range t.readers { // in random order
-		if limit == 0 || len(t.readers) <= limit || left == 0 {
-			return
-		}
-		left--
-		evicted([]byte(key), t.forget(key))
+func (t *Table) Limit(limit int, evicted func(key []byte, readers []*Client)) {
+	if limit == 0 {
+		return
+	}
+	keys := &t.reads.readers
+	for range min(keys.Len()-limit, maxEvictions) {
+		key, _ := keys.At(rand.IntN(keys.Len()))
+		evicted([]byte(key), t.reads.forget(key))
 	}
 }
 
 // Clear forgets which clients have read which keys.
-func (t *Table) Clear() {
-	clear(t.readers)
-	t.items = 0
-}
+func (t *Table) Clear() { t.reads = reads{} }
+
+// Sweep does about so many steps toward forgetting the reads of clients that have left. It reports whether work
+// remains. t may be nil.
+func (t *Table) Sweep(steps int) (more bool) { return t != nil && t.reads.sweep(steps) }
 
 // Broadcast calls send once per prefix and client in BCAST mode, with the keys that have
 // changed since the last broadcast.
 func (t *Table) Broadcast(send func(c *Client, keys [][]byte)) {
-	for _, p := range t.prefixes {
-		if len(p.changed) == 0 {
-			continue
+	for p := range t.prefixes.Values {
+		if p.changed.Len() > 0 {
+			p.broadcast(send)
 		}
-		all := make([]string, 0, len(p.changed))
-		for key := range p.changed {
-			all = append(all, key)
-		}
-		slices.Sort(all)
-		for c := range p.clients {
-			var keys [][]byte
-			for _, key := range all {
-				if !c.NoLoop || p.changed[key] != c.ID {
-					keys = append(keys, []byte(key))
-				}
-			}
-			if len(keys) > 0 {
-				send(c, keys)
-			}
-		}
-		clear(p.changed)
 	}
+}
+
+func (p *prefix) broadcast(send func(c *Client, keys [][]byte)) {
+	all := make([]string, 0, p.changed.Len())
+	for key := range p.changed.Keys {
+		all = append(all, key)
+	}
+	slices.Sort(all)
+	for c := range p.clients.All {
+		var keys [][]byte
+		for _, key := range all {
+			if !c.NoLoop || p.changed.Get(key) != c.ID {
+				keys = append(keys, []byte(key))
+			}
+		}
+		if len(keys) > 0 {
+			send(c, keys)
+		}
+	}
+	p.changed.Clear()
 }
 
 // Stats are the sizes of a table.
@@ -169,5 +160,14 @@ func (t *Table) Stats() Stats {
 	if t == nil {
 		return Stats{}
 	}
-	return Stats{Clients: t.clients, Keys: len(t.readers), Items: t.items, Prefixes: len(t.prefixes)}
+	return Stats{Clients: t.clients, Keys: t.reads.readers.Len(), Items: t.reads.items, Prefixes: t.prefixes.Len()}
+}
+
+// Bytes returns the memory of the table, without the clients' own lists of prefixes. t may be nil.
+func (t *Table) Bytes() int {
+	if t == nil {
+		return 0
+	}
+	const perPrefix = int(unsafe.Sizeof(prefix{})) + dense.MapBytes
+	return t.reads.bytes() + t.prefixes.Bytes() + t.prefixes.Len()*perPrefix
 }

@@ -2,20 +2,22 @@ package tracking
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
 func TestReadersOfAKey(t *testing.T) {
 	table := NewTable()
-	for _, id := range []int64{5, 2, 9, 2} {
-		table.Remember([]byte("a"), id)
+	two, five, nine := table.Join(2), table.Join(5), table.Join(9)
+	for _, c := range []*Client{five, two, nine, two} {
+		table.Remember([]byte("a"), c)
 	}
-	table.Remember([]byte("b"), 2)
+	table.Remember([]byte("b"), two)
 	if s := table.Stats(); s.Keys != 2 || s.Items != 4 {
 		t.Errorf("remembers %+v", s)
 	}
-	if got := table.Changed([]byte("a"), 5, false); !slices.Equal(got, []int64{2, 5, 9}) {
+	if got := table.Changed([]byte("a"), 5, false); !slices.Equal(got, []*Client{two, five, nine}) {
 		t.Errorf("a change of a concerns %v", got)
 	}
 	if got := table.Changed([]byte("a"), 5, false); got != nil {
@@ -29,15 +31,16 @@ func TestReadersOfAKey(t *testing.T) {
 
 func TestLimitOfTheTable(t *testing.T) {
 	table := NewTable()
+	c := table.Join(1)
 	const keys = 3 * maxEvictions
 	for i := range keys {
-		table.Remember(fmt.Append(nil, i), 1)
+		table.Remember(fmt.Append(nil, i), c)
 	}
 	evicted := 0
 	limit := func(n int) {
-		table.Limit(n, func(key []byte, readers []int64) {
+		table.Limit(n, func(key []byte, readers []*Client) {
 			evicted++
-			if len(key) == 0 || !slices.Equal(readers, []int64{1}) {
+			if len(key) == 0 || !slices.Equal(readers, []*Client{c}) {
 				t.Errorf("%q of %v", key, readers)
 			}
 		})
@@ -50,6 +53,59 @@ func TestLimitOfTheTable(t *testing.T) {
 	}
 	if limit(keys - maxEvictions - 7); evicted != maxEvictions+7 || table.Stats().Items != table.Stats().Keys {
 		t.Errorf("evicted %d keys; left %+v", evicted, table.Stats())
+	}
+}
+
+// Reads, changes and departures go on while a sweep runs. It keeps the reads of the other clients, and leaves a table
+// that is about as large as one that has only those.
+func TestSweepForgetsClientsThatHaveLeft(t *testing.T) {
+	for seed := range uint64(20) {
+		random, table := rand.New(rand.NewPCG(seed, 0)), NewTable()
+		clients, read := make([]*Client, 2+random.IntN(20)), map[string]map[*Client]bool{}
+		for id := range clients {
+			clients[id] = table.Join(int64(id))
+		}
+		keys := 1 + random.IntN(5000)
+		for range 5000 {
+			key, id := fmt.Sprint(random.IntN(keys)), random.IntN(len(clients))
+			switch n := random.IntN(100); {
+			case n == 0:
+				table.Leave(clients[id])
+				clients[id] = table.Join(int64(id))
+			case n < 10:
+				table.Sweep(10)
+			case n < 20:
+				table.Changed([]byte(key), 0, false)
+				delete(read, key)
+			case read[key] == nil:
+				read[key] = map[*Client]bool{}
+				fallthrough
+			default:
+				table.Remember([]byte(key), clients[id])
+				read[key][clients[id]] = true
+			}
+		}
+		for _, c := range clients[1:] {
+			table.Leave(c)
+		}
+		for table.Sweep(100) {
+		}
+		size, fresh := table.Bytes(), NewTable()
+		for key, readers := range read {
+			told := table.Changed([]byte(key), 0, false)
+			if readers[clients[0]] {
+				fresh.Remember([]byte(key), clients[0])
+				if !slices.Contains(told, clients[0]) {
+					t.Fatalf("seed %d: the sweep has dropped a read of %s", seed, key)
+				}
+			}
+		}
+		if size > 2*fresh.Bytes()+500 {
+			t.Errorf("seed %d: %d bytes, and %d in a fresh table", seed, size, fresh.Bytes())
+		}
+		if r := table.reads; r.items != 0 || r.entryBytes != 0 {
+			t.Errorf("seed %d: the empty table counts %d items and %d bytes", seed, r.items, r.entryBytes)
+		}
 	}
 }
 

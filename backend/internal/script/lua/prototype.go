@@ -1,5 +1,7 @@
 package lua
 
+import "unsafe"
+
 // Prototype is a compiled function, from which closures are made.
 type Prototype struct {
 	code      []instruction
@@ -24,6 +26,22 @@ type localVariable struct {
 	name       string
 	start, end int
 }
+
+// Bytes returns the approximate memory of the function and of those inside it.
+func (p *Prototype) Bytes() int {
+	bytes := int(unsafe.Sizeof(*p)) + arrayBytes(p.code) + arrayBytes(p.constants) + arrayBytes(p.functions) +
+		arrayBytes(p.lines) + arrayBytes(p.locals) + arrayBytes(p.upvalues)
+	for _, constant := range p.constants {
+		text, _ := constant.AsString()
+		bytes += len(text)
+	}
+	for _, inner := range p.functions {
+		bytes += inner.Bytes()
+	}
+	return bytes
+}
+
+func arrayBytes[T any](s []T) int { return cap(s) * int(unsafe.Sizeof(s[0])) }
 
 // localName returns the name of the local variable that occupies the register at instruction pc, or ""
 // if there is none.

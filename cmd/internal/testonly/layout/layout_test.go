@@ -26,8 +26,8 @@ var netioPackages = []string{
 // testHelpers may be imported by the tests of any package.
 var testHelpers = []string{"backend/netio/testkit", "backend/netio/freeport"}
 
-// bufferPool only manages memory, so any package may import it.
-const bufferPool = "backend/netio/bufpool"
+// containers only manage memory, so any package may import them.
+var containers = []string{"backend/dense", "backend/netio/bufpool"}
 
 // engineState lists the packages that a node's shared state consists of. None of them is a subsystem.
 var engineState = []string{
@@ -50,6 +50,7 @@ var directions = []struct {
 	{"backend/resp", nil},
 	{"backend/command", nil},
 	{"backend/groupca", nil},
+	{"backend/dense", nil},
 	{"backend/internal/store/types", nil},
 	{"backend/internal/doubledouble", nil},
 	{"backend/internal/splice", nil},
@@ -81,6 +82,7 @@ var directions = []struct {
 	{"backend/internal/repl/watchproof", []string{"backend/resp", "backend/command", "backend/protocol", "backend/internal/repl"}},
 	{"backend/internal/repl/ackgate", []string{"backend/internal/latency", "backend/protocol"}},
 	{"backend/internal/clients/tracking", nil},
+	{"backend/internal/clients/waitlist", nil},
 	{"backend/internal/clients/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
 	{"backend/internal/format/snapshot", []string{"backend/resp", "backend/internal/format/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/store/types"}},
 	{"backend/internal/format/keyhash", []string{"backend/resp", "backend/internal/rdb", "backend/internal/store", "backend/internal/store/types"}},
@@ -105,7 +107,7 @@ var directions = []struct {
 	{"backend/netio/admission", nil},
 	{"backend/netio/memlimit", []string{"backend/internal/memory"}},
 	{"backend/netio/pace", nil},
-	{bufferPool, nil},
+	{"backend/netio/bufpool", nil},
 	{"backend/netio/testkit", nil},
 	{"backend/netio/portcheck", []string{"backend/netio/resolver", "backend/protocol"}},
 	{"backend/netio/resolver", nil},
@@ -154,7 +156,7 @@ func TestImportsPointInOneDirection(t *testing.T) {
 			t.Errorf("%s matches no row of the direction table; add it where it belongs", pkg)
 		}
 		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-			if ours, ok := strings.CutPrefix(imported, module); ok && ours != pkg && ours != bufferPool && !slices.Contains(testHelpers, ours) && !matchesAny(may, ours) {
+			if ours, ok := strings.CutPrefix(imported, module); ok && ours != pkg && !slices.Contains(containers, ours) && !slices.Contains(testHelpers, ours) && !matchesAny(may, ours) {
 				t.Errorf("%s imports %s; it may import %v", pkg, ours, may)
 			}
 			for library, owner := range owners {
