@@ -66,6 +66,7 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	}
 	n.Counters.NetIn += int64(took)
 	n.Counters.NetOut += int64(len(x.Out) - start + x.Splices.Bytes())
+	n.CommandTime += time.Duration(n.timing.clock - began)
 	n.timing.turns.Add(n.timing.clock-began, n.Counters.Commands-calls)
 	n.Scheduler.Count(s.batch.replies)
 	if s.batch.replies >= deepPipeline && !s.native {

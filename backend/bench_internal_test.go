@@ -13,6 +13,7 @@ func BenchmarkCommand(b *testing.B) {
 	for _, c := range []struct{ name, before, line string }{
 		{"PING", "", "PING"},
 		{"SET", "", "SET key:000000000001 xxx"},
+		{"SET-EX", "", "SET key:000000000001 xxx EX 3600"},
 		{"GET", "SET key:000000000001 xxx", "GET key:000000000001"},
 		{"INCR", "", "INCR counter:000000000001"},
 		{"LPUSH", "", "LPUSH mylist xxx"},

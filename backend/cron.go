@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"holdfast/backend/internal/clients/migrate"
-	"holdfast/backend/internal/engine"
-	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/netio/pace"
 	"holdfast/conf"
@@ -23,91 +21,58 @@ func cronFrequency(cfg *conf.NodeConfig, clients int) int {
 	return hz
 }
 
-// cron does the work that no command triggers: it deletes expired keys that are not accessed, continues
-// evictions that a command had no time for, cleans up after deletions and resizes, and sends pings to keep
-// replicas from timing out.
+// cron does the periodic work: it starts the background jobs that have something to do, and sends pings to keep replicas
+// from timing out.
 func (n *Node) cron() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var turned, second, ping time.Time
 	var rested <-chan struct{}
-	var evictions engine.Pacer // spans a run of evictions, because one step may be too short to earn a rest
 	for {
 		select {
 		case <-n.Tasks.Context().Done():
 			return
-		case <-n.memory.EvictMore:
-			evictions.RestAfter(n.evictNow(), 25)
-			if len(n.memory.EvictMore) == 0 { // the run is over, and the next one does not owe its rests
-				evictions = engine.Pacer{}
-			}
-			continue
 		case <-timer.C:
 		case <-rested:
 		}
-		cfg, hz, now := n.Config(), int(n.hz.Load()), time.Now()
-		period, e := time.Second/time.Duration(hz), effortOf(cfg.ActiveExpireEffort, hz)
+		now, period := time.Now(), time.Second/time.Duration(n.hz.Load())
 		if pace.Passed(turned, period) {
 			turned = now
-			due := now.Add(period/2).Sub(ping) >= cfg.ReplPingPeriod // half a period is added because the timer may fire slightly before the ping is due
+			due := now.Add(period/2).Sub(ping) >= n.Config().ReplPingPeriod // half a period is added because the timer may fire slightly before the ping is due
 			if due {
 				ping = now
 			}
-			n.cronTick(due, period/4, e)
-			n.memory.Compactor.Turn(period, pace.Until(period))
+			n.cronTick(due)
 			n.Scheduler.Adjust(now)
-		} else {
-			n.expireFast(e)
 		}
 		if pace.Passed(second, time.Second) {
 			second = now
 			n.everySecond()
 		}
 		var wait time.Duration
-		wait, rested = n.untilNext(period, e)
+		wait, rested = n.untilNext(period)
 		timer.Reset(wait)
 	}
-}
-
-// evictNow continues to evict between commands. It returns how long the evictions took.
-func (n *Node) evictNow() time.Duration {
-	n.Mu.Lock()
-	defer n.PublishAndUnlock()
-	began := time.Now()
-	if !n.Stopped && n.memory.Limited() {
-		n.tick()
-		n.memory.MakeRoom()
-	}
-	return time.Since(began)
 }
 
 // idlePeriod is the cron interval of an idle node.
 const idlePeriod = time.Second
 
-// untilNext returns how long cron sleeps: until the next tick or the next fast expire cycle. If the node is
-// idle, it also returns a channel that the next command closes.
-func (n *Node) untilNext(period time.Duration, e effort) (wait time.Duration, rested <-chan struct{}) {
+// untilNext returns how long cron sleeps. If the node is idle, it also returns a channel that the next command closes.
+func (n *Node) untilNext(period time.Duration) (wait time.Duration, rested <-chan struct{}) {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	if rested = n.rest.turn(n.hasWork()); rested != nil {
 		return pace.Until(max(period, idlePeriod)), rested
 	}
-	wait = pace.Until(period)
-	if n.mayExpire() && n.expiry.eager(e) {
-		wait = min(wait, 2*e.fast)
-	}
-	return wait, nil
+	return pace.Until(period), nil
 }
 
 // hasWork reports whether the next cron tick may have work even if no command runs before it. The engine
 // lock is held.
 func (n *Node) hasWork() bool {
-	for i := range n.Store.Databases() {
-		if db := n.Store.DB(i); db.Expires() > 0 || db.ExpiringHashes() > 0 {
-			return true
-		}
-	}
-	return n.rest.untidy || n.memory.Compactor.Busy() || n.PausedUntil != 0 || n.expiry.ownKeys.Len() > 0 || n.accesses.own.Pending()
+	working := n.upkeep.Busy() || n.memory.Compactor.Busy()
+	return working || n.expiresSoon() || n.PausedUntil != 0 || n.accesses.own.Pending()
 }
 
 func (n *Node) everySecond() {
@@ -149,69 +114,42 @@ func (n *Node) everySecond() {
 	n.collectStats()
 }
 
-// cronTick runs the periodic work once: an active expire cycle, plus lazy freeing and rehashing within
-// the given time budget. It releases the engine lock between steps, so that commands can run.
-func (n *Node) cronTick(ping bool, budget time.Duration, e effort) {
-	cycle, expiring, tidying, first := e.cycle(), true, true, true
-	for pacer := engine.NewPacer(); expiring || tidying; pacer.Rest(e.share) {
-		n.Mu.Lock()
-		if n.Stopped || n.CronPaused {
-			n.Mu.Unlock()
-			return
-		}
-		n.tick()
-		n.clock.announceStep()
-		n.pauseForDisk()
-		n.alone.Update()
-		n.hz.Store(int32(cronFrequency(n.Config(), n.clients.all.Len())))
-		took := pacer.Worked()
-		if tidying {
-			n.rest.untidy = n.tidy()
-			tidying = n.rest.untidy && took < budget
-		}
-		if n.expiry.grace.endIfDue(&n.Role) {
-			n.refreshFlags()
-		}
-		expiring = expiring && n.expireSlowly(cycle, took, e)
-		n.expireOwn()
-		n.accesses.flushIfDue(n.memory.Used())
-		if n.memory.Limited() {
-			n.memory.MakeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
-		}
-		if ping && n.Unit.Leads && n.Feeds.Any() {
-			n.clock.heartbeat()
-			ping = false
-		}
-		n.serveReady()
-		n.tracker.limit(n.Config().TrackingTableMaxKeys)
-		n.tracker.broadcast()
-		if first {
-			n.hub.cursors.renewForEvents()
-			renewWatchMarks(n)
-			e = n.expiry.adapted(e)
-		}
-		n.timing.turns.AddCron(n.Uptime()-n.timing.clock, first)
-		first = false
-		n.PublishAndUnlock()
+// cronTick runs the periodic work once.
+func (n *Node) cronTick(ping bool) {
+	n.Mu.Lock()
+	if n.Stopped || n.CronPaused {
+		n.Mu.Unlock()
+		return
 	}
-}
-
-// tidyTime is the length of one step of tidy. A number of elements would not do: the last ones of a large collection
-// take a hundred times as long as the first, because each returns a page to the system.
-const tidyTime = 200 * time.Microsecond
-
-// tidy does one step of lazy freeing, rehashing and sweeping the tracked keys. It reports whether work remains.
-func (n *Node) tidy() (more bool) {
-	for began := time.Now(); ; {
-		more = n.Store.Tidy(maxmemory.TidySlice)
-		if n.Config().ActiveRehashing {
-			more = n.Store.Rehash(maxmemory.TidySlice) || more
-		}
-		more = n.tracker.table.Sweep(maxmemory.TidySlice) || more
-		if !more || time.Since(began) >= tidyTime {
-			return more
-		}
+	n.tick()
+	n.clock.announceStep()
+	n.pauseForDisk()
+	n.alone.Update()
+	n.hz.Store(int32(cronFrequency(n.Config(), n.clients.all.Len())))
+	if n.expiry.grace.endIfDue(&n.Role) {
+		n.refreshFlags()
 	}
+	if n.expiry.behind {
+		n.expiry.lateTicks++
+	}
+	if !n.upkeep.Busy() && n.upkeep.step() {
+		n.upkeep.Wake()
+	}
+	n.memory.Compactor.Tick()
+	n.accesses.flushIfDue(n.memory.Used())
+	if n.memory.Limited() {
+		n.memory.MakeRoom() // needed on a replica, where the master's commands use memory without triggering eviction
+	}
+	if ping && n.Unit.Leads && n.Feeds.Any() {
+		n.clock.heartbeat()
+	}
+	n.serveReady()
+	n.tracker.limit(n.Config().TrackingTableMaxKeys)
+	n.tracker.broadcast()
+	n.hub.cursors.renewForEvents()
+	renewWatchMarks(n)
+	n.timing.turns.AddCron(n.Uptime()-n.timing.clock, true)
+	n.PublishAndUnlock()
 }
 
 // replicaLimits returns how many bytes a replica may fall behind, from client-output-buffer-limit.
@@ -225,7 +163,6 @@ func replicaLimits(cfg *conf.NodeConfig) repl.Limits {
 // once a second, because wakeups dominate the CPU use of an idle node. The next command wakes them.
 type rest struct {
 	disturbed bool                          // a command has run since the last cron tick
-	untidy    bool                          // lazy freeing or rehashing is unfinished
 	resting   bool                          // the node is idle; mirrors r.over != nil to avoid an atomic load under the engine lock
 	over      atomic.Pointer[chan struct{}] // closed when the node becomes active
 }

@@ -96,6 +96,7 @@ func (n *Node) flushed(db int) {
 	n.backup.NoteFlush()
 	n.touchedAll(db)
 	n.tracker.invalidateAll()
+	n.expiry.own.changedAll()
 	if db < 0 {
 		n.saves.Abort()
 	}
@@ -135,7 +136,7 @@ func (n *Node) keyChanged(db int, key []byte) {
 		n.copy.NoteChange()
 	}
 	if n.Role.Kind == role.Replica {
-		n.rememberOwn(db, key)
+		n.expiry.own.changed(db, key, !n.applying)
 	}
 }
 
@@ -144,7 +145,7 @@ func (n *Node) replaceStore(fresh *store.Store) (old *store.Store) {
 	closeWatchingLinks(n)
 	old = n.Store
 	n.Store, fresh.Stats = fresh, old.Stats
-	n.expiry.ownKeys.Clear()
+	n.expiry.own = ownKeys{}
 	n.links.replies.Forget()
 	n.connectStore(fresh)
 	n.refreshFeatures()

@@ -86,21 +86,14 @@ func TestActiveRehashing(t *testing.T) {
 	}
 }
 
-func TestExpireEffortEnlargesTheSample(t *testing.T) {
+func TestExpireEffortRaisesTheShare(t *testing.T) {
 	t.Parallel()
 	n := atRest(t)
-	n.tick()
-	for i := range 1000 {
-		execute(n, "SET %d v EX 3600", i)
-	}
-	looked := func(effort int) int {
+	for effort, want := range map[int]int{1: 25, 10: 43} {
 		execute(n, "CONFIG SET active-expire-effort %d", effort)
-		cycle := effortOf(n.Config().ActiveExpireEffort, 10).cycle()
-		n.expireSome(cycle)
-		return int(cycle.Looked)
-	}
-	if low, high := looked(1), looked(10); low == 0 || high <= low {
-		t.Errorf("a cycle examines %d keys at effort 1, and %d at 10", low, high)
+		if got := n.upkeep.share(); got != want {
+			t.Errorf("at effort %d, expiry gets %d%% of the time, want %d%%", effort, got, want)
+		}
 	}
 }
 

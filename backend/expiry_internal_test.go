@@ -1,55 +1,15 @@
 package backend
 
 import (
-	"strconv"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
-	"holdfast/backend/internal/store"
+	"holdfast/backend/internal/role"
+	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
-
-// The effort has Redis's values for the lowest and the highest setting at hz 10.
-func TestEffort(t *testing.T) {
-	for setting, want := range map[int]effort{
-		1:  {20, 10, 25, 25 * time.Millisecond, time.Millisecond},
-		10: {65, 1, 43, 43 * time.Millisecond, 3250 * time.Microsecond},
-	} {
-		if got := effortOf(setting, 10); got != want {
-			t.Errorf("effort %d: %+v, want %+v", setting, got, want)
-		}
-	}
-	if e := effortOf(1, 100); e.slow != 2500*time.Microsecond {
-		t.Errorf("at hz 100 a cycle takes up to %v", e.slow)
-	}
-}
-
-// Fast cycles run after a cycle that has run out of time, and while the running average shows too
-// many expired keys.
-func TestEagerExpiry(t *testing.T) {
-	e := effortOf(1, 10)
-	var x expiry
-	if x.eager(e) {
-		t.Error("eager at the start")
-	}
-	x.capped = true
-	if !x.eager(e) {
-		t.Error("not eager after a cycle that was cut short")
-	}
-	x.capped = false
-	for range 3 {
-		x.looked(&store.ExpireCycle{Looked: 100, Expired: 80})
-	}
-	if x.stale < 0.11 || x.stale > 0.12 || !x.eager(e) {
-		t.Errorf("stale %v", x.stale)
-	}
-	for range 10 {
-		x.looked(&store.ExpireCycle{})
-	}
-	if x.eager(e) {
-		t.Errorf("stale %v after cycles that found nothing", x.stale)
-	}
-}
 
 func TestPaceOfTheTimer(t *testing.T) {
 	for _, tc := range []struct {
@@ -65,34 +25,73 @@ func TestPaceOfTheTimer(t *testing.T) {
 	}
 }
 
-func TestEffortRisesOnlyWhileExpiryStaysBehind(t *testing.T) {
-	data, err := store.New(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer data.Close()
-	data.SetExpiry(store.ExpiryDelete)
-	for i := range 3 * patientTicks * expireSlice {
-		if err := data.DB(0).Set([]byte(strconv.Itoa(i)), []byte("v"), 1000); err != nil {
-			t.Fatal(err)
+// A writable replica finds its own expired keys at once, however many live beside them.
+func TestOwnKeysExpireBesideLongLivedOnes(t *testing.T) {
+	const long, short = 20 * expireSlice, expireSlice / 2
+	n := atRest(t)
+	n.Role.Kind, n.DataNow = role.Replica, 1000
+	n.Store.SetNow(n.DataNow)
+	for i := range long + short {
+		expire := int64(1_000_000)
+		if i >= long {
+			expire = 2000
 		}
+		_ = n.Store.DB(0).Set(fmt.Append(nil, i), nil, expire)
 	}
-	data.SetNow(2000)
-	n, e := new(Node), effortOf(1, 10)
-	n.Settings, n.Store, n.Unit.Leads = conf.Of(conf.Default[conf.NodeConfig]()), data, true
-	expect := func(when string, share int) {
-		t.Helper()
-		if got := n.expiry.adapted(e); got.share != share || got.slow != time.Duration(share)*time.Millisecond {
-			t.Errorf("%s: %+v, want a share of %d", when, got, share)
+	for n.expireOwn() {
+	}
+	n.DataNow = 3000
+	n.Store.SetNow(n.DataNow)
+	if more := n.expireOwn(); more || n.Store.Len() != long || len(n.expiry.own.queue) != long {
+		t.Errorf("one step has left %d keys, and tracks %d, want %d", n.Store.Len(), len(n.expiry.own.queue), long)
+	}
+	n.Store.FlushAll()
+	for n.expireOwn() {
+	}
+	if left := n.expiry.own.byName.Len(); left > 0 {
+		t.Errorf("%d keys are tracked after a flush", left)
+	}
+}
+
+// BenchmarkExpiry lets 10,000 keys a second expire beside a million that live for a day. It reports how late they are
+// deleted and announced, and the size of the index.
+func BenchmarkExpiry(b *testing.B) {
+	const long, perBatch, period = 1_000_000, 100, 10 * time.Millisecond
+	n := atRest(b)
+	n.Unit.Leads = true
+	n.tick()
+	db := n.Store.DB(0)
+	for i := range long {
+		_ = db.Set(fmt.Append(nil, i), nil, n.DataNow+24*time.Hour.Milliseconds())
+	}
+	_, index := db.Overhead()
+	var late []int64
+	deadlines := map[string]int64{}
+	n.Store.Hooks.Expired = func(db int, key []byte) {
+		n.expired(db, key)
+		late = append(late, time.Now().UnixMilli()-deadlines[string(key)])
+	}
+	n.Tasks.Go(n.cron)
+	n.Tasks.Go(n.upkeep.Run)
+	ticker := time.NewTicker(period)
+	defer ticker.Stop()
+	for b.Loop() {
+		expire := (<-ticker.C).Add(time.Second).UnixMilli()
+		n.Mu.Lock()
+		for range perBatch {
+			key := fmt.Sprint("short", len(deadlines))
+			deadlines[key] = expire
+			_ = db.Set([]byte(key), nil, expire)
 		}
+		n.rest.disturb()
+		n.Mu.Unlock()
 	}
-	for range patientTicks {
-		expect("at first", 25)
-		n.expireSlowly(e.cycle(), 0, e) // a step with time left does not end the series
-		n.expireSlowly(e.cycle(), e.slow, e)
-	}
-	expect("after cycles that ran out of time", 50)
-	for c := e.cycle(); n.expireSlowly(c, 0, e); {
-	}
-	expect("after a complete cycle", 25)
+	testkit.Eventually(b, "the short-lived keys are deleted", func() bool {
+		n.Mu.Lock()
+		defer n.Mu.Unlock()
+		return db.Len() == long
+	})
+	slices.Sort(late)
+	b.ReportMetric(float64(late[len(late)*99/100]), "p99-ms-late")
+	b.ReportMetric(float64(index)/long, "index-B/key")
 }

@@ -36,13 +36,14 @@ func TestActiveExpiryKeepsUp(t *testing.T) {
 	for i := range 5000 {
 		p.must(fmt.Sprintf("PSETEX key:%d 1 x", i))
 	}
+	testkit.Eventually(t, "INFO shows that all have expired", func() bool { return p.info("expired_stale_perc") == "100.00" })
 	p.must("DEBUG SET-ACTIVE-EXPIRE 1")
 	testkit.Eventually(t, "all are gone", func() bool { return p.must("DBSIZE").Int == 0 })
 	if infoInt(t, p, "expired_keys") != 5000 {
 		t.Errorf("%d expired", infoInt(t, p, "expired_keys"))
 	}
-	if p.info("expired_stale_perc") == "0.00" {
-		t.Error("expired_stale_perc stayed 0")
+	if stale := p.info("expired_stale_perc"); stale != "0.00" {
+		t.Errorf("expired_stale_perc is still %s", stale)
 	}
 }
 
@@ -66,4 +67,16 @@ func TestExpiryAtStart(t *testing.T) {
 	if n := p.must("DBSIZE").Int; n != 100 || loaded != 100 || int64(expired) != saved-100 || expired == 0 {
 		t.Errorf("%d keys, %d loaded, %d expired of %d saved", n, loaded, expired, saved)
 	}
+}
+
+// Background jobs earn their turns from the time of commands, which a replica gets from its master.
+func TestCommandTimeCountsClientsAndTheMaster(t *testing.T) {
+	t.Parallel()
+	m, r := begin(t, t.TempDir()), begin(t, t.TempDir())
+	r.follows(m)
+	master, replica := m.node.CommandTimeSoFar(), r.node.CommandTimeSoFar()
+	m.must("SET k v")
+	testkit.Eventually(t, "both nodes have counted the write", func() bool {
+		return m.node.CommandTimeSoFar() > master && r.node.CommandTimeSoFar() > replica
+	})
 }

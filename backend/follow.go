@@ -156,6 +156,7 @@ func (f *follower) applyBatch(b *repl.Batch) (*aof.Log, error) {
 	n.applying = true
 	n.refreshFlags()
 	err := f.applyUnits(b)
+	n.CommandTime += time.Since(n.Began)
 	n.applying = false
 	n.refreshFlags()
 	if err != nil {

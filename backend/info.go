@@ -152,10 +152,10 @@ func (n *Node) generalStats() info.Stats {
 	return info.Stats{
 		Counters: n.Counters, Turns: n.timing.turns, Rates: n.rates.Rates, Store: n.Store.Stats,
 		Channels: n.hub.Len(pubsub.Channels), Patterns: n.hub.Len(pubsub.Patterns), Shards: n.hub.Len(pubsub.Shards),
-		ExpiredStale: n.expiry.stale, ExpireCapReached: n.expiry.reached, ExpireTime: n.expiry.spent,
+		ExpiredStale: n.Store.StaleShare(), ExpireCapReached: n.expiry.lateTicks, ExpireTime: n.expiry.spent,
 		OverLimit: n.memory.OverLimit.Total(now), OverLimitNow: n.memory.OverLimit.Current(now), Defrag: defrag, DefragNow: defragNow,
 		OutputLimit: n.clients.overOutputLimit.Load(), EvictedScripts: n.scripts.Evicted,
-		MigrateSockets: n.targets.Len(), OwnKeys: n.expiry.ownKeys.Len(), Tracking: n.tracker.table.Stats(),
+		MigrateSockets: n.targets.Len(), OwnKeys: len(n.expiry.own.queue), Tracking: n.tracker.table.Stats(),
 		RecentReads: n.recentReads.Rise(n.commands.reads(), now),
 		Timings:     protocol.Timings{n.timing.commands(now), n.gate.stats.Recent(now), n.aof.DiskTimes.Sum(protocol.StageDisk, now)},
 	}

@@ -80,6 +80,8 @@ func (n *Node) Start() error {
 	n.warnOfNothingDurable(cfg)
 	n.ports.control.Start()
 	n.Tasks.Go(n.cron)
+	n.Tasks.Go(n.upkeep.Run)
+	n.Tasks.Go(n.memory.Compactor.Run)
 	n.Tasks.Go(n.accesses.applyReports)
 	n.Tasks.Go(n.observer.watchVitals)
 	n.Tasks.Go(n.joiner.Run)

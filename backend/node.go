@@ -130,6 +130,7 @@ type Node struct {
 	refusals       refusalWatch
 	noReplicaSince time.Time // when the last replica disconnected; see forgetStreamIfDue
 	expiry         expiry
+	upkeep         upkeep
 	accesses       accesses
 	timing         timing
 	rates          rates

@@ -158,6 +158,7 @@ func (r *scriptRunner) resumeCoroutine() (done bool) {
 	done, _ = r.next()
 	r.running = false
 	if !done {
+		r.CommandTime += time.Since(r.began)
 		r.yieldEngine()
 	}
 	return done

@@ -32,7 +32,7 @@ func (e *snapshotEngine) Store() (*store.Store, error) {
 	return e.State.Store, nil
 }
 
-func (e *snapshotEngine) CommandTime() int64 { return e.timing.turns.Total }
+func (e *snapshotEngine) CommandTime() int64 { return int64(e.State.CommandTime) }
 
 func (e *snapshotEngine) Room() int {
 	return int(max(e.memory.Allowance.Ample, e.memory.Guard.Limits().Everyday()) / 4)

@@ -57,7 +57,8 @@ func (n *Node) wire(cfg *conf.NodeConfig) {
 	n.journal.State, n.journal.Users, n.users.OnChange = state, n.users, n.journal.UserChanged
 	n.wireClients(state)
 	n.wireScripting(state) // creates the script engine, which the following steps use
-	n.memory.Init(maxmemory.Deps{State: state, Scripts: n.scripts.Engine, TableBytes: n.tableBytes, EvictReaders: n.clients.evictReaders})
+	n.upkeep.init(n)
+	n.memory.Init(maxmemory.Deps{State: state, Scripts: n.scripts.Engine, TableBytes: n.tableBytes, EvictReaders: n.clients.evictReaders, EvictLater: n.upkeep.evictLater})
 	n.wirePersistence(state)
 	n.wireGroup(state)
 	n.wireReplication(state) // must come last, because it uses n.aof and n.setup

@@ -58,7 +58,7 @@ var nodeTable = []Directive{
 	{Name: "active-defrag-threshold-upper", Type: Int, Default: "100", Max: 1000, In: Node, Flags: Mutable, OfGroup: true, Doc: "fragmentation, in percent of the data, at which compaction makes its greatest effort"},
 	{Name: "active-defrag-cycle-min", Type: Int, Default: "1", Min: 1, Max: 99, In: Node, Flags: Mutable, OfGroup: true, Doc: "percent of the time that compaction takes at the lower threshold"},
 	{Name: "active-defrag-cycle-max", Type: Int, Default: "25", Min: 1, Max: 99, In: Node, Flags: Mutable, OfGroup: true, Doc: "percent of the time that compaction takes at the upper threshold"},
-	{Name: "active-expire-effort", Type: Int, Default: "1", Min: 1, Max: 10, In: Node, Flags: Mutable, OfGroup: true, Doc: "how much work goes into finding expired keys, 1 to 10"},
+	{Name: "active-expire-effort", Type: Int, Default: "1", Min: 1, Max: 10, In: Node, Flags: Mutable, OfGroup: true, Doc: "how much time a backlog of expired keys may take from clients at first: from 25 percent at 1 to 43 percent at 10"},
 	{Name: "maxmemory", Type: Size, Default: "0", In: Node, Flags: Mutable, OfGroup: true, Doc: "bytes of data. Beyond that, keys are evicted or writes refused. 0: the memory of the machine is the only limit"},
 	{Name: "maxmemory-policy", Type: Enum, Default: "noeviction", Enum: evictionPolicies, In: Node, Flags: Mutable, OfGroup: true, Doc: "which keys are evicted: volatile-lru, volatile-lfu, volatile-random, volatile-ttl (of those with a time to live), allkeys-lru, allkeys-lfu, allkeys-random, or noeviction (writes are refused)"},
 	{Name: "maxmemory-samples", Type: Int, Default: "5", Min: 1, Max: maxInt32, In: Node, Flags: Mutable, OfGroup: true, Doc: "how many keys each eviction chooses from"},

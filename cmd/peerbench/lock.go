@@ -22,6 +22,7 @@ import (
 var underLock = []string{
 	"holdfast/backend.(*Node).runBatch",
 	"holdfast/backend.(*Node).cronTick",
+	"holdfast/backend.(*upkeep).turn",
 }
 
 func lockCommand() *cobra.Command {

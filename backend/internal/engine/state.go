@@ -67,6 +67,8 @@ type State struct {
 	Now     int64     // Began in Unix milliseconds
 	DataNow int64     // Unix milliseconds by which the current commands judge expiries; on a replica, the master's time
 
+	CommandTime time.Duration // for how long the commands of clients and of the master have held Mu in all
+
 	InExec      bool  // a transaction is running
 	Stopped     bool  // the node executes no more commands
 	CronPaused  bool  // DEBUG PAUSE-CRON 1: no periodic work

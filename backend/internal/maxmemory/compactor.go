@@ -1,10 +1,10 @@
 package maxmemory
 
 import (
-	"runtime"
 	"time"
 
 	"holdfast/backend/internal/engine"
+	"holdfast/backend/internal/pacing"
 	"holdfast/conf"
 )
 
@@ -21,9 +21,10 @@ const (
 
 // Compactor runs compaction passes, each of which goes once over the store to reduce memory fragmentation.
 // Redis's active-defrag directives decide when a pass runs and how much time it may take; the store does the
-// work. The engine lock guards a Compactor. Turn takes that lock itself, for one short step at a time.
+// work. The engine lock guards a Compactor. Run takes that lock itself, for one turn at a time.
 type Compactor struct {
 	*engine.State
+	job       *engine.Job
 	pass      pass
 	requested bool          // Purge was called: the next pass runs at maximum effort
 	past      time.Duration // total duration of completed passes
@@ -33,18 +34,23 @@ type Compactor struct {
 }
 
 type pass struct {
-	began   time.Time // start of the compaction pass; zero if none is running
-	urgent  bool      // it runs at maximum effort
-	hurried bool      // memory is short, so it does not rest between steps either
-	share   int       // percentage of the node's time that the pass may use
-	freed   int64
+	began  time.Time // start of the compaction pass; zero if none is running
+	urgent bool      // it runs at maximum effort
+	share  int       // percentage of the node's time that the pass may use
+	freed  int64
+}
+
+func (c *Compactor) init(s *engine.State) {
+	share := func() int { return max(c.plan(time.Now()), 1) }
+	c.State, c.job = s, engine.NewJob(s, engine.Work{Share: share, Turn: c.turn})
 }
 
 // hurry raises the running compaction pass to maximum effort, starting a pass if necessary. Unlike
 // Purge it never queues a second pass, so it may be called repeatedly.
 func (c *Compactor) hurry(now time.Time) {
 	c.begin(now)
-	c.pass.urgent, c.pass.hurried = true, true
+	c.pass.urgent = true
+	c.job.Wake()
 }
 
 // Busy reports whether a pass is running or requested.
@@ -140,24 +146,22 @@ func (c *Compactor) Times(now time.Time) (total, current time.Duration) {
 // ResetStats forgets the time of the passes that have ended.
 func (c *Compactor) ResetStats() { c.past = 0 }
 
-// Turn defragments for part of one cron period; the more fragmentation, the larger the part. Time
-// spent waiting for the engine lock is not counted, or a busy node would make little progress. The turn ends
-// within what is left of the period, or expiry and lazy freeing would miss their next tick.
-func (c *Compactor) Turn(period, left time.Duration) {
+// Run runs the passes until the node stops.
+func (c *Compactor) Run() { c.job.Run() }
+
+// Tick begins a pass if one is due.
+func (c *Compactor) Tick() {
+	if c.plan(time.Now()) > 0 {
+		c.job.Wake()
+	}
+}
+
+// turn continues the running pass for one turn, and reports whether it has more to do.
+func (c *Compactor) turn(p *pacing.Pacer) (more bool) {
 	began := time.Now()
-	var spent time.Duration
-	c.inSteps(max(c.Config().DefragCycleMin, c.Config().DefragCycleMax), func() (more bool) {
-		now := time.Now()
-		share := time.Duration(c.plan(now))
-		if share == 0 {
-			return false
-		}
-		more = c.step(now)
-		took := time.Since(now)
-		c.NoteLatency("active-defrag-cycle", took)
-		spent += took
-		return more && spent < period*share/100 && now.Sub(began) < left*max(share, 75)/100
-	})
+	more = !c.CronPaused && p.Repeat(func() bool { return c.step(began) })
+	c.NoteLatency("active-defrag-cycle", time.Since(began))
+	return more
 }
 
 // decay runs every second and returns a quarter of the store's cached free pages to the operating
@@ -176,22 +180,11 @@ func (c *Compactor) decay() {
 }
 
 // inSteps calls step with the engine lock held until it returns false, for about that percentage of the time.
-// It does not rest after hurry.
 func (c *Compactor) inSteps(percent int, step func() (more bool)) {
-	for pacer := (engine.Pacer{}); ; {
-		c.Mu.Lock()
-		began := time.Now()
-		more := !c.Stopped && !c.CronPaused && step()
-		took, hurried := time.Since(began), c.pass.hurried
-		c.Mu.Unlock()
-		if !more {
-			return
-		}
-		runtime.Gosched() // lets a waiting command take the lock even if there is no rest
-		if !hurried {
-			pacer.RestAfter(took, percent)
-		}
-	}
+	c.Finish(engine.Work{
+		Share: func() int { return percent },
+		Turn:  func(p *pacing.Pacer) bool { return !c.CronPaused && p.Repeat(step) },
+	})
 }
 
 // Purge is MEMORY PURGE: it returns the free pages at once, and compacts sparse ones in the background at

@@ -2,10 +2,7 @@ package maxmemory
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"holdfast/backend/internal/engine"
 	"holdfast/conf"
 )
 
@@ -23,24 +20,5 @@ func TestEffortFollowsFragmentation(t *testing.T) {
 		if got := effort(cfg, c.fragmented*mb, c.used*mb); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
-	}
-}
-
-func TestStepsRestUnlessThePassIsUrgent(t *testing.T) {
-	for urgent, want := range map[bool]time.Duration{false: 14 * time.Millisecond, true: 5 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			c, began, steps := Compactor{State: &engine.State{}}, time.Now(), 0
-			if urgent {
-				c.hurry(began)
-			}
-			c.inSteps(25, func() (more bool) {
-				time.Sleep(500 * time.Microsecond)
-				steps++
-				return steps < 10
-			})
-			if took := time.Since(began); took != want {
-				t.Errorf("urgent %v: the steps took %v, want %v", urgent, took, want)
-			}
-		})
 	}
 }

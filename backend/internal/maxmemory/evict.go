@@ -35,14 +35,14 @@ func (e *Excess) note(over bool, now time.Time) {
 	}
 }
 
-// Configure applies maxmemory from a new configuration. If the limit is exceeded, the cron
-// goroutine begins to evict after the current command.
+// Configure applies maxmemory from a new configuration. If the limit is exceeded, the node
+// begins to evict after the current command.
 func (g *Governor) Configure(cfg *conf.NodeConfig) {
 	g.limit, g.Full = cfg.MaxMemory, false
 	g.evicts = cfg.MaxMemoryPolicy != "noeviction"
 	g.LimitTables()
 	if g.limit > 0 && g.excess() > 0 {
-		g.evictLater()
+		g.EvictLater()
 	}
 }
 
@@ -95,7 +95,7 @@ func (g *Governor) BeforeCommand(execNeeds int64) {
 const evictionSlice = 16
 
 // MakeRoom frees lazily deleted values and then evicts keys, until memory use is within the limit.
-// When the time allowed by maxmemory-eviction-tenacity is up, the cron goroutine does the rest.
+// When the time allowed by maxmemory-eviction-tenacity is up, the node does the rest in the background.
 // MakeRoom returns false if the limit is still exceeded and no more keys may be evicted.
 func (g *Governor) MakeRoom() (ok bool) {
 	cfg := g.Config()
@@ -122,7 +122,7 @@ func (g *Governor) MakeRoom() (ok bool) {
 			return false
 		}
 		if now.Sub(began) > limit && freed {
-			g.evictLater()
+			g.EvictLater()
 			return true
 		}
 	}
@@ -169,13 +169,5 @@ func tenacity(setting int) time.Duration {
 		return time.Duration(500 * math.Pow(1.15, float64(setting-10)) * float64(time.Microsecond))
 	default:
 		return math.MaxInt64
-	}
-}
-
-// evictLater asks the cron goroutine to continue evicting.
-func (g *Governor) evictLater() {
-	select {
-	case g.EvictMore <- struct{}{}:
-	default: // already signaled
 	}
 }

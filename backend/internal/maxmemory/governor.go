@@ -16,15 +16,15 @@ type Deps struct {
 	Scripts      *script.Engine
 	TableBytes   func() int64      // returns the memory of the tables of tracked, watched and awaited keys, and of channels
 	EvictReaders func(bytes int64) // disconnects clients with unsent replies of that total size
+	EvictLater   func()            // has the node call MakeRoom again soon, because it ran out of time
 }
 
-// Governor keeps a node's memory within its limits. The engine lock guards it, except for Guard and EvictMore,
+// Governor keeps a node's memory within its limits. The engine lock guards it, except for Guard,
 // and callers hold that lock unless a method says otherwise. For an ordinary request, the node only
 // reads fields; it calls a method if they show a need.
 type Governor struct {
 	Deps
 	Guard     *memory.Guard // measures what the machine leaves to the process
-	EvictMore chan struct{} // asks the node to call MakeRoom, because a command ran out of time to evict
 	Compactor Compactor
 
 	// The node calls Remeasure when one of these limits is exceeded.
@@ -62,7 +62,8 @@ const (
 
 // Init prepares the governor. It performs no I/O.
 func (g *Governor) Init(deps Deps) {
-	g.Deps, g.Compactor.State, g.EvictMore = deps, deps.State, make(chan struct{}, 1)
+	g.Deps = deps
+	g.Compactor.init(deps.State)
 	g.Allowance.Ask = func(bytes int64) (refusal string) {
 		if g.Grant(bytes) {
 			return ""

@@ -77,7 +77,7 @@ func (p *compaction) step(c *types.Compactor, db *DB) (done bool) {
 		}
 	}
 	piece := func(i int) int {
-		c.Move(&ks.ttl.pieces[i])
+		c.Move(&ks.ttl.pieces[i].ref)
 		return 1
 	}
 	return p.resume(c, db) && c.Dict(ks.dict, &p.buckets, entry) && len(p.unfinished) == 0 &&

@@ -1,6 +1,10 @@
 package store
 
-import "holdfast/backend/internal/store/types"
+import (
+	"cmp"
+
+	"holdfast/backend/internal/store/types"
+)
 
 // ExpireOf returns key's expiry in Unix ms, or NoExpire. ok is false if there is no such key.
 func (db *DB) ExpireOf(key []byte) (ms int64, ok bool) {
@@ -44,4 +48,16 @@ func (db *DB) Persist(key []byte) bool {
 	db.ks.setExpire(e, NoExpire)
 	db.changed(key)
 	return true
+}
+
+// NextExpiryOf returns the time in Unix ms at which key or one of its hash fields expires, whichever is earlier. ok is
+// false if there is no such time. It counts neither an access nor a hit or miss.
+func (db *DB) NextExpiryOf(key []byte) (ms int64, ok bool) {
+	e := db.find(key)
+	if e == 0 {
+		return 0, false
+	}
+	whole, field := db.ks.expireOf(e), db.ks.nextFieldExpiry(e)
+	ms = min(cmp.Or(whole, field), cmp.Or(field, whole))
+	return ms, ms != 0
 }

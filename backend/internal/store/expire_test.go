@@ -17,7 +17,7 @@ func TestExpiryModes(t *testing.T) {
 	mustGet(t, db, "k", "v")
 	s.SetExpiry(ExpiryHide)
 	mustNot(t, db, "k")
-	if expireSome(s, 100) != 0 || db.Len() != 1 {
+	if s.ActiveExpire(100) || db.Len() != 1 {
 		t.Fatal("a replica deleted by itself")
 	}
 	db.Scan(0, 10, func(key []byte, _ Type) { t.Errorf("Scan shows %s", key) })
@@ -150,8 +150,7 @@ func TestExpiryIndex(t *testing.T) {
 		}
 	}
 	s.SetNow(s.Now() + 500)
-	for range 10_000 {
-		expireSome(s, 100)
+	for s.ActiveExpire(100) {
 	}
 	for k, at := range model {
 		if past := at != 0 && at < s.Now(); past == (db.ks.dict.Find(b(k)) != 0) {
@@ -167,45 +166,12 @@ func TestAverageTTLResetsWhenNoKeyExpires(t *testing.T) {
 	s := newTestStore(t)
 	db := s.DB(0)
 	db.Set(b("k"), b("v"), s.Now()+60_000)
-	expireSome(s, 100)
 	if got := db.AvgTTL(); got != 60_000 {
 		t.Fatalf("average TTL %d, want 60000", got)
 	}
 	db.Set(b("k"), b("v"), NoExpire)
-	expireSome(s, 100)
 	if got := db.AvgTTL(); got != 0 {
 		t.Errorf("average TTL %d although no key expires", got)
-	}
-}
-
-// expireSome looks at about max keys, with Redis's defaults.
-func expireSome(s *Store, max int) (expired int) {
-	c := ExpireCycle{Sample: 20, Acceptable: 10}
-	s.ActiveExpire(&c, max)
-	return c.Expired
-}
-
-// A round stays with a database that is full of keys that are past, comes round
-// to all of them, and ends.
-func TestExpireCycle(t *testing.T) {
-	s := newTestStore(t)
-	for i := range 3000 {
-		s.DB(1).Set(fmt.Append(nil, i), b("v"), s.Now()+1)
-		s.DB(3).Set(fmt.Append(nil, i), b("v"), s.Now()+1_000_000)
-	}
-	s.SetNow(s.Now() + 2)
-	c := ExpireCycle{Sample: 20, Acceptable: 10}
-	steps := 1
-	for ; s.ActiveExpire(&c, 400); steps++ {
-		if steps > 100 {
-			t.Fatal("a round does not end")
-		}
-	}
-	if s.DB(1).Len() != 0 || s.DB(3).Len() != 3000 || c.Expired != 3000 {
-		t.Errorf("%d keys that are past left; %d expired", s.DB(1).Len(), c.Expired)
-	}
-	if want := 3000/400 + 1; steps != want || c.Looked > 3000+2*20 {
-		t.Errorf("%d steps, want %d; looked at %d keys", steps, want, c.Looked)
 	}
 }
 

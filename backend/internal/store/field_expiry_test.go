@@ -77,7 +77,7 @@ func (m *fieldModel) step() {
 		m.s.SwapDB(0, 1)
 		m.dbs[0], m.dbs[1] = m.dbs[1], m.dbs[0]
 	case 8:
-		m.s.ActiveExpire(&ExpireCycle{Sample: 1}, 1+m.IntN(50))
+		m.s.ActiveExpire(1 + m.IntN(50))
 	case 9:
 		db.ExpireDueFields(b(key))
 	case 10, 11:
@@ -252,9 +252,9 @@ func TestFieldsExpireInBoundedSteps(t *testing.T) {
 		putExpiring(s.DB(5), fmt.Sprint(i), 5)
 	}
 	s.SetNow(s.Now() + 2)
-	for c, more := (&ExpireCycle{Sample: 20}), true; more; {
+	for more := true; more; {
 		before := s.Stats.ExpiredFields
-		if more = s.ActiveExpire(c, 99); s.Stats.ExpiredFields-before > 99 {
+		if more = s.ActiveExpire(99); s.Stats.ExpiredFields-before > 99 {
 			t.Fatalf("one step deleted %d fields", s.Stats.ExpiredFields-before)
 		}
 	}
@@ -319,7 +319,7 @@ func TestSnapshotKeepsFieldExpiries(t *testing.T) {
 		f := w.FreezeLarge(between(func() {
 			m.edit(db, "h", 2000)
 			m.s.SetNow(m.s.Now() + m.Int64N(2))
-			m.s.ActiveExpire(&ExpireCycle{Sample: 1}, 1)
+			m.s.ActiveExpire(1)
 			m.s.Compact(1)
 			if m.s.Tidy(1); len(got) == len(want)/2 {
 				db.Delete(b("h"))

@@ -93,6 +93,9 @@ func (s *Store) Tidy(n int) (more bool) {
 	if s.walk != nil && s.walk.aborted() {
 		s.walk.Step(n * sweepCost)
 	}
+	for _, db := range s.dbs {
+		db.ks.ttl.shrink(0)
+	}
 	more = s.Reclaim(n)
 	more = s.repack(n) || more
 	return more || s.walk != nil && s.walk.aborted()

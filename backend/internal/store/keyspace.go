@@ -33,8 +33,7 @@ type keyspace struct {
 	ttl     ttlIndex
 	hashes  *types.ExpiryIndex // the hashes that have a field with an expiry, by the earliest such time
 	repacks repackQueue
-	avgTTL  int64 // running average of the keys' time to live, in ms
-	walkDB  int   // index that this database had when the running snapshot began
+	walkDB  int // index that this database had when the running snapshot began
 
 	ageCursor uint64 // scan cursor of AgeClocks
 
@@ -78,6 +77,9 @@ func (db *DB) insert(key []byte, n int, meta uint32, expire int64) types.Ref {
 		f(db.index, key)
 	}
 	db.s.assist()
+	if w := db.s.walk; w != nil {
+		w.lag++
+	}
 	return db.ks.insert(key, n, meta, expire)
 }
 
@@ -95,7 +97,7 @@ func (ks *keyspace) insert(key []byte, n int, meta uint32, expire int64) types.R
 	if e == 0 {
 		return 0
 	}
-	slot, ok := ks.ttl.add(e)
+	slot, ok := ks.ttl.add(e, expire)
 	if !ok {
 		ks.dict.Remove(e)
 		return 0

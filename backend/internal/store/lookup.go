@@ -172,8 +172,6 @@ type Inspection struct {
 	Expire   int64     // Unix ms, or NoExpire
 	Clock    uint32    // raw 24 bits of LRU or LFU data
 	Idle     uint32    // seconds since the last access; meaningless under an LFU policy
-
-	ExpiringFields bool // the value is a hash in which a field has an expiry
 }
 
 // Inspect returns details about a key. It counts neither an access nor a hit or miss.
@@ -185,7 +183,6 @@ func (db *DB) Inspect(key []byte) (o Inspection, ok bool) {
 	meta := db.ks.dict.Meta(e)
 	o = Inspection{Value: db.ks.value(e), Block: e, Expire: db.ks.expireOf(e), Clock: meta & metaClock, Idle: db.s.idle(meta)}
 	o.Encoding, _ = db.Encoding(key)
-	o.ExpiringFields = db.ks.nextFieldExpiry(e) != 0
 	return o, true
 }
 

@@ -70,6 +70,7 @@ type Stats struct {
 	Evicted int64 // number of keys evicted (evicted_keys in INFO)
 
 	ExpiredFields int64 // number of hash fields deleted because they expired (expired_subkeys in INFO)
+	Swept         int64 // number of keys that were examined in the search for expired ones
 
 	LazyFreed int64 // number of values freed in the background (lazyfreed_objects in INFO)
 	Compact   CompactStats
@@ -94,7 +95,7 @@ type Store struct {
 	phase     uint32 // a bit that flips when a snapshot starts; a key whose own bit (metaPhase) differs has not been saved in that snapshot yet
 	walk      *Walk
 	retired   []*heap // memory regions that held the data before a flush; Tidy frees them
-	sweep     int     // database with which the active expire cycle continues
+	sweep     int     // database in which expired keys were last looked for
 
 	repacksGroups bool // see RepackStreamsWithGroups
 
@@ -234,7 +235,7 @@ func (db *DB) Tables() []types.TableStats { return db.ks.dict.Tables() }
 // Overhead returns how many bytes the table of keys and the indexes of expiries take, without the
 // entries.
 func (db *DB) Overhead() (keys, expires int) {
-	return db.ks.dict.Overhead(), len(db.ks.ttl.pieces)*ttlPiece*4 + db.ks.hashes.Overhead()
+	return db.ks.dict.Overhead(), len(db.ks.ttl.pieces)*ttlPieceBytes + db.ks.hashes.Overhead()
 }
 
 // Index returns the database's number.
@@ -247,8 +248,8 @@ func (db *DB) Len() int { return db.ks.dict.Len() }
 // Expires returns the number of keys that have a time to live.
 func (db *DB) Expires() int { return db.ks.ttl.n }
 
-// AvgTTL returns the running average time to live, in ms, for INFO keyspace.
-func (db *DB) AvgTTL() int64 { return db.ks.avgTTL }
+// AvgTTL returns the average time to live of the keys that have one, in ms, for INFO keyspace.
+func (db *DB) AvgTTL() int64 { return max(db.ks.ttl.sum.mean(db.ks.ttl.n)-db.s.now, 0) }
 
 // changed calls Hooks.Changed for key. If key points into the store, its entry must not have been
 // freed yet.

@@ -24,6 +24,7 @@ type Walk struct {
 	left   []*keyspace // databases not finished yet; cursor is the position in the first of them
 	cursor uint64
 	cost   int // bytes visited in this step
+	lag    int // number of keys added since the beginning, less the entries passed
 	warm   int // number of buckets after cursor that are prefetched
 
 	freezer Freezer // queue of large values; unused unless FreezeLarge was called
@@ -80,6 +81,7 @@ func (w *Walk) Step(n int) (done bool, err error) {
 			if (ks.dict.Meta(e)^w.s.phase)&metaPhase != 0 {
 				w.visit(ks, e)
 			}
+			w.lag--
 		})
 		w.cost += sweepCost / 8 // an empty bucket takes time too
 		if w.cursor == 0 {
@@ -94,6 +96,11 @@ func (w *Walk) Step(n int) (done bool, err error) {
 	}
 	return true, w.err
 }
+
+// Behind reports whether more keys have been added than Step has passed. The walk has to pass new keys too, so the caller
+// must then call Step more often. A walk that keeps up ends when its database has at most about tripled. While it waits for a large
+// value, it passes no keys, and is not behind.
+func (w *Walk) Behind() bool { return w.lag > 0 && w.freezer.Len() == 0 }
 
 // Abort cancels the iteration: the sink is no longer called, and Step returns err. Store.Tidy later
 // marks the remaining entries as visited, so that another Walk can start.

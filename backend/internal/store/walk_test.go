@@ -79,7 +79,7 @@ func mutate(s *Store, rng *rand.Rand) {
 		db.Copy(key, s.DB(rng.IntN(3)), other)
 	case op < 1350:
 		s.SetNow(s.Now() + rng.Int64N(3))
-		expireSome(s, 50)
+		s.ActiveExpire(50)
 	case op < 1400:
 		s.Tidy(20)
 	case op < 1700:

@@ -2,7 +2,7 @@
 // the snapshot file, the base of the append-only file, and what a replica gets in a full resync.
 //
 // Redis forks to take a snapshot. Here one goroutine iterates over the store instead, holding the
-// engine lock for a fraction of a millisecond at a time. A key that a command is about to change is
+// engine lock for one turn at a time (package pacing). A key that a command is about to change is
 // encoded before the change (store.Walk). A large key becomes copy-on-write instead (types.Frozen),
 // and is encoded incrementally (see slicer). Encoded data that the receiver has not read yet waits in
 // memory, and beyond a limit on disk (see output).

@@ -8,19 +8,20 @@ import (
 	"runtime"
 	"time"
 
+	"holdfast/backend/internal/pacing"
 	"holdfast/backend/internal/rdb"
 	"holdfast/backend/internal/store"
 )
 
 const (
-	// holdTime is how long one step of a snapshot holds the engine lock. The step checks the elapsed
-	// time after every stepSize bytes.
-	holdTime = 250 * time.Microsecond
+	// stepSize is the number of bytes after which a step checks whether its turn is over.
 	stepSize = 8 << 10
-	// restFactor is the longest pause between two steps of a snapshot, as a multiple of holdTime. A
-	// snapshot thus runs at least 1/25 of the time, which bounds its duration. While a replica waits
-	// for a snapshot, restFactorReplica applies instead, and the snapshot runs at least 1/9 of the
-	// time.
+	// share is the percentage of the time that a snapshot earns beside long commands (see package pacing). It is
+	// pacing.MaxShare while keys are added faster than the snapshot passes them.
+	share = 25
+	// restFactor is the longest pause between two steps of a snapshot, as a multiple of the step. Beside short
+	// commands, a snapshot thus runs at least 1/25 of the time, which bounds its duration. While a replica waits
+	// for a snapshot, restFactorReplica applies instead, and the snapshot runs at least 1/9 of the time.
 	restFactor        = 24
 	restFactorReplica = 8
 	// busyLoop is the fraction of time for which a saturated event loop holds the engine lock to run
@@ -40,12 +41,15 @@ type walk struct {
 	engine Engine
 	data   *store.Store
 	walk   *store.Walk
+	pacer  *pacing.Pacer
 	paused time.Time     // end of the last step
-	held   time.Duration // how long the last step held the engine lock
+	held   time.Duration // how long the last step held the engine lock beyond the time that it had earned
+	wrote  time.Duration // how long it took to write the output of the last step
 	busy   float64       // fraction of the pause before the last step during which commands held the lock
 	spent  int64         // total ns for which commands had held the engine lock, as of the last step
 	parts  []part        // encoded pieces of the snapshot that the last step made ready for writing
 	midKey bool          // the last step ended within a large key
+	behind bool          // the last step ended behind the new keys
 
 	// The engine lock guards the fields below.
 	enc    Encoder
@@ -82,6 +86,7 @@ func (k *walk) start(cut func() rdb.Info) error {
 		return err
 	}
 	k.data, k.paused, k.spent = data, time.Now(), k.engine.CommandTime()
+	k.pacer = pacing.New(time.Duration(k.spent))
 	info := cut()
 	k.base = info.AOFBase
 	k.enc.Header(info)
@@ -101,7 +106,9 @@ func (k *walk) run(ctx context.Context, w io.Writer) error {
 		done, err = k.step()
 		runtime.Gosched() // lets an event loop that waits for the engine lock run without waking another thread
 		if err == nil {
+			began := time.Now()
 			err = k.write(ctx, w, done)
+			k.wrote = time.Since(began)
 		}
 		if err == nil && !done {
 			err = k.rest(ctx)
@@ -114,7 +121,7 @@ func (k *walk) run(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// step encodes keys for about holdTime under the engine lock. It sets k.parts to the output that has
+// step encodes keys for one turn under the engine lock. It sets k.parts to the output that has
 // become ready since the previous step.
 func (k *walk) step() (done bool, err error) {
 	k.engine.Lock()
@@ -128,23 +135,35 @@ func (k *walk) step() (done bool, err error) {
 	}
 	began, spent := time.Now(), k.engine.CommandTime()
 	k.busy = float64(spent-k.spent) / float64(max(began.Sub(k.paused), 1))
-	size, hold := stepSize, holdTime
-	if k.engine.KeyDelay() > 0 {
-		size, hold = 1, 0 // one key at a time
+	percent := share
+	if k.behind {
+		percent = pacing.MaxShare
 	}
-	k.inStep = true
-	for again := true; again; again = !done && err == nil && k.held < hold {
-		done, err = k.walk.Step(size)
-		if err == nil {
-			k.large.advance(stepSize)
-		}
-		k.held = time.Since(began)
-	}
-	k.inStep = false
+	k.pacer.Begin(time.Duration(spent), percent)
+	done, err = k.encode()
+	k.held, k.behind = k.pacer.End(), k.walk.Behind()
 	k.large.flush()
 	k.parts, k.midKey = k.out.swap(k.parts), k.large.begun()
-	k.paused, k.spent = began.Add(k.held), spent
+	k.paused, k.spent = time.Now(), spent
 	return done, cmp.Or(err, k.out.failed)
+}
+
+// encode continues the iteration until the turn is over. A long turn ends before its output has to go to the spill file.
+func (k *walk) encode() (done bool, err error) {
+	size, full := stepSize, k.out.encoded()+int64(max(k.out.room/4, maxWhole))
+	if k.engine.KeyDelay() > 0 {
+		size, full = 1, 0 // one key at a time
+	}
+	k.inStep = true
+	k.pacer.Repeat(func() (more bool) {
+		if done, err = k.walk.Step(size); err != nil {
+			return false
+		}
+		k.large.advance(stepSize)
+		return !done && k.out.encoded() < full
+	})
+	k.inStep = false
+	return done, err
 }
 
 // entry encodes one small key. The store calls entry during a step, and also before a command changes
@@ -190,12 +209,17 @@ func (k *walk) write(ctx context.Context, w io.Writer, done bool) error {
 }
 
 // rest sleeps between two steps of the snapshot, so that client commands can run. The time spent
-// writing out the last step's data counts toward the sleep.
+// writing out the last step's data counts toward the sleep. A snapshot that is behind does not sleep.
 func (k *walk) rest(ctx context.Context) error {
 	if k.engine.KeyDelay() > 0 && !k.midKey {
 		return k.delay(ctx)
 	}
-	left := pause(k.held, k.busy, k.owner.ForReplicas(), k.engine.Pressure()) - time.Since(k.paused)
+	var planned time.Duration
+	if !k.behind {
+		planned = pause(k.held, k.busy, k.owner.ForReplicas(), k.engine.Pressure())
+	}
+	k.pacer.Rested(max(planned, k.wrote))
+	left := planned - time.Since(k.paused)
 	if left <= 0 {
 		return ctx.Err()
 	}

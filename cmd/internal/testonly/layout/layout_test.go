@@ -31,7 +31,7 @@ var containers = []string{"backend/dense", "backend/netio/bufpool"}
 
 // engineState lists the packages that a node's shared state consists of. None of them is a subsystem.
 var engineState = []string{
-	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency", "backend/internal/rdb", "backend/internal/store/types",
+	"backend/internal/enginelock", "backend/internal/fitness", "backend/internal/info", "backend/internal/latency", "backend/internal/pacing", "backend/internal/rdb", "backend/internal/store/types",
 	"backend/internal/repl", "backend/internal/role", "backend/internal/store", "backend/internal/unit", "backend/protocol", "conf",
 }
 
@@ -84,7 +84,7 @@ var directions = []struct {
 	{"backend/internal/clients/tracking", nil},
 	{"backend/internal/clients/waitlist", nil},
 	{"backend/internal/clients/pubsub", []string{"backend/resp", "backend/command", "backend/protocol", "backend/netio/bufpool"}},
-	{"backend/internal/format/snapshot", []string{"backend/resp", "backend/internal/format/aof", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/store/types"}},
+	{"backend/internal/format/snapshot", []string{"backend/resp", "backend/internal/format/aof", "backend/internal/pacing", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store", "backend/internal/store/types"}},
 	{"backend/internal/format/keyhash", []string{"backend/resp", "backend/internal/rdb", "backend/internal/store", "backend/internal/store/types"}},
 	{"backend/internal/archive", []string{"backend/resp", "backend/command", "backend/internal/format/aof", "backend/internal/encryption", "backend/internal/datadir", "backend/internal/backup/objectstore", "backend/internal/rdb", "backend/internal/repl", "backend/internal/store"}},
 	{"backend/internal/encryption", []string{"conf"}},

@@ -22,7 +22,7 @@ var nodeRows = [][]string{
 	{"script"},
 	{"store"},
 	{"clients"},
-	{"datadir", "memory", "latency", "sock", "splice", "doubledouble"},
+	{"datadir", "memory", "latency", "pacing", "sock", "splice", "doubledouble"},
 }
 
 // pinned gives the folders of the packages that lie beside them instead of inside. Released names of backend and
