@@ -9,20 +9,12 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Each job has work for dozens of short turns. Between commands that take seconds, it must need only a few.
+// Each job has work for many short turns. Between commands that take seconds, it must need only a few.
 func TestJobsFinishBetweenLongCommands(t *testing.T) {
 	const keys, mostTurns = 1<<17 + 1, 8 // the last key makes the table grow
 	fill := func(n *Node, expire int64) {
 		for i := range keys {
 			_ = n.Store.DB(0).Set(fmt.Append(nil, i), nil, expire)
-		}
-	}
-	thinOut := func(n *Node, keeping int) {
-		fill(n, store.NoExpire)
-		for i := range keys {
-			if i%keeping != 0 {
-				n.Store.DB(0).Delete(fmt.Append(nil, i))
-			}
 		}
 	}
 	empty := func(n *Node) bool { return n.Store.Len() == 0 }
@@ -48,9 +40,18 @@ func TestJobsFinishBetweenLongCommands(t *testing.T) {
 			n.Store.DB(0).Flush()
 		}, func(n *Node) bool { return n.Store.PendingObjects() == 0 }},
 		{"growing a table", func(n *Node) { fill(n, store.NoExpire) }, rehashed},
-		{"shrinking a table", func(n *Node) { thinOut(n, 9) }, rehashed},
+		{"shrinking a table", func(n *Node) {
+			fill(n, store.NoExpire)
+			n.Store.Rehash(2 * keys)
+			for i := 0; i < keys && rehashed(n); i++ {
+				n.Store.DB(0).Delete(fmt.Append(nil, i))
+			}
+		}, rehashed},
 		{"compaction", func(n *Node) {
-			thinOut(n, 2)
+			fill(n, store.NoExpire)
+			for i := 0; i < keys; i += 2 {
+				n.Store.DB(0).Delete(fmt.Append(nil, i))
+			}
 			execute(n, "MEMORY PURGE")
 		}, func(n *Node) bool { return !n.memory.Compactor.Busy() }},
 	} {

@@ -37,8 +37,8 @@ type Stats struct {
 	Store                      store.Stats
 	Syncs                      repl.FeedStats
 	Channels, Patterns, Shards int     // numbers of Pub/Sub channels, patterns and shard channels with subscribers
-	ExpiredStale               float64 // running average of the share of keys that the expire cycle finds expired
-	ExpireCapReached           int64   // expire cycles that ended for lack of time
+	ExpiredStale               float64 // estimated share of the keys with an expiry that have expired, but are not deleted yet
+	ExpireCapReached           int64   // cron ticks at which expired keys were left from an earlier one
 	ExpireTime                 time.Duration
 	OverLimit, OverLimitNow    time.Duration // time spent above maxmemory: in total, and in the current episode
 	Defrag, DefragNow          time.Duration // time spent on compaction: in total, and in the current pass

@@ -97,9 +97,9 @@ func (w *Walk) Step(n int) (done bool, err error) {
 	return true, w.err
 }
 
-// Behind reports whether more keys have been added than Step has passed. The walk has to pass new keys too, so the caller
-// must then call Step more often. A walk that keeps up ends when its database has at most about tripled. While it waits for a large
-// value, it passes no keys, and is not behind.
+// Behind reports whether more keys have been added than Step has passed. The walk has to pass new keys too, so the
+// caller must then call Step more often. A walk that keeps up ends by the time its database has about tripled. While it
+// waits for a large value, it passes no keys, and is not behind.
 func (w *Walk) Behind() bool { return w.lag > 0 && w.freezer.Len() == 0 }
 
 // Abort cancels the iteration: the sink is no longer called, and Step returns err. Store.Tidy later
