@@ -190,6 +190,15 @@ var subjects = []*subject{
 			}}},
 	},
 	streamSubject("stream", "", "XADD K N-1 f V", "XDEL K N-1", bulk("XTRIM K MAXLEN N", rest), bulk("XTRIM K MINID ~ N", surplus),
+		history{name: "had entries with their own nodes", play: func(p *player) {
+			for range p.left {
+				p.value = strings.Repeat(long, 20)
+				large := p.fill(1)[0]
+				p.value = ""
+				p.fill(1)
+				p.run(p.remove, large)
+			}
+		}},
 		history{name: "capped", play: func(p *player) {
 			for i := range p.size - 1 {
 				p.do("XADD", p.key, "MAXLEN", strconv.Itoa(3+p.left%20), strconv.Itoa(i+1), "f", "v")

@@ -17,7 +17,7 @@ import (
 const (
 	maxWorkRatio   = 3
 	maxMemoryRatio = 2
-	usualSize      = 2000 // elements at the peak of a history
+	usualSize      = 1000 // elements at the peak of a history
 )
 
 func TestHistories(t *testing.T) {
@@ -25,9 +25,9 @@ func TestHistories(t *testing.T) {
 	if testkit.RunsLong() {
 		sizes = append(sizes, 10*usualSize)
 	}
-	eachHistory(sizes, func(name string, s *subject, h history, size int) {
+	eachHistory(sizes, func(name string, s *subject, h history, to shape) {
 		t.Run(name, func(t *testing.T) {
-			aged := play(t, s, h, size, seed)
+			aged := play(t, s, h, to, seed)
 			fresh := aged.freshCopy()
 			if got, want := aged.content(), fresh.content(); !slices.Equal(got, want) {
 				t.Fatalf("the replies differ from those of a fresh copy:\n%.500s\n%.500s", got, want)
@@ -47,9 +47,9 @@ func TestHistories(t *testing.T) {
 
 // BenchmarkHistories reports the highest ratio of a command's time after a history to its time on a fresh copy.
 func BenchmarkHistories(b *testing.B) {
-	eachHistory([]int{10 * usualSize, 100 * usualSize}, func(name string, s *subject, h history, size int) {
+	eachHistory([]int{10 * usualSize, 200 * usualSize}, func(name string, s *subject, h history, to shape) {
 		b.Run(name, func(b *testing.B) {
-			aged := play(b, s, h, size, *seedFlag)
+			aged := play(b, s, h, to, *seedFlag)
 			fresh := aged.freshCopy()
 			names := fresh.names()
 			worst, command := 0.0, ""
@@ -65,33 +65,52 @@ func BenchmarkHistories(b *testing.B) {
 	})
 }
 
-func eachHistory(sizes []int, run func(name string, s *subject, h history, size int)) {
+// shape is the number of elements at the peak of a history, and whether "few" or "many" are left at its end.
+type shape struct {
+	size int
+	left string
+}
+
+func eachHistory(sizes []int, run func(name string, s *subject, h history, to shape)) {
+	var shapes []shape
 	for _, size := range sizes {
-		for _, s := range subjects {
-			for _, h := range slices.Concat(commonHistories, s.histories) {
-				if !h.scans || s.scan != "" {
-					run(fmt.Sprintf("%s/%s/%d", s.name, h.name, size), s, h, size)
-				}
+		shapes = append(shapes, shape{size, "few"}, shape{size, "many"})
+	}
+	for _, s := range subjects {
+		for _, h := range slices.Concat(commonHistories, s.histories) {
+			if h.scans && s.scan == "" {
+				continue
+			}
+			for _, to := range shapes {
+				run(fmt.Sprintf("%s/%s/%d/%s", s.name, h.name, to.size, to.left), s, h, to)
 			}
 		}
 	}
 }
 
 // play returns a store that has gone through history h, and has then been idle.
-func play(t testing.TB, s *subject, h history, size int, seed uint64) *player {
+func play(t testing.TB, s *subject, h history, to shape, seed uint64) *player {
+	size := to.size
 	p := &player{rig: newRig(t), subject: s, size: size, key: "k"}
-	p.Rand = rand.New(rand.NewPCG(seed, uint64(size)+checksum(s.name+h.name)))
-	order, err := store.ParseScanOrder(fmt.Sprintf("%016x%016x%016x%016x", p.Uint64(), p.Uint64(), p.Uint64(), p.Uint64()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.Store.SetScanOrder(order)
+	p.Rand = rand.New(rand.NewPCG(seed, uint64(size)+checksum(s.name+h.name+to.left)))
+	p.drawScanOrder()
 	p.Store.RepackStreamsWithGroups(true)
-	p.left = []int{5 + p.IntN(50), 130 + p.IntN(100), size / 10, size/4 + p.IntN(size/4)}[p.IntN(4)]
+	p.left = []int{5 + p.IntN(50), 130 + p.IntN(100)}[p.IntN(2)] // within the compact encodings, or just beyond
+	if to.left == "many" {
+		p.left = size/10 + p.IntN(size*4/10)
+	}
 	p.run(s.create, "")
 	h.play(p)
 	p.idle()
 	return p
+}
+
+func (p *player) drawScanOrder() {
+	order, err := store.ParseScanOrder(fmt.Sprintf("%016x%016x%016x%016x", p.Uint64(), p.Uint64(), p.Uint64(), p.Uint64()))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.Store.SetScanOrder(order)
 }
 
 func checksum(text string) (sum uint64) {
@@ -117,7 +136,7 @@ func (p *player) freshCopy() *player {
 	fresh := &player{rig: newRig(p.t), Rand: p.Rand, subject: p.subject, key: p.key}
 	fresh.Now = p.Now
 	fresh.Store.SetNow(p.Now)
-	fresh.Store.SetScanOrder(p.Store.ScanOrder())
+	fresh.drawScanOrder() // in the same order, the content of a partial scan would have adjacent hashes here too
 	p.copy(p, fresh)
 	fresh.idle()
 	return fresh

@@ -27,20 +27,20 @@ type repacker interface {
 	Root() types.Root
 }
 
-// needsRepack reports whether v should be listed in a repackQueue. Lists stay packed as they change.
-func (v *Value) needsRepack() bool {
-	switch v.Type {
+// needsRepack reports whether the key of entry e should be listed. Lists stay packed as they change.
+func (ks *keyspace) needsRepack(e types.Ref) bool {
+	switch sp := ks.h.space; ks.typeOf(e) {
 	case Hash:
-		h := v.Hash()
+		h := sp.OpenHash(ks.root(e))
 		return h.NeedsRepack()
 	case Set:
-		s := v.Set()
+		s := sp.OpenSet(ks.root(e))
 		return s.NeedsRepack()
 	case ZSet:
-		z := v.ZSet()
+		z := sp.OpenZSet(ks.root(e))
 		return z.NeedsRepack()
 	case Stream:
-		s := v.Stream()
+		s := sp.OpenStream(ks.root(e))
 		return s.NeedsRepack()
 	}
 	return false
@@ -64,7 +64,7 @@ func (v *Value) repacker() repacker {
 // scheduleRepack lists the key of entry e if its value needs a repack.
 func (db *DB) scheduleRepack(e types.Ref) {
 	ks := db.ks
-	if v := ks.value(e); ks.dict.Meta(e)&metaRepack != 0 || !v.needsRepack() {
+	if ks.dict.Meta(e)&metaRepack != 0 || !ks.needsRepack(e) {
 		return
 	}
 	var now [8]byte

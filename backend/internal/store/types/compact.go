@@ -139,12 +139,11 @@ func (c *Compactor) Dict(d *Dict, at *CompactCursor, visit func(from, to Ref)) (
 // table completes any rehash of d, compacts the bucket array and the positions, and reports whether it
 // has finished.
 func (c *Compactor) table(d *Dict, at *CompactCursor) (done bool) {
-	for d.moved >= 0 && d.paused == 0 {
+	for d.paused == 0 && d.Rehash(warmBuckets) {
+		c.work -= warmBuckets
 		if c.Spent() {
 			return false
 		}
-		d.Rehash(warmBuckets)
-		c.work -= warmBuckets
 	}
 	if t := &d.tables[0]; c.Move(&t.ref) {
 		t.buckets = refs(c.a, t.ref, len(t.buckets))

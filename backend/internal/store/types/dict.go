@@ -266,9 +266,11 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 		d.a.Free(e)
 		return 0
 	}
-	*d.at(e) = entry{meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
+	*d.at(e) = entry{next: *b, meta: d.generation, klen: uint32(len(key)), vlen: uint32(vlen)}
 	copy(d.Key(e), key)
-	d.link(t, b, e)
+	*b = e
+	t.used++
+	d.checkChain(t, e)
 	return e
 }
 

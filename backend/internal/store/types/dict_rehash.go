@@ -16,13 +16,9 @@ const removalStep = 4
 func (d *Dict) step() { d.Rehash(1) }
 
 // Rehash moves up to n buckets of a rehash in progress and reports whether more remain. The node calls
-// it from a timer, so that a rehash also finishes on an idle server.
-func (d *Dict) Rehash(n int) bool {
-	if d.moved >= 0 && d.paused == 0 {
-		d.rehash(n)
-	}
-	return d.moved >= 0
-}
+// it from a timer, so that a rehash also finishes on an idle server. If the arena has no space to
+// continue, it returns false, so that no caller waits for the rehash.
+func (d *Dict) Rehash(n int) (more bool) { return d.moved >= 0 && d.rehash(n) }
 
 // Pause stops rehashing until Resume, so that entries keep their places while
 // a caller steps through buckets. Calls nest.
@@ -106,10 +102,14 @@ func (d *Dict) startRehash(buckets int) {
 	d.moved = 0
 }
 
-// rehash moves up to n buckets to the new table. It visits at most 10*n empty buckets, so that one
+// rehash implements Rehash. It visits at most 10*n empty buckets, so that one
 // call stays short even in a sparse table.
-func (d *Dict) rehash(n int) {
+func (d *Dict) rehash(n int) (more bool) {
+	if d.paused > 0 {
+		return true
+	}
 	from, to := &d.tables[0], &d.tables[1]
+	joinsChains := len(to.buckets) < len(from.buckets) || from.scattered // growth only splits them
 	for empty := n * 10; n > 0 && d.moved < len(from.buckets); d.moved++ {
 		if d.moved%warmBuckets == 0 { // in a large table, cache misses dominate the cost of moving entries
 			d.warmFirst(from.buckets[d.moved:])
@@ -122,14 +122,20 @@ func (d *Dict) rehash(n int) {
 			continue
 		}
 		if from.scattered != to.scattered && !d.movePositions(e, to) {
-			return
+			return false
 		}
 		n--
 		from.buckets[d.moved] = 0
 		for e != 0 {
-			next := d.at(e).next
-			d.link(to, &to.buckets[d.slot(to, d.hash(d.Key(e)))], e)
+			en := d.at(e)
+			next := en.next
+			b := &to.buckets[d.slot(to, d.hash(d.Key(e)))]
+			en.next, *b = *b, e
 			from.used--
+			to.used++
+			if joinsChains {
+				d.checkChain(to, e)
+			}
 			e = next
 		}
 	}
@@ -139,6 +145,7 @@ func (d *Dict) rehash(n int) {
 		d.moved = -1
 		d.shrink() // entries may have been deleted during the rehash
 	}
+	return d.moved >= 0
 }
 
 func bucketsFor(n int) int {

@@ -40,28 +40,24 @@ func (d *Dict) slot(t *table, h uint64) int {
 
 func (d *Dict) scattered() bool { return d.tables[0].scattered || d.tables[1].scattered }
 
-// link adds entry e to a bucket of table t, and notes if that crowds the table.
-func (d *Dict) link(t *table, bucket *Ref, e Ref) {
-	next := *bucket
-	d.at(e).next = next
-	*bucket = e
-	t.used++
-	if next != 0 && !t.crowded && !t.scattered {
-		t.crowded = d.tooLong(t, next)
+// checkChain marks table t as crowded if it is plain, and the chain that begins at e is too long.
+func (d *Dict) checkChain(t *table, e Ref) {
+	for length := 1; e != 0; length++ {
+		if length > fewEntries && length > t.chainLimit() {
+			t.crowded = !t.scattered
+			return
+		}
+		e = d.at(e).next
 	}
 }
 
-// tooLong reports whether the chain that begins at e is longer than chance explains. Chance produces
-// longer chains in larger and in fuller tables.
-func (d *Dict) tooLong(t *table, e Ref) bool {
+// chainLimit returns the length of the longest chain that chance explains, which grows with the table's size and load.
+func (t *table) chainLimit() int {
 	limit := 9 + bits.Len(uint(len(t.buckets)))/3
 	if t.used > len(t.buckets) {
 		limit += 5
 	}
-	for ; e != 0 && limit > 0; limit-- {
-		e = d.at(e).next
-	}
-	return limit == 0
+	return limit
 }
 
 // needsScattering reports whether the entries would crowd a plain table of the given size.

@@ -153,6 +153,11 @@ func TestScatteredDictIsCompactedAndRunsOutOfSpace(t *testing.T) {
 	if n < 100 || !d.scattered() {
 		t.Fatalf("%d entries fit", n)
 	}
+	for steps := 0; d.Rehash(100); steps++ {
+		if steps > n {
+			t.Fatal("a rehash without space never reports its end")
+		}
+	}
 	for i, key := range keys[:n] {
 		if i%3 != 0 && !d.Delete(key) {
 			t.Fatalf("entry %d is missing", i)

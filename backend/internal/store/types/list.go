@@ -32,7 +32,7 @@ func (sp *Space) NewList() List {
 func (sp *Space) OpenList(r Root) List { return List{sp, r} }
 
 // LoadNode validates a listpack from an untrusted source and appends it to the list as a quicklist
-// node, or to the last node if it fits there. After the last node, the caller calls Settle to choose the list's encoding.
+// node, or to the last node if it fits there. The caller finally calls Settle to choose the list's encoding.
 func (l *List) LoadNode(listpack []byte) error {
 	if !ValidListpack(listpack, 1) {
 		return corrupt("a list's node", listpack)

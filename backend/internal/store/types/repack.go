@@ -16,21 +16,23 @@ package types
 // to fit a compact encoding with the given limit on their number.
 func (d *Dict) needsRepack(compactLen int) bool {
 	from, to := &d.tables[0], &d.tables[1]
-	if d.Len() <= compactLen && (d.shrunk || len(from.buckets) >= 2*compactLen) {
+	wasLarger := d.shrunk || len(from.buckets) >= 2*compactLen
+	if wasLarger && d.Len() <= compactLen {
 		return true
 	}
-	growing := len(to.buckets) > len(from.buckets)
-	return d.moved >= 0 && !growing || d.sparserThan(maxSparsity) || from.crowded || to.crowded
+	unfinished := d.moved >= 0 && len(to.buckets) <= len(from.buckets) // unfinished growth costs little
+	crowded := from.crowded || to.crowded
+	return unfinished || crowded || d.sparserThan(maxSparsity)
 }
 
 // fit gives the table the size that a new one would have, in steps as Repack does.
 func (d *Dict) fit(n *int) (done bool) {
-	for d.ShrinkBelow(2); d.moved >= 0; d.ShrinkBelow(2) {
+	d.ShrinkBelow(2)
+	for d.Rehash(warmBuckets) {
+		*n -= warmBuckets
 		if *n <= 0 {
 			return false
 		}
-		d.Rehash(warmBuckets)
-		*n -= warmBuckets
 	}
 	d.shrunk = false
 	return true

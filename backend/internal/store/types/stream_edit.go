@@ -147,7 +147,10 @@ func (s *Stream) Delete(id StreamID) bool {
 	}
 	h, r := s.head(), nodeRef(it.index.value())
 	if it.node.live == 1 {
-		s.dropNode(it.index.id(), *r)
+		s.dropNode(it.node.master, *r)
+		if h.First != id && h.Last != id { // its neighbours may fit in one node
+			h.wasteful.include(id)
+		}
 	} else {
 		size := it.node.next(&it.entry) - it.entry.at
 		s.sp.setInt(r, it.entry.at, it.entry.flags|entryDeleted)
@@ -268,7 +271,7 @@ func (s *Stream) LoadNode(master StreamID, listpack []byte) error {
 	*nodeRef(value) = ref
 	n := openStreamNode(master, listpack)
 	s.head().Length += uint64(n.live)
-	if n.deleted > 0 {
+	if s.isWasteful(s.nodes().seek(master), &n) {
 		s.head().wasteful.include(master)
 	}
 	return nil

@@ -52,13 +52,17 @@ func (s *Stream) Repack(n *int) (done bool) {
 	return !span.any
 }
 
+// isWasteful reports whether node n, which is at c, has deleted entries or would fit in its predecessor.
+func (s *Stream) isWasteful(c idCursor, n *streamNode) bool {
+	c.prev()
+	return n.deleted > 0 || c.ok() && s.takes(s.sp.listpack(*nodeRef(c.value())), n.live, len(n.lp))
+}
+
 // repackNode rewrites the node at c if that saves memory, and returns the number of entries that it read.
 func (s *Stream) repackNode(c idCursor) (work int) {
 	r := *nodeRef(c.value())
 	n := openStreamNode(c.id(), s.sp.listpack(r))
-	c.prev()
-	joins := c.ok() && s.takes(s.sp.listpack(*nodeRef(c.value())), n.live, len(n.lp))
-	if n.deleted == 0 && !joins {
+	if !s.isWasteful(c, &n) {
 		return 1
 	}
 	s.nodes().remove(n.master)
