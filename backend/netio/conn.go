@@ -179,6 +179,7 @@ func (c *Conn) end(err error) {
 	}
 	c.closed = true
 	c.loop.poller.remove(c)
+	c.loop.trimFree()
 	c.endMembership()
 	if !c.reading {
 		c.loop.returnBuffer(c.out)

@@ -170,15 +170,26 @@ func (l *Loop) takeBuffer(last int) []byte {
 	}
 	if n := len(l.free); n > 0 {
 		b := l.free[n-1]
+		l.free[n-1] = nil
 		l.free = l.free[:n-1]
 		return b
 	}
 	return make([]byte, 0, bufferSize)
 }
 
+// maxFree returns how many buffers the loop keeps for its connections.
+func (l *Loop) maxFree() int { return min(l.poller.count, freeList) }
+
+// trimFree drops the buffers that were kept for connections which have left.
+func (l *Loop) trimFree() {
+	keep := min(len(l.free), l.maxFree())
+	clear(l.free[keep:])
+	l.free = l.free[:keep]
+}
+
 func (l *Loop) returnBuffer(b []byte) {
 	switch size := cap(b); {
-	case size > 0 && size <= keepBuffer && len(l.free) < freeList:
+	case size > 0 && size <= keepBuffer && len(l.free) < l.maxFree():
 		l.free = append(l.free, b[:0])
 	case size > keepBuffer:
 		bufpool.Put(b)

@@ -24,6 +24,7 @@ import (
 type poller struct {
 	gnetPoller
 	conns     []*Conn             // indexed by descriptor
+	count     int                 // of those
 	input     []byte              // shared read buffer, valid during a handler
 	begin     func(now time.Time) // called at the start of each event loop iteration
 	end       func()
@@ -75,6 +76,7 @@ func (p *poller) add(c *Conn) error {
 		p.conns = append(p.conns, make([]*Conn, missing)...)
 	}
 	p.conns[c.fd] = c
+	p.count++
 	return nil
 }
 
@@ -82,6 +84,7 @@ func (p *poller) add(c *Conn) error {
 // from epoll while a duplicate of its descriptor exists.
 func (p *poller) remove(c *Conn) {
 	p.conns[c.fd] = nil
+	p.count--
 	_ = p.register(unix.EPOLL_CTL_DEL, c)
 }
 

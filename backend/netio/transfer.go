@@ -38,6 +38,7 @@ func (c *Conn) Transfer(to *Loop, session func(*Conn) Session) bool {
 		return false
 	}
 	c.loop.poller.remove(c)
+	c.loop.trimFree()
 	c.closed, c.tls, c.in = true, nil, nil
 	next.session = session(next)
 	to.Post(next.Redeliver)
