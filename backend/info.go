@@ -253,7 +253,8 @@ func (n *Node) memoryInfo() info.Memory {
 	m := info.Memory{
 		Used: n.memory.Used(), Dataset: n.Store.UsedMemory(), Overhead: n.memory.Overhead(),
 		Startup: n.memory.AtStart, Uncounted: n.memory.Uncounted(),
-		Clients: n.ClientMemory.Load(), ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
+		Clients: n.memory.ForClients(), ClientTables: n.tableBytes(),
+		ReplBuffers: log.Memory(), Backlog: min(log.Memory(), int64(log.Size())),
 		Active: n.Store.ActiveMemory(), Resident: n.Store.ResidentMemory(),
 		RSS: n.memory.Guard.Resident(), Left: max(n.memory.Guard.Room(), 0), Pending: n.Store.PendingObjects(),
 		Keys: n.Store.Len(), Tables: n.Store.TableStats(), Scripts: n.scripts.Stats(), DefragShare: n.memory.Compactor.Share(),

@@ -21,10 +21,11 @@ type Memory struct {
 	Startup   int64 // part of Overhead: allocated before there was any data
 	Uncounted int64 // part of Used that maxmemory does not count
 
-	Clients     int64 // part of Overhead: memory of client connections
-	ReplBuffers int64 // part of Overhead: buffers that hold the replication stream
-	Backlog     int64 // part of ReplBuffers within repl-backlog-size
-	Replicas    int64 // part of ReplBuffers that is kept only for slow replicas
+	Clients      int64 // part of Overhead: memory of client connections, and of the tables that they share
+	ClientTables int64 // part of Clients: those tables
+	ReplBuffers  int64 // part of Overhead: buffers that hold the replication stream
+	Backlog      int64 // part of ReplBuffers within repl-backlog-size
+	Replicas     int64 // part of ReplBuffers that is kept only for slow replicas
 
 	Active, Resident int64 // memory of the store's allocator: pages in use, and all pages that it holds
 	RSS              int64 // resident set of the process
@@ -81,6 +82,7 @@ func (m *Memory) print(b *text) {
 	b.field("active_defrag_running", m.DefragShare)
 	b.field("lazyfree_pending_objects", m.Pending)
 	b.field("lazyfreed_objects", m.LazyFreed)
+	b.field("holdfast_memory_client_tables", m.ClientTables)
 	b.field("holdfast_memory_limit", m.Limits.Most)
 	b.field("holdfast_memory_limit_human", Human(m.Limits.Most))
 	b.field("holdfast_memory_limit_file", m.Limits.Source)
@@ -143,7 +145,9 @@ func (m *Memory) Diagnose(clients int) string {
 	note(Ratio(m.Resident, m.Active) > 1.1 && m.Resident-m.Active > much, "More than a tenth of the data's memory is free and kept for new keys; MEMORY PURGE returns it.")
 	note(Ratio(m.RSS, m.Resident) > 1.1 && m.RSS-m.Resident > much, "The process uses a lot of memory besides the data: check the clients (CLIENT LIST: tot-mem) and the scripts.")
 	note(m.Replicas > much, "Replicas are far behind, so the node has to retain more of the replication stream.")
-	note(m.Clients/int64(max(clients, 1)) > 200<<10, "Clients take more than 200 KiB each on average: CLIENT LIST shows which of them do not read their replies.")
+	note(m.ClientTables > much && m.ClientTables > m.Used/10,
+		"More than a tenth of the memory holds the names of tracked keys, channels and the like: see tracking_total_keys in INFO stats, and lower tracking-table-max-keys if it is large.")
+	note((m.Clients-m.ClientTables)/int64(max(clients, 1)) > 200<<10, "Clients take more than 200 KiB each on average: CLIENT LIST shows which of them do not read their replies.")
 	if len(found) == 0 {
 		return "Nothing about the memory of this node needs attention.\n"
 	}

@@ -120,9 +120,11 @@ func (g *Governor) Used() int64 {
 // their tables, the replication backlog and cached scripts.
 func (g *Governor) Overhead() int64 {
 	scripts := g.Scripts.Stats()
-	clients := g.ClientMemory.Load() + g.TableBytes()
-	return g.AtStart + clients + g.Stream.Backlog().Memory() + int64(scripts.Bytes+scripts.FunctionBytes)
+	return g.AtStart + g.ForClients() + g.Stream.Backlog().Memory() + int64(scripts.Bytes+scripts.FunctionBytes)
 }
+
+// ForClients returns the bytes used for clients: their own memory and the tables that they share.
+func (g *Governor) ForClients() int64 { return g.ClientMemory.Load() + g.TableBytes() }
 
 // Uncounted returns the bytes that do not count toward maxmemory: deleted values that are about
 // to be freed, and the extra backlog kept for slow replicas. Evicting keys would only enlarge that

@@ -96,7 +96,7 @@ func (g *Governor) Shortages(now time.Time) (cs protocol.Conditions) {
 func (g *Governor) describe(c cause) string {
 	const refuses = "the memory is full, and commands that need more are refused with -OOM"
 	limits := g.Guard.Limits()
-	use := fmt.Sprintf("the node uses %s (data %s, clients %s)", info.Human(g.Used()-g.Uncounted()), info.Human(g.Store.UsedMemory()), info.Human(g.ClientMemory.Load()))
+	use := fmt.Sprintf("the node uses %s (data %s, clients %s)", info.Human(g.Used()-g.Uncounted()), info.Human(g.Store.UsedMemory()), info.Human(g.ForClients()))
 	machine := fmt.Sprintf("its limit is %s (%s), of which other processes leave %s, and it keeps %s in reserve",
 		info.Human(limits.Most), limits.Source, info.Human(limits.Budget), info.Human(limits.Reserved()+limits.Everyday()))
 	switch c {
