@@ -20,3 +20,18 @@ func TestLongOutputsFindLargeBuffers(t *testing.T) {
 		t.Errorf("the second long output got %d bytes, which the first one has", cap(b))
 	}
 }
+
+func TestBuffersLeaveWithTheirConnections(t *testing.T) {
+	l := &Loop{poller: &poller{count: 10}}
+	for range freeList {
+		l.returnBuffer(make([]byte, 0, bufferSize))
+	}
+	if len(l.free) != 10 {
+		t.Errorf("10 connections have %d buffers", len(l.free))
+	}
+	l.poller.count = 3
+	l.trimFree()
+	if len(l.free) != 3 || l.free[:4][3] != nil {
+		t.Errorf("3 connections have %d buffers, or the list still refers to another", len(l.free))
+	}
+}
