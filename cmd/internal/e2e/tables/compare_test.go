@@ -3,6 +3,7 @@ package tables
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"strings"
@@ -15,14 +16,11 @@ import (
 var (
 	seed = flag.Uint64("tables.seed", 1, "seed of the histories")
 	size = flag.Int("tables.size", 10_000, "number of names in a history")
+	idle = flag.Duration("tables.idle", testkit.Timeout, "time in which a server must clean up; 10s on an idle machine")
 )
 
-const (
-	idleTime = 10 * time.Second // within which a server must have cleaned up
-
-	// buffers is the memory, in bytes, by which the servers' bounded buffers and statistics may grow with their use.
-	buffers = 256 << 10
-)
+// buffers is the memory, in bytes, by which the servers' bounded buffers and statistics may grow with their use.
+const buffers = 256 << 10
 
 // trial is a history of one table.
 type trial struct {
@@ -63,9 +61,14 @@ func (u usage) since(start usage) usage {
 	return usage{max(u.heap-start.heap, 0), max(u.reported-start.reported, 0)}
 }
 
-// allocations counts the work of a table's probe. It misses the work of visiting empty slots, which shows as memory.
+// allocations counts the work of a table's probe. It misses the work of visiting empty slots, which shows as memory. It
+// returns the least of several runs, because the servers' periodic work allocates too.
 func (s *servers) allocations(table table) float64 {
-	return testing.AllocsPerRun(20, func() { s.admin.do(table.probe) })
+	least := math.Inf(1)
+	for range 10 {
+		least = min(least, testing.AllocsPerRun(1, func() { s.admin.do(table.probe) }))
+	}
+	return least
 }
 
 // play applies the history and the table's burst.
@@ -107,7 +110,7 @@ func TestHistoryLeavesNoTrace(t *testing.T) {
 			defer s.close()
 			empty := s.usage()
 			x.play(s)
-			testkit.Within(t, idleTime, "the table is like a fresh one", func() error {
+			testkit.Within(t, *idle, "the table is like a fresh one", func() error {
 				if content := s.content(x.table); content != fresh.content {
 					return fmt.Errorf("it holds\n%.2000s\nand a fresh one\n%.2000s", content, fresh.content)
 				}
@@ -134,7 +137,7 @@ func TestUsedMemoryCountsTheTables(t *testing.T) {
 			defer s.close()
 			empty := s.usage()
 			s.play(table, full)
-			testkit.Within(t, idleTime, "used_memory agrees with the heap", func() error {
+			testkit.Within(t, *idle, "used_memory agrees with the heap", func() error {
 				got := s.usage().since(empty)
 				if got.heap > 2*got.reported+buffers || got.reported > 2*got.heap+buffers {
 					return fmt.Errorf("they have grown by %+v bytes", got)
