@@ -90,7 +90,7 @@ func (m Map[K, V]) At(i int) (K, V) {
 }
 
 // All iterates over the entries. The loop may change the map: it does not visit the entries that it has deleted or
-// added.
+// added. Unlike that of a Go map, the order is not random, so a loop that stops early sees the same entries each time.
 func (m Map[K, V]) All(yield func(K, V) bool) {
 	if m.Len() == 0 {
 		return

@@ -1,12 +1,13 @@
 package engine
 
 import (
+	"math/rand/v2"
+	"sync"
 	"time"
 
 	"holdfast/backend/netio"
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/nodeconn"
-	"holdfast/proxy/internal/tasks"
 )
 
 // cutOff stops a shard from using a master that may have been replaced without the proxy's knowledge (package
@@ -110,19 +111,25 @@ func (eng *Engine) CheckContact() {
 	eng.eachLoop(func(l *loop) { l.anyShard().cutOff.check(l.anyShard()) })
 }
 
-// AnyLogin implements monitor.Loops. The sets of queues outlive their clients, which may connect for one request.
+// AnyLogin implements monitor.Loops. The sets of queues outlive their clients, which may connect for one request. The
+// choice is random, so that a caller that retries gets past a login which the master no longer accepts.
 func (eng *Engine) AnyLogin() nodeconn.Credentials {
-	found := make(chan nodeconn.Credentials, 1)
+	var mu sync.Mutex
+	var logins []nodeconn.Credentials
 	eng.sumLoops(func(l *loop) int {
+		mu.Lock()
+		defer mu.Unlock()
 		for key := range l.queueSets.Keys {
 			if key.cred.Login && !key.cred.ByCertificate && key.cred != eng.own {
-				tasks.TrySend(found, key.cred)
+				logins = append(logins, key.cred)
 			}
 		}
 		return 0
 	})
-	if len(found) == 0 {
+	mu.Lock() // sumLoops does not wait for the loops of a proxy that stops
+	defer mu.Unlock()
+	if len(logins) == 0 {
 		return eng.own
 	}
-	return <-found
+	return logins[rand.IntN(len(logins))]
 }

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -160,9 +162,12 @@ func (l *loop) limitUnusedSets() {
 		db   int
 	}
 	logins := map[account]int{}
-	for key, s := range l.queueSets.All {
-		switch a := (account{key.cred.UserName(), key.DB}); {
-		case s.sessions > 0 || key.cred == l.engine.own:
+	sets := slices.Collect(l.queueSets.Values)
+	// Without the random order, the oldest sets would keep the room, though their passwords may have expired.
+	rand.Shuffle(len(sets), func(i, j int) { sets[i], sets[j] = sets[j], sets[i] })
+	for _, s := range sets {
+		switch a := (account{s.key.cred.UserName(), s.key.DB}); {
+		case s.sessions > 0 || s.key.cred == l.engine.own:
 		case room == 0 || logins[a] == maxUnusedLogins:
 			s.forgetUnused()
 		default:

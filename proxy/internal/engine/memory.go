@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -303,14 +304,18 @@ func sessionBytes(c *client) int {
 	return size
 }
 
-// namesBytes estimates the size of a set of names from a sample, since a client may have millions.
-func namesBytes[V any](set dense.Map[string, V]) int {
+// namesBytes estimates the size of a set of names from a random sample, since a client may have millions.
+func namesBytes[V any](set dense.Map[string, V]) (size int) {
 	const sample = 32
-	size, n := 0, 0
-	for name := range set.Keys {
-		if size, n = size+len(name)+nameOverhead, n+1; n == sample {
-			return size / sample * set.Len()
+	if set.Len() <= sample {
+		for name := range set.Keys {
+			size += len(name) + nameOverhead
 		}
+		return size
 	}
-	return size
+	for range sample {
+		name, _ := set.At(rand.IntN(set.Len()))
+		size += len(name) + nameOverhead
+	}
+	return size / sample * set.Len()
 }
