@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"holdfast/backend/internal/doubledouble"
 )
 
 // FormatNumber writes a number as tostring does: %.14g of C.
@@ -75,7 +77,7 @@ func shortInteger(s string) (float64, bool) {
 
 func parseFloat(s string) (float64, bool) {
 	if isDecimal(s) {
-		n, err := strconv.ParseFloat(s, 64)
+		n, err := doubledouble.ParseFloat(s)
 		return n, err == nil || math.IsInf(n, 0)
 	}
 	unsigned := strings.TrimLeft(s, "+-")
@@ -94,7 +96,7 @@ func parseFloat(s string) (float64, bool) {
 			lower += "p0"
 		}
 	}
-	n, err := strconv.ParseFloat(lower, 64)
+	n, err := doubledouble.ParseFloat(lower)
 	if err != nil && err.(*strconv.NumError).Err != strconv.ErrRange {
 		return 0, false
 	}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"unsafe"
+
+	"holdfast/backend/internal/doubledouble"
 )
 
 // MaxIntLen is the longest decimal form of an int64, sign included.
@@ -106,11 +108,11 @@ func strtod(s []byte) (float64, floatStatus) {
 	if body == nil {
 		return 0, floatInvalid
 	}
-	text := unsafe.String(&s[0], len(s)) // safe: strconv.ParseFloat does not keep text, and its error is dropped
+	text := unsafe.String(&s[0], len(s)) // safe: ParseFloat does not keep text, and its error is dropped
 	if hex && !hasExponent(body) {
 		text = string(s) + "p0" // Go requires an exponent in hexadecimal floats; C does not
 	}
-	v, err := strconv.ParseFloat(text, 64)
+	v, err := doubledouble.ParseFloat(text)
 	if err != nil {
 		if numErr, ok := err.(*strconv.NumError); !ok || numErr.Err != strconv.ErrRange {
 			return 0, floatInvalid

@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -29,6 +30,9 @@ func TestParseFloat(t *testing.T) {
 		if got, ok := ParseFloat([]byte(s)); !ok || got != want {
 			t.Errorf("ParseFloat(%q) = %v, %v, want %v", s, got, ok, want)
 		}
+	}
+	if got, ok := ParseFloat([]byte("1" + strings.Repeat("0", 900) + "e-900")); !ok || got != 1 {
+		t.Errorf("1 with 900 more digits is %v, %v", got, ok)
 	}
 	for _, s := range []string{"", " 1", "1 ", "nan", "-nan", "1e400", "-1e400", "1e-400", "1_000", "0x_1", "0x", "abc", "1e", "--1", "\x001"} {
 		if got, ok := ParseFloat([]byte(s)); ok {

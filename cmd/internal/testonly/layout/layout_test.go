@@ -51,7 +51,6 @@ var directions = []struct {
 	{"backend/command", nil},
 	{"backend/groupca", nil},
 	{"backend/dense", nil},
-	{"backend/internal/store/types", nil},
 	{"backend/internal/doubledouble", nil},
 	{"backend/internal/splice", nil},
 	// The interpreter knows nothing of Redis.
@@ -62,6 +61,7 @@ var directions = []struct {
 	{"election/internal/scriptqueue", []string{"conf"}},
 	{"conf/...", []string{"conf/..."}},
 	// The store depends on no networking or protocol code.
+	{"backend/internal/store/types", []string{"backend/internal/doubledouble"}},
 	{"backend/internal/store", []string{"backend/internal/store/types"}},
 	// Subsystems of a node, which do not depend on the node itself.
 	{"backend/internal/engine", engineState},
