@@ -14,6 +14,9 @@ type unpacker struct {
 	depth int
 }
 
+// mostValues is the maximum number of results. Redis keeps only the input beside them on Lua's stack.
+const mostValues = 7999
+
 // msgUnpack unpacks up to limit values starting at offset, or all values if both are 0. With a limit,
 // the first result is the offset at which to continue, -1 at the end.
 func msgUnpack(l *lua.Thread, limit, offset int) int {
@@ -28,12 +31,15 @@ func msgUnpack(l *lua.Thread, limit, offset int) int {
 	u := unpacker{l: l, in: in[offset:]}
 	var values []lua.Value
 	for u.in != "" && (all || len(values) < limit) {
-		if len(values) >= mostValues {
-			l.Errorf("too many return values at once; use unpack_one or unpack_limit instead.")
+		if len(values) == mostValues {
+			l.Errorf("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 		}
 		values = append(values, u.value())
 	}
 	if !all {
+		if len(values) == mostValues {
+			l.Errorf("stack overflow (in function mp_unpack_full)")
+		}
 		next := len(in) - len(u.in)
 		if u.in == "" {
 			next = -1
@@ -48,9 +54,6 @@ func msgUnpack(l *lua.Thread, limit, offset int) int {
 	}
 	return len(values) + 1
 }
-
-// mostValues is the maximum number of values that cmsgpack.unpack or struct.unpack returns.
-const mostValues = 8000
 
 func (u *unpacker) text(n int) lua.Value {
 	s := u.take(n)

@@ -178,6 +178,9 @@ func structUnpack(l *lua.Thread) int {
 	n := 0
 	for opt, size, ok := f.next(); ok; opt, size, ok = f.next() {
 		part := f.take(data, size)
+		if !l.HasRoom(n + 2) { // for this value and the position
+			l.Errorf("stack overflow (too many results)")
+		}
 		switch opt {
 		case 'x':
 			f.pos += size
@@ -210,9 +213,7 @@ func structUnpack(l *lua.Thread) int {
 		default:
 			l.Push(f.readInt(part, opt >= 'a'))
 		}
-		if n++; n >= mostValues {
-			l.Errorf("too many results")
-		}
+		n++
 		f.pos += size
 	}
 	l.Push(lua.Int(f.pos + 1))

@@ -5,7 +5,12 @@ import (
 	"strings"
 )
 
-const mostResults = 8000 // maximum number of results of one call
+// HasRoom reports whether the running library function may push n more values. As in Lua 5.1, its arguments and
+// results together are limited.
+func (l *Thread) HasRoom(n int) bool {
+	const mostValues = 8000
+	return n <= mostValues-l.NArgs()
+}
 
 // OpenBase adds the base library's global functions.
 func (w *World) OpenBase() {
@@ -131,7 +136,7 @@ func unpack(l *Thread) int {
 		return 0
 	}
 	n := to - from + 1
-	if n <= 0 || n >= mostResults {
+	if n <= 0 || !l.HasRoom(n) {
 		l.Errorf("too many results to unpack")
 	}
 	for i := from; i <= to; i++ {

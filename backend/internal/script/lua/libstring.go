@@ -49,7 +49,7 @@ func stringByte(l *Thread) int {
 	from := place(l.OptInt(2, 1), len(s))
 	to := min(place(l.OptInt(3, from), len(s)), len(s))
 	from = max(from, 1)
-	if to-from >= mostResults {
+	if from <= to && !l.HasRoom(to-from+1) {
 		l.Errorf("stack overflow (string slice too long)")
 	}
 	for i := from; i <= to; i++ {
