@@ -57,6 +57,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
+          fetch-depth: 0 # the tests upgrade from the previous release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

@@ -50,7 +50,7 @@ func (c *cluster) docker(args ...string) string {
 }
 
 // image makes an image like the Dockerfile's, without a registry. Its user is arbitrary, because the chart
-// must work with any. All tags but that of 0.1.0 have the current program.
+// must work with any. All tags but that of the previous release have the current program.
 func (c *cluster) image(wanted string) string {
 	image, build := c.name+":current", buildProgram
 	if strings.HasSuffix(wanted, ":"+released) {

@@ -29,7 +29,7 @@ const (
 	chart     = "../holdfast"
 	root      = "../../.."
 	namespace = "shop"
-	released  = "b02a6a6" // the commit of the chart 0.1.0, whose pods are updated differently, and the tag of its image
+	released  = "2491d3a1" // the commit of the previous release, and the tag of its image
 )
 
 func must(t *testing.T, err error) {
@@ -88,24 +88,23 @@ func buildProgram(t *testing.T, dir string) string {
 	return program
 }
 
-// checkOutReleased puts the source of 0.1.0 into a new directory, and returns its path.
-func checkOutReleased(t *testing.T) string {
+// checkOut puts the source of a commit into a new directory, and returns its path.
+func checkOut(t *testing.T, commit string) string {
 	dir := t.TempDir()
-	_, err := run("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, released, dir)
+	_, err := run("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, root, commit, dir)
 	must(t, err)
 	return dir
 }
 
-// buildReleased is like buildProgram for 0.1.0.
+// buildReleased is like buildProgram for the previous release.
 func buildReleased(t *testing.T, dir string) string {
 	program := filepath.Join(dir, "holdfast")
-	for _, prebuilt := range filepath.SplitList(os.Getenv("HOLDFAST_RELEASED")) {
-		if _, err := os.Stat(prebuilt); err == nil && filepath.Base(prebuilt) == released {
-			must(t, os.Symlink(prebuilt, program))
-			return program
-		}
+	prebuilt := os.Getenv("HOLDFAST_RELEASED")
+	if _, err := os.Stat(prebuilt); err == nil {
+		must(t, os.Symlink(prebuilt, program))
+		return program
 	}
-	_, err := run("go", "build", "-C", checkOutReleased(t), "-trimpath", "-o", program, "./cmd/holdfast")
+	_, err := run("go", "build", "-C", checkOut(t, released), "-trimpath", "-o", program, "./cmd/holdfast")
 	must(t, err)
 	return program
 }

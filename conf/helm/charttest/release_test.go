@@ -26,7 +26,6 @@ type release struct {
 	flags    []string
 	service  string                             // the Service that the load uses, if not the usual one
 	noLookup bool                               // render with "helm template", as Argo CD does
-	gate     bool                               // the feature gate MaxUnavailableStatefulSet
 	current  map[string]*corev1.PodTemplateSpec // each StatefulSet's revision before its update
 	existing manifest                           // objects that the user has created
 	manifest manifest
@@ -148,8 +147,8 @@ func (r *release) reconcile() error {
 
 // reconcileSet follows the controller of Kubernetes 1.33 to 1.35 for the Parallel policy. It creates missing pods and
 // deletes surplus ones all at once. Then it walks down from the highest ordinal, and deletes the first outdated pod,
-// unless it meets an unavailable one before: it never looks at lower ordinals. With the gate, which is on by default
-// only in 1.35.0 to 1.35.3, it deletes none while any pod is unavailable, not even that pod.
+// unless it meets an unavailable one before: it never looks at lower ordinals. This is its behavior without the
+// feature gate MaxUnavailableStatefulSet, which is on by default only in 1.35.0 to 1.35.3.
 func (r *release) reconcileSet(set *appsv1.StatefulSet) (pending error) {
 	update, rolling := &set.Spec.Template, set.Spec.UpdateStrategy.Type == appsv1.RollingUpdateStatefulSetStrategyType
 	surplus := r.podsOf(set.Name)
@@ -188,7 +187,7 @@ func (r *release) reconcileSet(set *appsv1.StatefulSet) (pending error) {
 	switch {
 	case outdated == nil && unavailable == nil:
 		r.current[set.Name] = update
-	case outdated != nil && rolling && above == nil && (!r.gate || unavailable == nil):
+	case outdated != nil && rolling && above == nil:
 		return r.delete(outdated)
 	}
 	return cmp.Or(pending, unavailable)

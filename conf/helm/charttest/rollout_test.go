@@ -10,7 +10,7 @@ import (
 const typo = "node.config.maxmemory-policy=allkeys-lur"
 
 func installReleased(t *testing.T) *release {
-	r := &release{cluster: newCluster(t), chart: checkOutReleased(t) + "/conf/helm/holdfast", name: "a"}
+	r := &release{cluster: newCluster(t), chart: checkOut(t, released) + "/conf/helm/holdfast", name: "a"}
 	return r.install("proxy.replicas=1,image.tag=" + released)
 }
 
@@ -43,24 +43,6 @@ func (r *release) survivesTypo(values string) bool {
 	return node.running()
 }
 
-func TestReleasedPodsFailTogether(t *testing.T) {
-	r := installReleased(t)
-	node, sentinel := r.pod("node-2"), r.pod("sentinel-2")
-	r.docker("kill", "node-0", "sentinel-0")
-	r.apply("node.config.hz=20,sentinel.config.loglevel=verbose")
-	r.gate = true
-	if r.reconcile(); node.stopped != nil || sentinel.stopped != nil {
-		t.Error("with the gate, the controller deletes a second pod")
-	}
-	r.gate = false
-	r.reconcileUntil("a second node and sentinel are down", func() bool { return !node.running() && !sentinel.running() })
-	r.docker("start", "node-0", "sentinel-0")
-	eventually(t, r.reconcile)
-	if r.survivesTypo(typo) {
-		t.Error("the typo did not reach node-0")
-	}
-}
-
 func TestPodsUpgradeFromTheReleasedChart(t *testing.T) {
 	r := installReleased(t)
 	l, first := startLoad(r), r.manifest
@@ -74,11 +56,6 @@ func TestPodsUpgradeFromTheReleasedChart(t *testing.T) {
 	}
 	wantError(t, r.try("image.tag=next,"+typo), "maxmemory-policy")
 	r.runJob("test")
-	// The earlier image passes every check, so this typo reaches a pod.
-	if !r.survivesTypo("image.tag=" + released + "," + typo) {
-		t.Fatal("the typo broke a pod that mounts the ConfigMap")
-	}
-	r.upgrade("node.config.maxmemory-policy=noeviction")
 	r.upgrade("image.tag=next")
 	r.runJob("test")
 	r.store(first) // helm rollback

@@ -182,9 +182,10 @@ func TestUpgradeStopsNoSecondPod(t *testing.T) {
 	}
 }
 
-// With --reuse-values, the new templates get the defaults of the released chart.
-func TestReleasedPodsKeepTheirConfigMap(t *testing.T) {
-	old := checkOutReleased(t) + "/conf/helm/holdfast"
+// Only pods of the first chart mount the ConfigMap. With --reuse-values, the new templates get that chart's defaults.
+func TestPodsOfTheFirstChartKeepTheirConfigMap(t *testing.T) {
+	const firstChart = "b02a6a6"
+	old := checkOut(t, firstChart) + "/conf/helm/holdfast"
 	first, err := renderChart(old, "a")
 	must(t, err)
 	_, err = run("sh", "-ec", `rm -r "$1/templates"; cp -r "$0/templates" "$0/values.schema.json" "$1"`, chart, old)
@@ -196,7 +197,7 @@ func TestReleasedPodsKeepTheirConfigMap(t *testing.T) {
 		m, err = renderChart(old, "a", append(installed(t, append(m, pods...)), "--set=node.config.hz=20")...)
 		must(t, err)
 		if kept := maps.Equal(all[*corev1.ConfigMap](m)[0].Data, all[*corev1.ConfigMap](first)[0].Data); kept != (pods != nil) {
-			t.Errorf("with %d pods of the released chart, its files are kept: %t", len(pods), kept)
+			t.Errorf("with %d pods of the first chart, its files are kept: %t", len(pods), kept)
 		}
 	}
 }
