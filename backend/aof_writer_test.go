@@ -52,17 +52,12 @@ func TestHangingWriterGetsNoSuccessor(t *testing.T) {
 	t.Parallel()
 	restartOn := func(disk aof.Disk, p *process) *process {
 		p.stop()
-		return managedOn(t, disk, p.dir, append(busySoon, "--appendonly", "yes")...)
+		return managedOn(t, disk, p.dir, "--appendonly", "yes")
 	}
 	lone := func(disk aof.Disk) *process {
 		p := restartOn(disk, managedOn(t, aof.OS, t.TempDir(), "--appendonly", "yes"))
 		p.leadAlone(1)
 		return p
-	}
-	discardMemory := func(p *process) {
-		p.wire().command(`EVAL "redis.call('SET', 'a', 'half') ` + endless + `" 0`)
-		p.awaitEndless("1")
-		p.group("ERR the node is restarting", fmt.Sprintf("FOLLOW g 2 127.0.0.1 %d", managedOn(t, aof.OS, t.TempDir()).port))
 	}
 	cases := map[string]func(*hangingDisk) *process{
 		"a rewind": func(disk *hangingDisk) *process {
@@ -71,19 +66,6 @@ func TestHangingWriterGetsNoSuccessor(t *testing.T) {
 			disk.hang.Store(true)
 			old.followIn(2, m)
 			return old
-		},
-		"a runaway script": func(disk *hangingDisk) *process {
-			p := lone(disk)
-			disk.hang.Store(true)
-			discardMemory(p)
-			return p
-		},
-		"a runaway script after appendonly no": func(disk *hangingDisk) *process {
-			p := lone(disk)
-			disk.hang.Store(true)
-			p.must("CONFIG SET appendonly no")
-			discardMemory(p)
-			return p
 		},
 		"a shutdown": func(disk *hangingDisk) *process {
 			p := lone(disk)
@@ -108,7 +90,7 @@ func TestHangingWriterGetsNoSuccessor(t *testing.T) {
 			t.Errorf("after %s, the file has %d writers", name, n)
 			continue
 		}
-		if err := <-p.done; !errors.Is(err, persist.ErrStillOpen) || errors.Is(err, backend.ErrStartAnew) {
+		if err := <-p.done; !errors.Is(err, persist.ErrStillOpen) {
 			t.Errorf("after %s, the node ends with %v", name, err)
 		}
 		p.done <- nil // for stop

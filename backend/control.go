@@ -71,7 +71,9 @@ func (n *Node) serveControl(conn net.Conn, slot *admission.Slot) {
 		}
 		_ = conn.SetWriteDeadline(time.Now().Add(controlWrite))
 		_, werr := conn.Write(out)
-		n.restartIfDue()
+		if n.watchdog.RestartDue() { // only now, so that the restart cannot truncate the reply
+			n.life.fail(ErrRestart)
+		}
 		if err != nil || werr != nil {
 			return
 		}
@@ -317,6 +319,9 @@ func (s *controlSession) obey(r *protocol.Request, order datadir.Order) error {
 		n.observer.ready.catchUp.Report(r.Needs)
 		return s.ok(nil)
 	case protocol.EndScript:
+		if r.Stuck {
+			return s.ok(n.watchdog.EndCommand(r.Epoch))
+		}
 		return s.ok(n.watchdog.EndScript(r.Epoch))
 	}
 	return s.awaitRoleChange(r)
@@ -326,7 +331,7 @@ func (s *controlSession) obey(r *protocol.Request, order datadir.Order) error {
 // outlive this call, so it writes its reply to a session of its own.
 func (s *controlSession) awaitRoleChange(r *protocol.Request) error {
 	n, own := s.node, &controlSession{node: s.node, knowsDamage: s.knowsDamage}
-	if err := n.watchdog.FreeEngine(r.Command); err != nil {
+	if err := n.watchdog.FreeEngine(); err != nil {
 		n.observer.vitals.Waiters.NoteRefusal()
 		return err
 	}

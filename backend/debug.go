@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/commands/commanddocs"
 	"holdfast/backend/internal/commands/debugcmd"
@@ -184,7 +183,7 @@ func debugAllowAll(s *session, x *commands.Ctx) {
 }
 
 func debugMatch(_ *session, x *commands.Ctx) {
-	x.Flag(command.Match(x.Args[3], x.Args[2], false))
+	x.Flag(x.Matches(x.Args[3], x.Args[2]))
 }
 
 // debugSkipChecksum makes RESTORE accept payloads with a wrong checksum.

@@ -146,6 +146,9 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	x.Store, x.DBNum, x.DB, x.User = n.Store, s.db, n.Store.DB(s.db), s.user
 	if h.session != nil {
 		s.runCommand(x, h)
+		if x.WasInterrupted() {
+			x.RefuseReply(before)
+		}
 	} else {
 		touches := x.Store.Touches()
 		h.data(x)
@@ -179,6 +182,15 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 		n.countFailed(h, x.Out[before:], n.Counters.Errors == counted)
 	}
 	n.timing.countCall(s, h, args, n.timing.elapsed(began))
+}
+
+// hasWritten reports whether the command that has just run in x has changed data or published a message. A script
+// does so only through its commands.
+func (h *handler) hasWritten(x *commands.Ctx) bool {
+	if h.session == nil {
+		return x.Dirty() > 0
+	}
+	return !h.scripts && (h.cmd.Has(command.Write) || mayReplicate(h.cmd))
 }
 
 // runCommand runs a command that needs the session. Changes of users and settings run although the append-only file

@@ -46,12 +46,15 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-n.ports.server.Done():
 	case err = <-n.life.fatal:
 	}
-	closing := n.Close()
-	if errors.Is(err, ErrStartAnew) && errors.Is(closing, persist.ErrStillOpen) {
-		return closing // a new node in this process would be the file's second writer
+	if errors.Is(err, ErrRestart) {
+		return err
 	}
-	return errors.Join(err, closing)
+	return errors.Join(err, n.Close())
 }
+
+// ErrRestart is returned by Run if the node is stuck in a client's request, and the sentinels have told it to restart.
+// The node is not closed, because that would wait for the request. The caller must end or replace the process.
+var ErrRestart = errors.New("the node is stuck in a client's script or command, and restarts from its files without that request's changes")
 
 // Start opens the listeners. Clients can connect when it returns.
 func (n *Node) Start() error {
@@ -186,36 +189,6 @@ func (n *Node) Close() (err error) {
 	n.Store.Close()
 	n.memory.Guard.Close()
 	return err
-}
-
-// ErrStartAnew is returned by Run when the node had to discard its in-memory data. Call Anew to create the
-// replacement node.
-var ErrStartAnew = errors.New("in-memory data was discarded to stop a runaway script that had written to the data set; the node must reload its data")
-
-// restartIfDue makes Run return ErrStartAnew if the script watchdog has requested a restart to stop a
-// runaway script. The control port calls it after writing a reply, so that the restart cannot truncate
-// the reply.
-func (n *Node) restartIfDue() {
-	if !n.watchdog.BeginRestart() {
-		return
-	}
-	n.Tasks.Go(func() {
-		n.Mu.LockDuringScript()
-		n.abandonScript()
-		n.Mu.Unlock()
-		n.life.fail(ErrStartAnew)
-	})
-}
-
-// Anew creates a replacement for n after Run has returned ErrStartAnew. The new node has n's settings,
-// users, Scheduler and OnReady callback, and loads its data from disk.
-func (n *Node) Anew() (*Node, error) {
-	next, err := assemble(n.Settings, n.Log, n.users)
-	if err == nil {
-		next.OnReady(n.life.ready)
-		next.Scheduler = n.Scheduler
-	}
-	return next, err
 }
 
 // fail makes Run return an error, because the node cannot serve.

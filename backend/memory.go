@@ -17,6 +17,9 @@ var memoryRows = []row{
 	{"memory|usage", memoryUsage},
 }
 
+// maxSamples bounds the time of MEMORY USAGE, which cannot be interrupted. More samples would hardly change its estimate.
+const maxSamples = 1 << 23
+
 func memoryUsage(_ *session, x *commands.Ctx) {
 	samples := 5
 	for i := 3; i < len(x.Args); i += 2 {
@@ -34,6 +37,9 @@ func memoryUsage(_ *session, x *commands.Ctx) {
 			return
 		}
 		samples = int(n)
+	}
+	if samples == 0 || samples > maxSamples {
+		samples = maxSamples
 	}
 	bytes, ok := x.DB.MemoryUsage(x.Args[2], samples)
 	if !ok {

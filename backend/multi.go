@@ -130,6 +130,9 @@ func exec(s *session, x *commands.Ctx) {
 			continue
 		}
 		n.run(s, x, q.h, q.args)
+		if q.h.hasWritten(x) {
+			n.readLimit.NoteWrite()
+		}
 		if n.Unit.Keys.Pending(s.batch.waitsFor) {
 			s.waitForShown(q.h, q.args)
 		}
@@ -143,6 +146,7 @@ func exec(s *session, x *commands.Ctx) {
 		s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
 	}
 	n.InExec = false
+	n.readLimit.Reset()
 	n.pause.endExec()
 	x.CanWait = canWait
 	x.Begin(nil) // clear the last command's changes, which are already queued for replication
@@ -152,9 +156,12 @@ func exec(s *session, x *commands.Ctx) {
 }
 
 // refusesQueued returns an error if a request of the running transaction must not be executed, or "".
-// Earlier requests may have changed the user's rights, or used up the memory.
+// Earlier requests may have changed the user's rights, or used up the memory or the time.
 func (s *session) refusesQueued(q queued) string {
 	n := s.node
+	if text := n.watchdog.Refusal(); text != "" {
+		return text
+	}
 	if text := n.forbidsQueued(s, q); text != "" {
 		return text
 	}

@@ -85,6 +85,7 @@ type Node struct {
 	backup    backup.Uploader
 	standby   standby.Coordinator
 	watchdog  health.Watchdog
+	readLimit health.ReadLimit
 	observer  observer
 	snapshots *snapshot.Snapshotter
 	targets   migrate.Targets // cached MIGRATE connections
@@ -257,6 +258,8 @@ func (n *Node) prepareContexts(cfg *conf.NodeConfig) {
 			x.Memory = &n.memory.Allowance
 		}
 	}
+	limit := &commands.TimeLimit{Overdue: n.Mu.OverdueFlag(), Enforce: n.readLimit.Enforce}
+	n.ctx.client.TimeLimit, n.ctx.script.TimeLimit, n.scripts.x.TimeLimit = limit, limit, limit
 	n.ctx.script.InScript = true
 	n.setOptions(cfg)
 	n.ctx.client.CanWait, n.ctx.woken.CanWait = true, true

@@ -22,7 +22,7 @@ type observer struct {
 // or without the engine lock: the control port answers INFO while a command holds that lock.
 func (o *observer) conditions() (cs protocol.Conditions) {
 	n := o.n
-	reportVitals(&cs, o.readVitals(), n.SharedRole.Load())
+	o.reportVitals(&cs)
 	n.upstream.Report(&cs)
 	o.reportRejoin(&cs)
 	n.repair.report(&cs)
@@ -56,8 +56,9 @@ func (o *observer) watchVitals() {
 			return 0
 		},
 		Idle: n.rest.Over,
-		Sampled: func() {
-			if link := n.upstream.Link(); link != nil && o.vitals.Read(n.Config().BusyCommandLimit).Reading {
+		Sampled: func(gap time.Duration) {
+			n.watchdog.Sample(gap)
+			if link := n.upstream.Link(); link != nil && o.vitals.Read(&n.State).Reading {
 				link.TellReading()
 			}
 		},
@@ -68,23 +69,25 @@ func (o *observer) watchVitals() {
 // not wait for the engine lock.
 func (o *observer) readVitals() protocol.Vitals {
 	n := o.n
-	v, link := o.vitals.Read(n.Config().BusyCommandLimit), n.upstream.Status()
+	v, link := o.vitals.Read(&n.State), n.upstream.Status()
 	v.Working = v.Working || link.State == repl.LinkConnected && time.Since(link.LastIO) < time.Second
 	return v
 }
 
 // reportVitals adds a status condition if a node of a group is blocked by a slow command or starved of CPU.
-func reportVitals(cs *protocol.Conditions, v protocol.Vitals, st *role.State) {
+func (o *observer) reportVitals(cs *protocol.Conditions) {
+	v, st := o.readVitals(), o.n.SharedRole.Load()
 	if !st.Managed {
 		return
 	}
 	if v.Blocked() {
+		outlook, expected := o.vitals.Outlook(&o.n.State)
 		report := cs.Noticef
-		if v.Stuck || st.Kind == role.Master {
+		if !expected && (v.Stuck || st.Kind == role.Master) {
 			report = cs.Problemf
 		}
-		report("engine-held", "one command has held the engine for %v, and this node serves no client meanwhile. "+
-			"SLOWLOG GET names the command when it ends; if it does not end, restart the node", v.Held.Round(100*time.Millisecond))
+		report("engine-held", "one command has held the engine for %v, and this node serves no client meanwhile. %s",
+			v.Held.Round(100*time.Millisecond), outlook)
 	}
 	if v.Throttled() {
 		cs.Noticef("throttled", "the system does not run this node for %d%% of the time: check its CPU limit, and the load and swapping of its machine", v.Starved)

@@ -69,10 +69,8 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 		p.Zone = cfg.Zone
 	}
 	n.observer.ready.spare.Store(r.Spare == n.RunID && r.Epoch == st.Epoch)
-	script, found := n.watchdog.Runaway()
-	p.Script, p.ScriptWrote = script.Name, found && n.scripts.Wrote()
-	if found {
-		p.ScriptFor = time.Since(script.Started)
+	if script, found := n.watchdog.Runaway(); found {
+		p.Script, p.ScriptWrote, p.ScriptFor = script.Name, script.Wrote, script.For
 	}
 	disk := n.disk.Probe(r.ProveDisk)
 	p.Disk = protocol.Disk{Known: true, Fault: disk.Fault, Stops: disk.StopWrites, Proved: disk.Proved, Failed: disk.Failed}

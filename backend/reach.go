@@ -69,7 +69,9 @@ var expiredFrame = protocol.AppendReplicaConfirmed(nil, protocol.MetExpired, pro
 func callFresh(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	n := s.node
 	at, hidden := len(x.Out), n.Store.Hidden()
-	if n.call(s, x, h, args); n.Store.Hidden() != hidden {
+	ended := n.readLimit.Count()
+	n.call(s, x, h, args)
+	if n.Store.Hidden() != hidden && n.readLimit.Count() == ended { // an ended read would take as long at the master
 		x.Out = slices.Insert(x.Out, at, expiredFrame...)
 		x.Splices.Shift(at, len(expiredFrame))
 	}

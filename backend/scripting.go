@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
+	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/maxmemory"
 	"holdfast/backend/internal/script"
@@ -53,6 +54,9 @@ func eval(req script.Request) func(*session, *commands.Ctx) {
 func (n *Node) afterScript() {
 	n.muted = false
 	n.ctx.script.LetGo()
+	if !n.InExec {
+		n.readLimit.Reset()
+	}
 }
 
 // kill implements SCRIPT KILL and FUNCTION KILL.
@@ -113,7 +117,7 @@ func (h *scriptHost) Find(args [][]byte) *command.Command {
 }
 
 // Call runs the command that Find has found.
-func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
+func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) (reply []byte, took time.Duration) {
 	n, x := h.s.node, &h.s.node.ctx.script
 	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.DataNow, h.obeys()
 	h.wrote = h.wrote || h.found.cmd.Has(command.Write)
@@ -122,9 +126,27 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	if !atOnce {
 		n.timing.clock = n.Uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
+	began := n.timing.clock
+	h.beginWork()
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
-	return x.Out
+	if h.found.hasWritten(x) {
+		n.readLimit.NoteWrite()
+	}
+	if x.WasInterrupted() {
+		n.scripts.End(n.readLimit.Refusal())
+	}
+	return x.Out, time.Duration(n.timing.clock - began)
+}
+
+// beginWork records that the script makes progress, so that only one of its commands at a time counts toward
+// busy-command-limit.
+func (h *scriptHost) beginWork() {
+	work := enginelock.Command
+	if h.obeys() {
+		work = enginelock.Stream
+	}
+	h.s.node.Mu.Begin(work)
 }
 
 // Refuses returns an error text if a script may not run a command, or "". The checks come in Redis's
@@ -202,6 +224,7 @@ func (h *scriptHost) Log(level int, text string) {
 func (h *scriptHost) Interrupt(ran time.Duration) {
 	n := h.s.node
 	n.scripts.onProgress(h.obeys() && n.applying, ran)
+	h.beginWork()
 }
 
 func scriptCommand(s *session, x *commands.Ctx) { x.Out = s.node.scripts.Command(x.Args, x.Out) }

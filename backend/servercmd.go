@@ -24,11 +24,14 @@ var serverRows = []row{
 func emptyArray(_ *session, x *commands.Ctx) { x.Array(0) }
 
 // serverTime implements TIME. Within a transaction or a script the time is frozen, and is that by which
-// their commands judge expiries.
+// their commands judge expiries. As in Redis, it advances again once a script is busy, so that a script can wait for it.
 func serverTime(s *session, x *commands.Ctx) {
 	now := time.Now()
 	if n := s.node; !x.CanWait {
-		now = n.Began.Add(time.Duration(n.DataNow-n.Now) * time.Millisecond)
+		if !n.scripts.isBusy() {
+			now = n.Began
+		}
+		now = now.Add(time.Duration(n.DataNow-n.Now) * time.Millisecond)
 	}
 	x.Array(2)
 	x.BulkInt(now.Unix())

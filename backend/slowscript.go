@@ -110,6 +110,7 @@ func (r *scriptRunner) run(s *session, x *commands.Ctx, h *handler, args [][]byt
 	r.s, r.h = s, h
 	r.args.set(args)
 	r.x.Out, r.x.Proto, r.x.Now, r.x.CanWait = r.x.Out[:0], x.Proto, x.Now, x.CanWait
+	r.watchdog.Begin()
 	if r.resumeCoroutine() {
 		x.Out = append(bufpool.Grow(x.Out, len(r.x.Out)), r.x.Out...)
 		r.forget()
@@ -139,6 +140,7 @@ func (r *scriptRunner) forget() {
 		r.Mu.ClearScript()
 	}
 	r.s, r.h, r.wait = nil, nil, nil
+	r.watchdog.End()
 	r.endStall()
 }
 
@@ -248,14 +250,13 @@ func (n *Node) finishScript() {
 // onProgress is called periodically while a script runs. After busy-reply-threshold it pauses the script so
 // that other clients get replies. replayed is true for a script from the master or the AOF.
 func (r *scriptRunner) onProgress(replayed bool, ran time.Duration) {
-	r.watchdog.Update(ran)
 	limit := r.Config().BusyReply
-	if !r.watchdog.RestartDue() && (limit <= 0 || ran < limit) {
+	if limit <= 0 || ran < limit {
 		return
 	}
 	switch {
 	case r.running && (r.wait == nil || time.Since(r.began) >= busySlice):
-		if r.wait == nil && !r.watchdog.RestartDue() {
+		if r.wait == nil {
 			r.logSlow(ran)
 		}
 		if !r.yield(false) {
@@ -277,6 +278,9 @@ func (r *scriptRunner) onProgress(replayed bool, ran time.Duration) {
 		r.resumeEngine()
 	}
 }
+
+// isBusy reports whether the running script has exceeded busy-reply-threshold.
+func (r *scriptRunner) isBusy() bool { return r.wait != nil }
 
 func (r *scriptRunner) logSlow(ran time.Duration) {
 	what, _ := r.Running()

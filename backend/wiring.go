@@ -79,7 +79,8 @@ func (n *Node) wireClients(state *engine.State) {
 
 func (n *Node) wireScripting(state *engine.State) {
 	scripts := script.New(conf.NewestRedisVersion)
-	n.watchdog.WatchdogDeps = health.WatchdogDeps{State: state, Scripts: scripts, Vitals: n.observer.readVitals}
+	n.readLimit.State = state
+	n.watchdog.WatchdogDeps = health.WatchdogDeps{State: state, Scripts: scripts, Reads: &n.readLimit, Vitals: n.observer.readVitals}
 	n.scripts = scriptRunner{
 		State: state, Engine: scripts, watchdog: &n.watchdog, current: &n.current, blocking: &n.blocking,
 		coroutine: n.scriptCoroutine, runSlice: n.resumeScript,

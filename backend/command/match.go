@@ -7,7 +7,10 @@ package command
 // Match backtracks only to the last *, which can absorb anything that an earlier one could, so it takes at
 // most len(pattern) * len(s) steps. As in Redis, the match fails if more than 1000 stars would have to be
 // tried.
-func Match(pattern, s []byte, fold bool) bool {
+func Match(pattern, s []byte, fold bool) bool { return MatchUntil(pattern, s, fold, nil) }
+
+// MatchUntil is like Match, but gives up and returns false once stop, which may be nil, reports true.
+func MatchUntil(pattern, s []byte, fold bool, stop func() bool) bool {
 	p, i := 0, 0
 	const most = 1000
 	stars := 0
@@ -29,7 +32,7 @@ func Match(pattern, s []byte, fold bool) bool {
 				continue
 			}
 		}
-		if star < 0 {
+		if star < 0 || stop != nil && stop() {
 			return false
 		}
 		from++

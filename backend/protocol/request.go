@@ -19,7 +19,7 @@ const (
 	Follow    Command = "FOLLOW"    // makes the node a replica of the master at Host and Port
 	Drain     Command = "DRAIN"     // stops the master from appending to the replication stream
 	Holders   Command = "HOLDERS"   // starts a change of the replicas that must acknowledge writes
-	EndScript Command = "ENDSCRIPT" // ends the script that has been executing for too long (CapEndScript)
+	EndScript Command = "ENDSCRIPT" // ends the script or command that has been executing for too long (CapEndScript)
 	Sentinels Command = "SENTINELS" // tells the node where its sentinels are (CapSentinels)
 	Nodes     Command = "NODES"     // tells the node where the nodes of its group are (CapNodes)
 	Release   Command = "RELEASE"   // tells the node that the sentinels no longer monitor its group (CapRelease)
@@ -58,6 +58,8 @@ type Request struct {
 	Site SiteRecord // for PROBE: the group's role in a pair of sites (needs CapRelease040)
 
 	Rename bool // for SEAL: the node must choose a new incarnation, because another node has the same one (needs CapRename)
+
+	Stuck bool // for ENDSCRIPT: the node must restart to end a command (only after it has reported Vitals.Restartable)
 
 	RunID string // for PROMOTE: the run ID of the node process that is to become master
 
@@ -124,8 +126,13 @@ func (r *Request) Args(node HelloReply) []string {
 		args = append(args, r.Members...)
 	case Follow:
 		args = append(args, decimal(r.Epoch), r.Host, r.Port)
-	case Drain, EndScript:
+	case Drain:
 		args = append(args, decimal(r.Epoch))
+	case EndScript:
+		args = append(args, decimal(r.Epoch))
+		if r.Stuck {
+			args = append(args, "STUCK")
+		}
 	case Sentinels:
 		args = append(append(args, r.Name), r.Addrs...)
 	case Nodes:
@@ -143,7 +150,7 @@ func (r *Request) Args(node HelloReply) []string {
 }
 
 // arity is the number of arguments after a request's name. A negative value is a minimum.
-var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: 2, Sentinels: -3, Nodes: -2, Retain: -2, Release: 1, Resyncs: 2, Features: 3, Tokens: -2}
+var arity = map[Command]int{Probe: -4, Seal: -2, Promote: -5, Follow: 4, Drain: 2, Holders: -4, EndScript: -2, Sentinels: -3, Nodes: -2, Retain: -2, Release: 1, Resyncs: 2, Features: 3, Tokens: -2}
 
 // ParseRequest parses a sentinel's request to a node. args holds the arguments after HOLDFAST, without
 // the optional BY prefix that CutFounding removes. The text of a returned error is the reply to send.
@@ -192,8 +199,10 @@ func ParseRequest(args []string) (r Request, err error) {
 		r.Epoch, r.HoldersVersion, r.N, r.Members = number(args[1]), number(args[2]), int(number(args[3])), args[4:]
 	case Follow:
 		r.Epoch, r.Host, r.Port = number(args[1]), args[2], args[3]
-	case Drain, EndScript:
+	case Drain:
 		r.Epoch = number(args[1])
+	case EndScript:
+		r.Epoch, r.Stuck = number(args[1]), len(args) > 2 && strings.EqualFold(args[2], "STUCK")
 	case Sentinels:
 		r.Name, r.Addrs = args[1], args[2:]
 	case Nodes:

@@ -7,11 +7,15 @@ import "time"
 type Vitals struct {
 	Known bool // false if the node does not report vitals
 
-	Held    time.Duration // how long the current command has been blocking all others; scripts, saving and loading do not count
-	Stuck   bool          // the current command has run for longer than busy-command-limit
+	Held    time.Duration // how long the current command has been blocking all others; saving and loading do not count
+	Stuck   bool          // the current command has exceeded busy-command-limit, and has not been ended
 	Busy    bool          // the node has recently had enough work to explain a late reply
 	Working bool          // the node is a replica that is receiving or applying its master's replication stream
 	Starved int           // percentage of the last seconds in which the system did not run the process
+
+	// Restartable means that the node is stuck in a client's command, which only a restart can end. A replica
+	// for reports never sets it.
+	Restartable bool
 
 	// Reading means that a client's slow command, transaction, script or pipeline has just kept the master's
 	// stream or an order of the sentinels waiting, and is within busy-command-limit.
@@ -49,6 +53,9 @@ func (w *fieldWriter) vitals(v Vitals) {
 	w.flag("engine-busy", v.Busy)
 	w.flag("link-working", v.Working)
 	w.number("starved", int64(v.Starved))
+	if v.Restartable {
+		w.flag("engine-restartable", true)
+	}
 	if v.KnowsReading {
 		w.flag("engine-reading", v.Reading)
 	}
@@ -60,7 +67,7 @@ func (r *fieldReader) vitals() Vitals {
 	}
 	return Vitals{
 		Known: true, Held: r.milliseconds("engine-held"), Stuck: r.flag("engine-stuck"), Busy: r.flag("engine-busy"),
-		Working: r.flag("link-working"), Starved: int(r.number("starved")),
+		Working: r.flag("link-working"), Starved: int(r.number("starved")), Restartable: r.optional("engine-restartable") == "1",
 		Reading: r.optional("engine-reading") == "1", KnowsReading: r.has("engine-reading"),
 	}
 }

@@ -193,6 +193,7 @@ func TestRequests(t *testing.T) {
 		"FOLLOW g 4 ::1 7001":                  {Command: Follow, Group: "g", Epoch: 4, Host: "::1", Port: "7001"},
 		"DRAIN g 4":                            {Command: Drain, Group: "g", Epoch: 4},
 		"HOLDERS g 4 6 2 i2 i3":                {Command: Holders, Group: "g", Epoch: 4, HoldersVersion: 6, N: 2, Members: []string{"i2", "i3"}},
+		"ENDSCRIPT g 4 STUCK":                  {Command: EndScript, Group: "g", Epoch: 4, Stuck: true},
 		"ENDSCRIPT g 4":                        {Command: EndScript, Group: "g", Epoch: 4},
 		"SENTINELS g mymaster h:1 h:2":         {Command: Sentinels, Group: "g", Name: "mymaster", Addrs: []string{"h:1", "h:2"}},
 		"BY f1 SEAL g 4":                       {Command: Seal, Group: "g", Epoch: 4, Founding: "f1"},

@@ -67,7 +67,8 @@ func (g *group) conditionsOf(n *node) protocol.Conditions {
 	reply, _ := errors.AsType[resp.Error](n.Err)
 	switch isMaster := n.Addr == g.master.Addr; {
 	case isMaster && strings.HasPrefix(string(reply), "BUSY "):
-		cs.Problemf("master-busy", "a script is blocking the master: wait for it, or stop it with SCRIPT KILL or FUNCTION KILL")
+		cs.Problemf("master-busy", "a script is blocking the master. If it has not written, SCRIPT KILL or FUNCTION KILL stops it; "+
+			"otherwise wait for it to end or to reach busy-script-limit")
 	case isMaster && (t.Code() == topology.WritesWait || n.Err == nil && n.acknowledging() < t.WriteAcks):
 		cs.Problemf("writes-unconfirmed", "writes get no reply because too few replicas acknowledge them (write-acks is %d): bring the replicas back", t.WriteAcks)
 	case n.follows() == g.master.Addr && g.master.Err == nil && n.unlinked() >= reconnectGrace:

@@ -149,7 +149,11 @@ func (c *Ctx) readFields(ops []bitOp) {
 		return
 	}
 	c.Array(len(ops))
+	c.onlyReads = true
 	for i := range ops {
+		if c.Interrupted() {
+			return
+		}
 		c.Int(ops[i].read(value))
 	}
 }

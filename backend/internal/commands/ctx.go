@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"sync/atomic"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/internal/splice"
 	"holdfast/backend/internal/store"
@@ -55,6 +57,11 @@ type Ctx struct {
 	// Memory decides whether the request may allocate a large amount of memory. If Memory is nil, the
 	// request has no limit. All limited requests of a node share one Memory.
 	Memory *Memory
+	// TimeLimit ends the request if it takes too long. If it is nil, the request has no limit.
+	TimeLimit *TimeLimit
+
+	overdue   *atomic.Bool // see Interrupted
+	onlyReads bool         // the command has the flag Write, but this request changes nothing
 
 	dirty   int
 	refusal string    // error that replaces a reply that was cut short; "" if the reply is complete
@@ -96,6 +103,7 @@ const (
 func (c *Ctx) Begin(args [][]byte) {
 	c.Args = args
 	c.dirty, c.refusal = 0, ""
+	c.beginLimit()
 	c.effects.reset()
 	c.wait = Wait{}
 }

@@ -23,6 +23,8 @@
 // dispatcher sends the null reply that was passed to Block. Inside MULTI or a script, where blocking
 // is not allowed, Block sends that reply at once.
 //
+// A loop whose length depends on the data or on the request stops once c.Interrupted is true.
+//
 // Handlers keep no state between calls, start no goroutine and never read the clock: c.Now is fixed for
 // a whole transaction or script.
 package commands

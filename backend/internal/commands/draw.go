@@ -75,7 +75,7 @@ func (c *Ctx) draw(d drawing, from deck) {
 func (c *Ctx) drawAgain(d drawing, from deck) {
 	limit, start := c.replyLimit(), len(c.Out)
 	for range -d.count {
-		if c.CutShort() {
+		if c.CutShort() || c.Interrupted() {
 			return
 		}
 		if limit > 0 && int64(len(c.Out)-start) > limit {
@@ -97,6 +97,9 @@ func (c *Ctx) drawDistinct(d drawing, from deck) {
 	if from.size > fewElements && wanted < from.size/3 {
 		seen = make(map[string]struct{}, wanted)
 		for picks := 2*wanted + 32; picks > 0 && len(seen) < wanted; picks-- { // at most one in three repeats
+			if c.Interrupted() {
+				return
+			}
 			name := from.pick()
 			if _, again := seen[string(name)]; !again {
 				seen[string(name)] = struct{}{}

@@ -34,7 +34,7 @@ func dump(c *Ctx) {
 	if c.Servers != nil {
 		reader = c.Servers.PeerDialect()
 	}
-	payload, disputed, err := rdb.AppendDumpFor(nil, v, reader)
+	payload, disputed, err := rdb.AppendDumpUntil(nil, v, reader, c.Interrupted)
 	if disputed {
 		c.warn("DUMP: " + rdb.Dispute(c.DBNum, c.Args[1]))
 	}

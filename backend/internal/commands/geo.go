@@ -148,6 +148,9 @@ func (c *Ctx) eachPlace(reply func(p geo.Point), null func()) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, member := range c.Args[2:] {
+		if c.Interrupted() {
+			return
+		}
 		if found {
 			if score, ok := z.Score(member); ok {
 				reply(geo.Decode(score))

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"cmp"
-	"slices"
 	"unsafe"
 
 	"holdfast/backend/internal/commands/geo"
@@ -63,11 +62,12 @@ func geosearch(c *Ctx, syntax *geoSyntax) {
 		}
 		return
 	}
+	c.onlyReads = q.dest == nil
 	hits, names, ok := q.search(c)
 	if !ok {
 		return
 	}
-	q.sort(hits)
+	q.sort(c, hits)
 	if q.count > 0 && int64(len(hits)) > q.count {
 		hits = hits[:q.count]
 	}
@@ -77,6 +77,9 @@ func geosearch(c *Ctx, syntax *geoSyntax) {
 	}
 	c.Array(len(hits))
 	for i := range hits {
+		if c.Interrupted() {
+			return
+		}
 		c.hit(&q, &hits[i], names)
 	}
 }
@@ -86,7 +89,7 @@ func geosearch(c *Ctx, syntax *geoSyntax) {
 func (q *geoQuery) search(c *Ctx) (hits []geoHit, names []byte, ok bool) {
 	const hitSize = int(unsafe.Sizeof(geoHit{}))
 	var taken growth
-	enough := func() bool { return taken.refused || q.any && int64(len(hits)) >= q.count }
+	enough := func() bool { return taken.refused || c.Interrupted() || q.any && int64(len(hits)) >= q.count }
 	for _, r := range q.shape.Cells() {
 		start, end := q.source.ScoreSpan(types.ScoreRange{Min: r.Min, Max: r.Max, MaxOpen: true})
 		q.source.Each(start, end, false, func(member []byte, score float64) bool {
@@ -103,13 +106,13 @@ func (q *geoQuery) search(c *Ctx) (hits []geoHit, names []byte, ok bool) {
 			break
 		}
 	}
-	return hits, names, !taken.refused
+	return hits, names, !taken.refused && !c.Interrupted()
 }
 
 // sort orders the hits by distance. The sort is stable.
-func (q *geoQuery) sort(hits []geoHit) {
+func (q *geoQuery) sort(c *Ctx, hits []geoHit) {
 	if q.order != 0 {
-		slices.SortStableFunc(hits, func(a, b geoHit) int { return int(q.order) * cmp.Compare(a.metres, b.metres) })
+		sortStable(c, hits, func(a, b geoHit) int { return int(q.order) * cmp.Compare(a.metres, b.metres) })
 	}
 }
 

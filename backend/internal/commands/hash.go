@@ -133,6 +133,9 @@ func (c *Ctx) getFields(names [][]byte) {
 	}
 	c.Array(len(names))
 	for _, name := range names {
+		if c.Interrupted() {
+			return
+		}
 		c.field(&h, ok, name)
 	}
 }
@@ -217,7 +220,7 @@ func (c *Ctx) fields(names, values bool) {
 		if values {
 			c.Bulk(value)
 		}
-		return true
+		return !c.Interrupted()
 	})
 }
 
@@ -228,16 +231,18 @@ func hscan(c *Ctx) {
 		return
 	}
 	at, n := len(c.Out), 0
-	next := h.Scan(s.position, s.count, func(name, value []byte) {
-		if !s.wants(name) {
-			return
-		}
-		c.Bulk(name)
-		n++
-		if !s.namesOnly {
-			c.Bulk(value)
+	for count := range s.steps(c) {
+		s.position = h.Scan(s.position, count, func(name, value []byte) {
+			if !s.wants(c, name) {
+				return
+			}
+			c.Bulk(name)
 			n++
-		}
-	})
-	c.scannedAt(at, next, n)
+			if !s.namesOnly {
+				c.Bulk(value)
+				n++
+			}
+		})
+	}
+	c.scannedAt(at, s.position, n)
 }

@@ -175,6 +175,9 @@ func httl(c *Ctx, unit, since int64) {
 	}
 	c.Array(len(names))
 	for _, name := range names {
+		if c.Interrupted() {
+			return
+		}
 		expiry, exists := int64(0), false
 		if found {
 			expiry, exists = h.Expiry(name)

@@ -31,7 +31,7 @@ func hrandfield(c *Ctx) {
 			h.Each(func(n, v []byte) bool {
 				name, value = n, v
 				visit(n)
-				return true
+				return !c.Interrupted()
 			})
 		},
 		reply: func() {

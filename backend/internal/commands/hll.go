@@ -151,7 +151,7 @@ func (c *Ctx) cacheCount(n uint64) {
 func (c *Ctx) mergeAll(keys [][]byte, into *[types.HLLRegisters]byte) (dense, ok bool) {
 	for _, key := range keys {
 		h, found, ok := c.readHLL(key)
-		if !ok {
+		if !ok || c.Interrupted() {
 			return false, false
 		}
 		if !found {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 
-	"holdfast/backend/command"
 	"holdfast/backend/internal/store"
 )
 
@@ -57,6 +56,9 @@ func (c *Ctx) deleted(n int) {
 func exists(c *Ctx) {
 	n := int64(0)
 	for _, key := range c.Args[1:] {
+		if c.Interrupted() {
+			return
+		}
 		if c.DB.Type(key) != store.None {
 			n++
 		}
@@ -67,6 +69,9 @@ func exists(c *Ctx) {
 func touch(c *Ctx) {
 	n := int64(0)
 	for _, key := range c.Args[1:] {
+		if c.Interrupted() {
+			return
+		}
 		if c.DB.Touch(key) {
 			n++
 		}
@@ -78,11 +83,11 @@ func keys(c *Ctx) {
 	pattern := c.Args[1]
 	at, n := len(c.Out), 0
 	c.DB.Each(func(key []byte, _ store.Type) bool {
-		if command.Match(pattern, key, false) {
+		if c.Matches(pattern, key) {
 			c.Bulk(key)
 			n++
 		}
-		return true
+		return !c.Interrupted()
 	})
 	c.arrayAt(at, n)
 }

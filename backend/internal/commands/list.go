@@ -249,7 +249,7 @@ func lrange(c *Ctx) {
 	c.Array(end - start)
 	l.Each(start, end-start, types.Tail, func(v []byte) bool {
 		c.Bulk(v)
-		return true
+		return !c.Interrupted()
 	})
 }
 

@@ -82,13 +82,24 @@ func (c *Ctx) positions(l *types.List, s seeking) (n int) {
 	if wanted < 0 {
 		wanted = 1
 	}
-	l.Match(c.Args[2], start, size, towards, func(index int) bool {
+	found := func(index int) bool {
 		if s.rank--; s.rank > 0 {
 			return true
 		}
 		c.Int(int64(index))
 		n++
-		return wanted == 0 || int64(n) < wanted
-	})
+		return int64(n) != wanted
+	}
+	const step = 1 << 18 // elements between two checks for an interruption
+	for seen := 0; seen < size && !c.Interrupted(); seen += step {
+		from := start + seen
+		if towards == types.Head {
+			from = start - seen
+		}
+		l.Match(c.Args[2], from, min(step, size-seen), towards, found)
+		if wanted > 0 && int64(n) == wanted {
+			break
+		}
+	}
 	return n
 }

@@ -2,9 +2,9 @@ package commands
 
 import (
 	"bytes"
+	"iter"
 	"strconv"
 
-	"holdfast/backend/command"
 	"holdfast/backend/internal/store"
 )
 
@@ -32,13 +32,27 @@ func scan(c *Ctx) {
 		return
 	}
 	at, n := len(c.Out), 0
-	next := c.DB.Scan(s.position, s.count, func(key []byte, t store.Type) {
-		if s.wants(key) && (s.kind == nil || is(s.kind, t.String())) {
-			c.Bulk(key)
-			n++
+	for count := range s.steps(c) {
+		s.position = c.DB.Scan(s.position, count, func(key []byte, t store.Type) {
+			if s.wants(c, key) && (s.kind == nil || is(s.kind, t.String())) {
+				c.Bulk(key)
+				n++
+			}
+		})
+	}
+	c.scannedAt(at, s.position, n)
+}
+
+// steps splits the count into steps, between which the request can be interrupted. The caller advances s.position.
+func (s *scanning) steps(c *Ctx) iter.Seq[int] {
+	const step = 1 << 12
+	return func(yield func(count int) bool) {
+		for left := s.count; yield(min(left, step)); left -= step {
+			if s.position == 0 || left <= step || c.Interrupted() {
+				return
+			}
 		}
-	})
-	c.scannedAt(at, next, n)
+	}
 }
 
 // cursor parses argument i as a SCAN cursor and converts it to a position in this node's hash table.
@@ -123,8 +137,8 @@ func parseCursor(b []byte) (cursor uint64, ok bool) {
 }
 
 // wants reports whether name matches the MATCH pattern.
-func (s *scanning) wants(name []byte) bool {
-	return s.pattern == nil || command.Match(s.pattern, name, false)
+func (s *scanning) wants(c *Ctx, name []byte) bool {
+	return s.pattern == nil || c.Matches(s.pattern, name)
 }
 
 // scannedAt completes a SCAN reply whose n elements are already in c.Out[at:]. It inserts the array

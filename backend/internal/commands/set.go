@@ -115,6 +115,9 @@ func smismember(c *Ctx) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
+		if c.Interrupted() {
+			return
+		}
 		c.Flag(ok && s.Has(m))
 	}
 }
@@ -138,7 +141,7 @@ func smembers(c *Ctx) {
 		c.Set(s.Len())
 		s.Each(func(m []byte) bool {
 			c.Bulk(m)
-			return true
+			return !c.Interrupted()
 		})
 	default:
 		c.Set(0)
@@ -265,7 +268,7 @@ func deckOf(c *Ctx, s types.Set) deck {
 			s.Each(func(m []byte) bool {
 				member = m
 				visit(m)
-				return true
+				return !c.Interrupted()
 			})
 		},
 		reply: func() { c.Bulk(member) },
@@ -279,11 +282,13 @@ func sscan(c *Ctx) {
 		return
 	}
 	at, n := len(c.Out), 0
-	next := set.Scan(s.position, s.count, func(m []byte) {
-		if s.wants(m) {
-			c.Bulk(m)
-			n++
-		}
-	})
-	c.scannedAt(at, next, n)
+	for count := range s.steps(c) {
+		s.position = set.Scan(s.position, count, func(m []byte) {
+			if s.wants(c, m) {
+				c.Bulk(m)
+				n++
+			}
+		})
+	}
+	c.scannedAt(at, s.position, n)
 }

@@ -37,7 +37,7 @@ func (c *Ctx) operands(keys [][]byte) (ops []operand, ok bool) {
 	ops = make([]operand, len(keys))
 	for i, key := range keys {
 		set, found, err := c.DB.SetOf(key)
-		if c.failed(err) {
+		if c.failed(err) || c.Interrupted() {
 			return nil, false
 		}
 		ops[i] = operand{set, key, !found}
@@ -46,17 +46,20 @@ func (c *Ctx) operands(keys [][]byte) (ops []operand, ok bool) {
 }
 
 // intersect visits the members that are in all sets, iterating over the smallest.
-func intersect(ops []operand, visit func(member []byte) bool) {
+func (c *Ctx) intersect(ops []operand, visit func(member []byte) bool) {
 	slices.SortStableFunc(ops, func(a, b operand) int { return a.len() - b.len() })
 	first, others := &ops[0], ops[1:]
 	others = slices.DeleteFunc(others, func(o operand) bool { return string(o.key) == string(first.key) })
 	first.each(func(m []byte) bool {
 		for i := range others {
+			if c.Interrupted() {
+				return false
+			}
 			if !others[i].has(m) {
 				return true
 			}
 		}
-		return visit(m)
+		return visit(m) && !c.Interrupted()
 	})
 }
 
@@ -66,7 +69,7 @@ func sinter(c *Ctx) {
 		return
 	}
 	at, n := len(c.Out), 0
-	intersect(ops, func(m []byte) bool {
+	c.intersect(ops, func(m []byte) bool {
 		c.Bulk(m)
 		n++
 		return true
@@ -94,7 +97,7 @@ func sintercard(c *Ctx) {
 		return
 	}
 	n := int64(0)
-	intersect(ops, func([]byte) bool {
+	c.intersect(ops, func([]byte) bool {
 		n++
 		return n != limit
 	})
@@ -129,7 +132,7 @@ func sinterstore(c *Ctx) {
 		first = []byte("0")
 	}
 	result := c.Store.Space().NewSet(first, 0)
-	intersect(ops, func(m []byte) bool {
+	c.intersect(ops, func(m []byte) bool {
 		result.Add(m)
 		return true
 	})
@@ -161,43 +164,43 @@ func sdiff(c *Ctx) { c.replySet(c.Args[1:], subtract) }
 
 func sdiffstore(c *Ctx) { c.computeSet(subtract, "sdiffstore") }
 
-func (c *Ctx) replySet(keys [][]byte, compute func(result *types.Set, ops []operand)) {
+func (c *Ctx) replySet(keys [][]byte, compute func(c *Ctx, result *types.Set, ops []operand)) {
 	ops, ok := c.operands(keys)
 	if !ok || !c.affordsCopies(1, keys...) {
 		return
 	}
 	result := c.Store.Space().NewSet([]byte("0"), 0)
-	compute(&result, ops)
+	compute(c, &result, ops)
 	c.Set(result.Len())
 	result.Each(func(m []byte) bool {
 		c.Bulk(m)
-		return true
+		return !c.Interrupted()
 	})
 	result.Free()
 }
 
-func (c *Ctx) computeSet(compute func(result *types.Set, ops []operand), event string) {
+func (c *Ctx) computeSet(compute func(c *Ctx, result *types.Set, ops []operand), event string) {
 	ops, ok := c.operands(c.Args[2:])
 	if !ok || !c.affordsCopies(1, c.Args[2:]...) {
 		return
 	}
 	result := c.Store.Space().NewSet([]byte("0"), 0)
-	compute(&result, ops)
+	compute(c, &result, ops)
 	c.storeSet(&result, event)
 }
 
-func unite(result *types.Set, ops []operand) {
+func unite(c *Ctx, result *types.Set, ops []operand) {
 	for i := range ops {
 		ops[i].each(func(m []byte) bool {
 			result.Add(m)
-			return true
+			return !c.Interrupted()
 		})
 	}
 }
 
 // subtract computes the first set minus the others. It either looks up each member of the first set in
 // the others or iterates over all sets, whichever is cheaper.
-func subtract(result *types.Set, ops []operand) {
+func subtract(c *Ctx, result *types.Set, ops []operand) {
 	first, others := &ops[0], ops[1:]
 	lookups, passes := first.len()*len(ops)/2, 0 // estimated costs of looking up each member and of iterating over all sets; a lookup counts half as much as visiting a member
 	for i := range ops {
@@ -211,18 +214,18 @@ func subtract(result *types.Set, ops []operand) {
 	if lookups <= passes {
 		slices.SortStableFunc(others, func(a, b operand) int { return b.len() - a.len() })
 		first.each(func(m []byte) bool {
-			if !slices.ContainsFunc(others, func(o operand) bool { return o.has(m) }) {
+			if !slices.ContainsFunc(others, func(o operand) bool { return o.has(m) || c.Interrupted() }) {
 				result.Add(m)
 			}
-			return true
+			return !c.Interrupted()
 		})
 		return
 	}
-	unite(result, ops[:1])
+	unite(c, result, ops[:1])
 	for i := range others {
 		others[i].each(func(m []byte) bool {
 			result.Remove(m)
-			return result.Len() > 0
+			return result.Len() > 0 && !c.Interrupted()
 		})
 	}
 }

@@ -42,6 +42,7 @@ func sortKey(c *Ctx, store bool) {
 	if !ok {
 		return
 	}
+	c.onlyReads = q.dest == nil
 	v, found := c.DB.Value(c.Args[1])
 	if found && !sortable(v.Type) {
 		c.Err(errWrongType)
@@ -54,12 +55,12 @@ func sortKey(c *Ctx, store bool) {
 			return
 		}
 		q.settle(c, v.Type)
-		items = q.load(&v)
+		items = q.load(c, &v)
 		if !q.unsorted && !c.weigh(&q, items) {
 			return
 		}
 	}
-	q.sort(items)
+	q.sort(c, items)
 	items = q.cut(items)
 	if q.dest != nil {
 		c.storeSorted(&q, items)
@@ -135,13 +136,13 @@ func (q *sorting) settle(c *Ctx, t store.Type) {
 }
 
 // load returns copies of the elements of the list, set or sorted set v.
-func (q *sorting) load(v *store.Value) (items []sortItem) {
+func (q *sorting) load(c *Ctx, v *store.Value) (items []sortItem) {
 	var names []byte
 	ends := make([]int, 0, v.Len())
 	add := func(element []byte) bool {
 		names = append(names, element...)
 		ends = append(ends, len(names))
-		return true
+		return !c.Interrupted()
 	}
 	switch v.Type {
 	case store.List:
@@ -164,14 +165,14 @@ func (q *sorting) load(v *store.Value) (items []sortItem) {
 }
 
 // sort orders the items. Those that compare equal keep the order of their list or sorted set.
-func (q *sorting) sort(items []sortItem) {
+func (q *sorting) sort(c *Ctx, items []sortItem) {
 	if q.unsorted {
 		if q.desc {
 			slices.Reverse(items)
 		}
 		return
 	}
-	slices.SortStableFunc(items, func(a, b sortItem) int {
+	sortStable(c, items, func(a, b sortItem) int {
 		order := q.compare(&a, &b)
 		if q.desc {
 			return -order
@@ -211,6 +212,9 @@ func (q *sorting) cut(items []sortItem) []sortItem {
 // patterns find for them. ok is false if a pattern finds nothing.
 func (c *Ctx) results(q *sorting, items []sortItem, pass func(value []byte, ok bool)) {
 	for i := range items {
+		if c.Interrupted() {
+			return
+		}
 		if len(q.get) == 0 {
 			pass(items[i].element, true)
 		}

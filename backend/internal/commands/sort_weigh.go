@@ -11,6 +11,9 @@ import (
 func (c *Ctx) weigh(q *sorting, items []sortItem) bool {
 	var taken growth
 	for i := range items {
+		if c.Interrupted() {
+			return false
+		}
 		weight := items[i].element
 		if q.by != nil {
 			var ok bool

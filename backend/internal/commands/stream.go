@@ -45,7 +45,7 @@ func (c *Ctx) streamEntry(e *types.StreamEntries) {
 // streamEntries replies with up to count entries of an iterator, all if count is 0.
 func (c *Ctx) streamEntries(e types.StreamEntries, count int64) {
 	at, n := len(c.Out), 0
-	for (count == 0 || int64(n) < count) && e.Next() {
+	for (count == 0 || int64(n) < count) && e.Next() && !c.Interrupted() {
 		c.streamEntry(&e)
 		n++
 	}

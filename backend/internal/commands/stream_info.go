@@ -47,7 +47,7 @@ func xinfoConsumers(c *Ctx) {
 		c.namedInt("pending", int64(consumer.Pending()))
 		c.namedInt("idle", max(c.Now-consumer.Seen(), 0))
 		c.namedInt("inactive", inactive)
-		return true
+		return !c.Interrupted()
 	})
 }
 
@@ -64,7 +64,7 @@ func xinfoGroups(c *Ctx) {
 		c.namedInt("consumers", int64(g.Consumers()))
 		c.namedInt("pending", int64(g.Pending()))
 		c.groupProgress(&s, g)
-		return true
+		return !c.Interrupted()
 	})
 }
 
@@ -162,9 +162,9 @@ func (c *Ctx) streamContent(s *types.Stream, count int64) {
 		c.Array(g.Consumers())
 		g.EachConsumer(func(consumer types.Consumer) bool {
 			c.consumerContent(g, consumer, count)
-			return true
+			return !c.Interrupted()
 		})
-		return true
+		return !c.Interrupted()
 	})
 }
 
@@ -177,7 +177,7 @@ func (c *Ctx) groupPending(g types.Group, count int64) {
 		c.Int(p.Delivered)
 		c.Int(int64(p.Count))
 		n++
-		return int64(n) != count
+		return int64(n) != count && !c.Interrupted()
 	})
 	c.arrayAt(at, n)
 }
@@ -198,7 +198,7 @@ func (c *Ctx) consumerContent(g types.Group, consumer types.Consumer, count int6
 		c.Int(p.Delivered)
 		c.Int(int64(p.Count))
 		n++
-		return int64(n) != count
+		return int64(n) != count && !c.Interrupted()
 	})
 	c.arrayAt(at, n)
 }

@@ -120,7 +120,7 @@ func (c *Ctx) pendingSummary(g types.Group) {
 			c.BulkInt(int64(consumer.Pending()))
 			n++
 		}
-		return true
+		return !c.Interrupted()
 	})
 	c.arrayAt(at, n)
 }
@@ -129,7 +129,7 @@ func (c *Ctx) pendingSummary(g types.Group) {
 func (c *Ctx) pendingIn(g types.Group, r *pendingRange) {
 	at, n := len(c.Out), 0
 	visit := func(p types.Pending) bool {
-		if int64(n) >= r.count || r.to.Less(p.ID) {
+		if int64(n) >= r.count || r.to.Less(p.ID) || c.Interrupted() {
 			return false
 		}
 		idle := c.Now - p.Delivered

@@ -12,6 +12,9 @@ func (c *Ctx) read(group bool) {
 	c.PropagateNothing()
 	at, n := len(c.Out), 0
 	for i := range r.keys {
+		if c.Interrupted() {
+			return
+		}
 		if group && c.readGroup(&r, i) || !group && c.readStream(&r, i) {
 			n++
 		}

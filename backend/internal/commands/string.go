@@ -80,6 +80,9 @@ func get(c *Ctx) { c.replyString(c.Args[1], c.Splices.Room()) }
 func mget(c *Ctx) {
 	c.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
+		if c.Interrupted() {
+			return
+		}
 		if value, pin, ok, err := c.DB.GetPinned(key, c.Splices.Room()); ok && err == nil {
 			c.bulkPinned(value, pin)
 		} else {

@@ -30,8 +30,9 @@ func lcs(c *Ctx) {
 	if !c.Affords(4 * int64(len(first)+1) * int64(len(second)+1)) {
 		return
 	}
-	t := newLCSTable(first, second)
+	t := newLCSTable(c, first, second)
 	switch {
+	case c.Interrupted():
 	case o.index:
 		c.lcsIndex(t, o)
 	case o.length:
@@ -116,10 +117,13 @@ type lcsTable struct {
 	cells []uint32 // row by row, len(b)+1 in each
 }
 
-func newLCSTable(a, b []byte) *lcsTable {
+func newLCSTable(c *Ctx, a, b []byte) *lcsTable {
 	t := &lcsTable{a: a, b: b, cells: make([]uint32, (len(a)+1)*(len(b)+1))}
 	width := len(b) + 1
 	for i := range a {
+		if c.Interrupted() {
+			break
+		}
 		above, row := t.cells[i*width:(i+1)*width], t.cells[(i+1)*width:(i+2)*width]
 		for j := range b {
 			if a[i] == b[j] {

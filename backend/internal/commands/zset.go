@@ -106,6 +106,9 @@ func zmscore(c *Ctx) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
+		if c.Interrupted() {
+			return
+		}
 		c.memberScore(&z, ok, m)
 	}
 }
@@ -169,7 +172,7 @@ func zrandmember(c *Ctx) {
 			z.Each(0, z.Len(), false, func(m []byte, s float64) bool {
 				member, score = m, s
 				visit(m)
-				return true
+				return !c.Interrupted()
 			})
 		},
 		reply: func() {
@@ -193,16 +196,18 @@ func zscan(c *Ctx) {
 	}
 	at, n := len(c.Out), 0
 	var text [types.MaxDoubleLen]byte
-	next := z.Scan(s.position, s.count, func(member []byte, score float64) {
-		if !s.wants(member) {
-			return
-		}
-		c.Bulk(member)
-		n++
-		if !s.namesOnly {
-			c.Bulk(types.AppendDouble(text[:0], score))
+	for count := range s.steps(c) {
+		s.position = z.Scan(s.position, count, func(member []byte, score float64) {
+			if !s.wants(c, member) {
+				return
+			}
+			c.Bulk(member)
 			n++
-		}
-	})
-	c.scannedAt(at, next, n)
+			if !s.namesOnly {
+				c.Bulk(types.AppendDouble(text[:0], score))
+				n++
+			}
+		})
+	}
+	c.scannedAt(at, s.position, n)
 }

@@ -150,6 +150,9 @@ func (c *Ctx) combination(i int, weighing, scores, limit bool) (q combination, o
 func (c *Ctx) zoperands(keys [][]byte) (ops []zoperand, ok bool) {
 	ops = make([]zoperand, len(keys))
 	for i, key := range keys {
+		if c.Interrupted() {
+			return nil, false
+		}
 		o := zoperand{key: key, weight: 1}
 		if v, found := c.DB.Value(key); found {
 			switch o.kind = v.Type; v.Type {
@@ -232,7 +235,7 @@ func zintercard(c *Ctx) {
 		return
 	}
 	n := int64(0)
-	q.intersect(func([]byte, float64) bool {
+	q.intersect(c, func([]byte, float64) bool {
 		n++
 		return n != q.limit
 	})
@@ -250,7 +253,7 @@ func unionOf(c *Ctx, q *combination) types.ZSet {
 				score = q.aggregate.of(old, score)
 			}
 			result.Put(m, score)
-			return true
+			return !c.Interrupted()
 		})
 	}
 	return result
@@ -258,7 +261,7 @@ func unionOf(c *Ctx, q *combination) types.ZSet {
 
 func intersectionOf(c *Ctx, q *combination) types.ZSet {
 	result := c.Store.Space().NewZSet(0, 0)
-	q.intersect(func(m []byte, score float64) bool {
+	q.intersect(c, func(m []byte, score float64) bool {
 		result.Put(m, score)
 		return true
 	})
@@ -267,12 +270,15 @@ func intersectionOf(c *Ctx, q *combination) types.ZSet {
 
 // intersect visits the members that are in all inputs, with their aggregated scores. It iterates over
 // the smallest input.
-func (q *combination) intersect(visit func(member []byte, score float64) bool) {
+func (q *combination) intersect(c *Ctx, visit func(member []byte, score float64) bool) {
 	sortBySize(q.ops)
 	first, others := &q.ops[0], q.ops[1:]
 	first.each(func(m []byte, own float64) bool {
 		sum := weighted(own, first.weight)
 		for i := range others {
+			if c.Interrupted() {
+				return false
+			}
 			o := &others[i]
 			score, ok := own, true
 			if string(o.key) != string(first.key) {
@@ -283,7 +289,7 @@ func (q *combination) intersect(visit func(member []byte, score float64) bool) {
 			}
 			sum = q.aggregate.of(sum, float64(score*o.weight))
 		}
-		return visit(m, sum)
+		return visit(m, sum) && !c.Interrupted()
 	})
 }
 
@@ -296,10 +302,10 @@ func differenceOf(c *Ctx, q *combination) types.ZSet {
 		}
 	}
 	first.each(func(m []byte, score float64) bool {
-		if !slices.ContainsFunc(others, func(o zoperand) bool { _, in := o.score(m); return in }) {
+		if !slices.ContainsFunc(others, func(o zoperand) bool { _, in := o.score(m); return in || c.Interrupted() }) {
 			result.Put(m, score)
 		}
-		return true
+		return !c.Interrupted()
 	})
 	return result
 }

@@ -209,14 +209,14 @@ func (c *Ctx) members(z *types.ZSet, start, end int, reverse, scores bool) {
 	z.Each(start, end, reverse, func(member []byte, score float64) bool {
 		if !scores {
 			c.Bulk(member)
-			return true
+			return !c.Interrupted()
 		}
 		if c.Proto >= 3 {
 			c.Array(2)
 		}
 		c.Bulk(member)
 		c.Double(score)
-		return true
+		return !c.Interrupted()
 	})
 }
 

@@ -23,6 +23,7 @@ type Lock struct {
 	request atomic.Pointer[Link] // the link whose request last took the lock; nil for other work
 	script  atomic.Pointer[Link] // the request whose script is suspended; nil if there is none
 	work    atomic.Uint32        // what the lock is held for, as a Work value; Look also sets the flag bits seenWork and seenTurn in it
+	overdue atomic.Bool          // see MarkOverdue
 }
 
 // Init prepares the lock. The owner calls it once, before any other method.

@@ -1,5 +1,7 @@
 package enginelock
 
+import "sync/atomic"
+
 // Work is what the holder of the lock is doing.
 type Work uint32
 
@@ -23,6 +25,7 @@ const (
 func (l *Lock) Begin(w Work) {
 	if old := l.work.Load(); old&^seenTurn != uint32(w) {
 		l.work.Store(uint32(w) | old&seenTurn)
+		l.ClearOverdue()
 	}
 }
 
@@ -30,6 +33,7 @@ func (l *Lock) Begin(w Work) {
 func (l *Lock) endTurn() {
 	if l.work.Load() != uint32(Command) {
 		l.work.Store(uint32(Command))
+		l.ClearOverdue()
 	}
 }
 
@@ -45,3 +49,21 @@ func (l *Lock) Look() (w Work, sameWork, sameTurn bool) {
 	old := l.work.Or(seenWork | seenTurn)
 	return Work(old &^ (seenWork | seenTurn)), old&seenWork != 0, old&seenTurn != 0
 }
+
+// MarkOverdue marks the piece of work that the last Look saw as having run for too long. The mark ends with that
+// work. Only the goroutine that calls Look may call it.
+func (l *Lock) MarkOverdue() {
+	l.overdue.Store(true)
+	if l.work.Load()&seenWork == 0 { // the work has ended meanwhile
+		l.ClearOverdue()
+	}
+}
+
+// ClearOverdue removes the mark of MarkOverdue.
+func (l *Lock) ClearOverdue() { l.overdue.Store(false) }
+
+// IsOverdue reports whether the current piece of work is marked as overdue. The caller holds the lock.
+func (l *Lock) IsOverdue() bool { return l.overdue.Load() && l.work.Load()&seenWork != 0 }
+
+// OverdueFlag returns a flag that is set whenever IsOverdue is true, for loops to poll.
+func (l *Lock) OverdueFlag() *atomic.Bool { return &l.overdue }

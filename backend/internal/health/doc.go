@@ -2,7 +2,8 @@
 // while a command is stuck.
 //
 //   - Vitals tells the sentinels whether the node makes progress.
-//   - Watchdog reports and ends runaway scripts.
+//   - ReadLimit ends reads that take too long.
+//   - Watchdog reports and ends runaway scripts, and restarts a node that is stuck.
 //   - RequestWatcher tells a proxy which of its requests has been executing for a long time.
 //   - Readiness decides the answer at /readyz.
 //

@@ -20,7 +20,8 @@ import (
 // late although the process has used little CPU time, the system is not running the process: it is
 // throttled, or its machine is swapping.
 //
-// Vitals only measures. The sentinels compare the measurements of all nodes and decide what to do.
+// Vitals only measures, and marks a command that has exceeded busy-command-limit (see ReadLimit). The
+// sentinels compare the measurements of all nodes and decide what else to do.
 
 // Sampling intervals.
 const (
@@ -42,11 +43,10 @@ type Vitals struct {
 // engine lock, which is held while a command runs.
 type VitalsSource struct {
 	*engine.State
-	// Script returns how long the current script has been running, or 0 if there is none. Scripts have a
-	// limit of their own, and never make the node count as stuck.
+	// Script returns how long the current script has been running, or 0 if there is none.
 	Script func() time.Duration
-	// Sampled is called after each sample.
-	Sampled func()
+	// Sampled is called after each sample, with the time since the previous one.
+	Sampled func(gap time.Duration)
 	// Idle returns nil if the node has work, and otherwise a channel that is closed when it gets some.
 	Idle func() <-chan struct{}
 }
@@ -73,8 +73,12 @@ func (m *Vitals) Run(s VitalsSource) {
 		l.waiters = m.Waiters.Any()
 		m.mu.Lock()
 		m.gauge.add(l)
+		overdue := m.gauge.overdue(s.Config().BusyCommandLimit)
 		m.mu.Unlock()
-		s.Sampled()
+		if overdue {
+			s.Mu.MarkOverdue()
+		}
+		s.Sampled(l.gap)
 	}
 }
 
@@ -86,9 +90,7 @@ func (s VitalsSource) observe(l *look) {
 		return
 	}
 	l.clientTurn = sameTurn && l.work == enginelock.Command
-	if l.script = s.Script(); l.script > 0 {
-		l.work = enginelock.Upkeep
-	}
+	l.script = s.Script()
 }
 
 // pause returns how long Vitals.Run sleeps before it samples the node again. l is the latest sample.
@@ -108,13 +110,18 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// Read returns the node's current measurements. limit is how long a command may run before the node is
-// reported as stuck (busy-command-limit).
-func (m *Vitals) Read(limit time.Duration) protocol.Vitals {
+// Read returns the current measurements of the node s.
+func (m *Vitals) Read(s *engine.State) protocol.Vitals {
+	v := m.read(s.Config().BusyCommandLimit)
+	v.Restartable = v.Restartable && !isForReports(s)
+	return v
+}
+
+func (m *Vitals) read(limit time.Duration) protocol.Vitals {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.gauge.vitals(limit)
 }
 
 // Delays reports whether clients keep the Waiters from the engine, for however long.
-func (m *Vitals) Delays() bool { return m.Read(0).Reading }
+func (m *Vitals) Delays() bool { return m.read(0).Reading }

@@ -25,6 +25,8 @@ const (
 	// readingFor is how long the node is reported as reading after the last sample that showed it. It bridges
 	// the gaps in a series of slow reads, and gives the node time to acknowledge after the last one.
 	readingFor = time.Second
+	// endingTime is the time after busy-command-limit in which a read can end, before the node counts as stuck.
+	endingTime = time.Second
 )
 
 // look is one sample of the node's state.
@@ -111,12 +113,17 @@ func (g *gauge) average(share float64, span time.Duration) {
 	g.starved += weight * (share - g.starved)
 }
 
+// overdue reports whether a client's command has held the engine lock for longer than limit (busy-command-limit).
+func (g *gauge) overdue(limit time.Duration) bool { return limit > 0 && g.held > limit && !g.applying }
+
 // vitals returns the current measurements. The node is reported as stuck if one operation has held the
-// engine lock for longer than limit (busy-command-limit); 0 disables that check.
+// engine lock beyond limit (busy-command-limit) and endingTime; 0 disables that check.
 func (g *gauge) vitals(limit time.Duration) protocol.Vitals {
-	stuck := limit > 0 && g.held > limit
+	exceeds := func(d time.Duration) bool { return limit > 0 && d > limit+endingTime }
+	stuck := exceeds(g.held)
 	return protocol.Vitals{
-		Known: true, Held: g.held, Stuck: stuck, Busy: g.busyLeft > 0, Working: g.applying && !stuck, Starved: int(100 * g.starved),
-		Reading: g.readingLeft > 0 && (limit == 0 || g.turn <= limit), KnowsReading: true,
+		Known: true, Held: g.held, Busy: g.busyLeft > 0, Starved: int(100 * g.starved),
+		Stuck: stuck, Restartable: stuck && !g.applying, Working: g.applying && !stuck,
+		Reading: g.readingLeft > 0 && !exceeds(g.turn), KnowsReading: true,
 	}
 }

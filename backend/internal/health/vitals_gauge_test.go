@@ -11,14 +11,16 @@ import (
 func TestGauge(t *testing.T) {
 	const ms, limit = time.Millisecond, 10 * time.Second
 	for name, c := range map[string]struct {
-		look                   look
-		times                  int
-		limit                  time.Duration
-		stuck, busy, throttled bool
+		look                                         look
+		times                                        int
+		limit                                        time.Duration
+		overdue, stuck, restartable, busy, throttled bool
 	}{
 		"idle":                     {look: look{gap: time.Second, work: enginelock.None}, times: 20, limit: limit},
 		"one command to the limit": {look: look{gap: 50 * ms, same: true}, times: 200, limit: limit, busy: true},
-		"one command past it":      {look: look{gap: 50 * ms, same: true}, times: 201, limit: limit, busy: true, stuck: true},
+		"one command past it":      {look: look{gap: 50 * ms, same: true}, times: 201, limit: limit, busy: true, overdue: true},
+		"it does not end":          {look: look{gap: 50 * ms, same: true}, times: 221, limit: limit, busy: true, overdue: true, stuck: true, restartable: true},
+		"one from the master":      {look: look{gap: 50 * ms, same: true, work: enginelock.Stream}, times: 221, limit: limit, busy: true, stuck: true},
 		"no limit":                 {look: look{gap: 50 * ms, same: true}, times: 999, busy: true},
 		"many commands":            {look: look{gap: 50 * ms}, times: 999, limit: limit, busy: true},
 		"saving or loading":        {look: look{gap: 50 * ms, same: true, work: enginelock.Upkeep}, times: 999, limit: limit, busy: true},
@@ -31,7 +33,10 @@ func TestGauge(t *testing.T) {
 		for range c.times {
 			g.add(c.look)
 		}
-		if v := g.vitals(c.limit); v.Stuck != c.stuck || v.Busy != c.busy || v.Throttled() != c.throttled {
+		if g.overdue(c.limit) != c.overdue {
+			t.Errorf("%s: overdue is not %v", name, c.overdue)
+		}
+		if v := g.vitals(c.limit); v.Stuck != c.stuck || v.Restartable != c.restartable || v.Busy != c.busy || v.Throttled() != c.throttled {
 			t.Errorf("%s: %+v", name, v)
 		}
 		for range 5 {
@@ -81,12 +86,12 @@ func TestReading(t *testing.T) {
 		want  bool
 	}{
 		"a command or pipeline to the limit": {times(200, slow), limit, true},
-		"past the limit":                     {times(201, slow), limit, false},
+		"past the limit":                     {times(221, slow), limit, false},
 		"no limit":                           {times(999, slow), 0, true},
 		"a series, between two reads":        {times(9, append(times(60, slow), free)...), limit, true},
 		"a second after the last read":       {append(times(60, slow), times(20, free)...), limit, false},
 		"a slow script":                      {times(1, script(9*time.Second)), limit, true},
-		"a script past the limit":            {times(1, script(11*time.Second)), limit, false},
+		"a script past the limit":            {times(1, script(12*time.Second)), limit, false},
 		"many short scripts":                 {times(99, script(ms)), limit, false},
 		"many short commands":                {times(99, look{gap: 50 * ms, waiters: true}), limit, false},
 		"a slow read that delays nothing":    {times(99, look{gap: 50 * ms, clientTurn: true}), limit, false},

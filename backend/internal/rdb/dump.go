@@ -30,12 +30,20 @@ func AppendDump(out []byte, v store.Value) ([]byte, error) {
 
 // AppendDumpFor is like AppendDump for the given reader. It also reports whether the value is disputed.
 func AppendDumpFor(out []byte, v store.Value, reader types.Dialect) (_ []byte, disputed bool, err error) {
+	return AppendDumpUntil(out, v, reader, nil)
+}
+
+// AppendDumpUntil is like AppendDumpFor, but returns no payload once stop, which may be nil, reports true.
+func AppendDumpUntil(out []byte, v store.Value, reader types.Dialect, stop func() bool) (_ []byte, disputed bool, err error) {
 	kind, err := kindOf(&v)
 	if err != nil {
 		return out, false, err
 	}
-	w := Writer{buf: append(out, kind), dialect: reader}
+	w := Writer{buf: append(out, kind), dialect: reader, stop: stop}
 	w.value(&v)
+	if !w.continues() {
+		return out, false, nil
+	}
 	if w.disputed {
 		return seal(w.buf, len(out), disputedVersions[reader]), true, nil
 	}

@@ -16,8 +16,9 @@ type Writer struct {
 	texts []span // strings in buf that may be compressed
 	db    int    // selected database; -1: none yet
 	keys  []KeyCount
-	most  int    // buffer limit in bytes (see Limit); longer strings are written in parts
-	full  func() // called when the buffer is full (see Limit); may be nil
+	most  int         // buffer limit in bytes (see Limit); longer strings are written in parts
+	full  func()      // called when the buffer is full (see Limit); may be nil
+	stop  func() bool // abandons a value halfway if it reports true; may be nil
 
 	dialect  types.Dialect
 	report   func(string) // see For; may be nil
@@ -246,11 +247,13 @@ func (w *Writer) value(v *store.Value) {
 	}
 }
 
+func (w *Writer) continues() bool { return w.stop == nil || !w.stop() }
+
 func (w *Writer) list(l types.List) {
 	nodes := 0
 	l.EachNode(func([]byte) bool { nodes++; return true })
 	w.length(uint64(nodes))
-	l.EachNode(func(lp []byte) bool { w.listNode(lp); return true })
+	l.EachNode(func(lp []byte) bool { w.listNode(lp); return w.continues() })
 }
 
 func (w *Writer) listNode(lp types.Listpack) {
@@ -269,7 +272,7 @@ func (w *Writer) set(s types.Set) {
 		return
 	}
 	w.length(uint64(s.Len()))
-	s.Each(func(member []byte) bool { w.text(member); return true })
+	s.Each(func(member []byte) bool { w.text(member); return w.continues() })
 }
 
 func (w *Writer) zset(z types.ZSet) {
@@ -280,7 +283,7 @@ func (w *Writer) zset(z types.ZSet) {
 	w.length(uint64(z.Len()))
 	// Write in descending order, as Redis does, so that a loader always inserts at the head of its
 	// skiplist.
-	z.Each(0, z.Len(), true, func(member []byte, score float64) bool { w.scored(member, score); return true })
+	z.Each(0, z.Len(), true, func(member []byte, score float64) bool { w.scored(member, score); return w.continues() })
 }
 
 func (w *Writer) scored(member []byte, score float64) {
@@ -291,7 +294,7 @@ func (w *Writer) scored(member []byte, score float64) {
 func (w *Writer) hash(h types.Hash) {
 	if earliest := h.NextExpiry(); earliest != 0 {
 		write := w.expiringHash(h.Len(), earliest)
-		h.EachWithExpiry(func(field, value []byte, at int64) bool { write(field, value, at); return true })
+		h.EachWithExpiry(func(field, value []byte, at int64) bool { write(field, value, at); return w.continues() })
 		return
 	}
 	if h.Encoding() == types.EncodingListpack && !types.Listpack(h.Bytes()).Disputed() {
@@ -299,7 +302,7 @@ func (w *Writer) hash(h types.Hash) {
 		return
 	}
 	w.length(uint64(h.Len()))
-	h.Each(func(field, value []byte) bool { w.field(field, value); return true })
+	h.Each(func(field, value []byte) bool { w.field(field, value); return w.continues() })
 }
 
 func (w *Writer) field(field, value []byte) {

@@ -118,7 +118,11 @@ func (r *run) command(l *lua.Thread) (v lua.Value, failed bool) {
 			return r.failed(commandError("ERR " + killedText)), true
 		}
 	}
-	reply := r.host.Call(r.world.args, r.proto, r.isAtOnce())
+	reply, took := r.host.Call(r.world.args, r.proto, r.isAtOnce())
+	r.endIfKilled(l)
+	if took > slowCommand {
+		l.Spend(int(took / stepTime))
+	}
 	r.leftAt = r.world.StepsLeft()
 	l.Take(len(reply))
 	p := parser{in: reply}

@@ -47,6 +47,7 @@ type status struct {
 	wrote      bool
 	fromMaster bool
 	kill       atomic.Bool
+	why        string // the error reply of a script that is killed
 }
 
 func (s *status) begin(r *run, req Request) {
@@ -77,7 +78,15 @@ func (s *status) mayWrite() bool {
 	return true
 }
 
-func (s *status) killed() bool { return s.kill.Load() }
+// ending returns the error with which the script must end, or "".
+func (s *status) ending() string {
+	if !s.kill.Load() {
+		return ""
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.why
+}
 
 // Wrote reports whether the running script has run a write command. It is safe for concurrent use.
 func (e *Engine) Wrote() bool {
@@ -111,6 +120,17 @@ func (e *Engine) Kill(k Kind) string {
 	case k != AnyKind && k != s.what.Kind:
 		return s.what.Kind.Busy()
 	}
+	s.why = "ERR " + killedText
 	s.kill.Store(true)
 	return ""
+}
+
+// End terminates the running script with the given error reply. The Host may call it during one of the script's
+// commands, if the script has changed nothing.
+func (e *Engine) End(text string) {
+	s := &e.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.why = text
+	s.kill.Store(true)
 }

@@ -62,8 +62,8 @@ func (r *run) protected(main *lua.Function, params []lua.Value) (value lua.Value
 	if n > 0 {
 		value = l.Result(n, 1)
 	}
-	if r.over == "" && r.engine.status.killed() {
-		r.over = "ERR " + killedText
+	if r.over == "" {
+		r.over = r.engine.status.ending()
 	}
 	if r.over != "" {
 		err = &lua.Error{Value: lua.Str(r.over)}

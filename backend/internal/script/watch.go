@@ -11,6 +11,13 @@ import (
 // checks of its running time. It corresponds to a few milliseconds.
 const watchSteps = 1 << 15
 
+// A command that takes longer than slowCommand counts as one step for each stepTime. A script of slow commands
+// would otherwise run for minutes between two checks.
+const (
+	slowCommand = 2 * time.Microsecond
+	stepTime    = 100 * time.Nanosecond
+)
+
 const killedText = "Script killed by user with SCRIPT KILL..."
 
 // Memory reports whether the script may allocate the given number of bytes. nil allows everything.
@@ -35,8 +42,13 @@ func (w *world) watch(l *lua.Thread) {
 	if r.debug != nil {
 		r.debug.watch(l)
 	}
-	if r.engine.status.killed() {
-		r.finish(l, "ERR "+killedText)
+	r.endIfKilled(l)
+}
+
+// endIfKilled terminates the script if Engine.Kill or Engine.End has been called.
+func (r *run) endIfKilled(l *lua.Thread) {
+	if text := r.engine.status.ending(); text != "" {
+		r.finish(l, text)
 	}
 }
 

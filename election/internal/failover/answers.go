@@ -231,7 +231,7 @@ func sameStatus(was, is protocol.ProbeReply) bool {
 	for _, p := range []*protocol.ProbeReply{&was, &is} {
 		p.Offset, p.Confirmed, p.Nonce, p.Progress = 0, 0, "", ""
 		p.Disk.Proved, p.Disk.Failed = min(p.Disk.Proved, 0), min(p.Disk.Failed, 0)
-		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck, Reading: p.Vitals.Reading}
+		p.Vitals = protocol.Vitals{Stuck: p.Vitals.Stuck, Restartable: p.Vitals.Restartable, Reading: p.Vitals.Reading}
 		p.Replicas = slices.Clone(p.Replicas)
 		for i := range p.Replicas {
 			p.Replicas[i].Acked, p.Replicas[i].Lag = 0, 0

@@ -21,9 +21,9 @@ const (
 //  2. The pause is committed to the raft log with the failover, so it also applies to the next leader.
 //     That leader counts from the entry's timestamp, but never waits longer than the full pause on its
 //     own clock.
-//  3. If the new master is slow during the pause and recovers by itself, the pause starts again. A slow
-//     command that a client keeps retrying thus causes only one failover, while a master that never
-//     recovers is still replaced.
+//  3. If the new master is slow during the pause and recovers by itself, the pause starts again. A load
+//     that keeps returning thus causes only one failover, while a master that never recovers is still
+//     replaced.
 type backoff struct {
 	committed group.Backoff
 	until     time.Time // when the pause ends, on this leader's clock

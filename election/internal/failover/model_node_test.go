@@ -158,6 +158,8 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		return protocol.SealReply{RunID: n.runID(), Incarnation: n.name, Promised: c.Epoch}, 0, nil
 	case n.loading():
 		return sealed, 0, resp.Error("LOADING Redis is loading the dataset in memory")
+	case c.Command == protocol.EndScript:
+		return sealed, 0, n.endCommand(c)
 	case n.engineHeld():
 		return sealed, 0, resp.Error("ERR a long command is executing here")
 	case c.Epoch < n.promised:

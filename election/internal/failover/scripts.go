@@ -16,27 +16,24 @@ const endlessFor = time.Second
 // write-acks:
 //
 //  1. The node must itself report the script for endlessFor, because busy-script-limit is a node setting.
-//  2. The leader sends HOLDFAST ENDSCRIPT. This works unless the node is the master and the script has
-//     written.
-//  3. In that case the group fails over as if the master had died, provided it can do so without the master, which
-//     rejects SEAL during the script. That needs an eligible replica, and enough members of H that one has every
-//     acknowledged write (see choose).
-//  4. The old master discards the script, the script's unreplicated writes and its data set when told
-//     to follow the new master. If the new master cannot start serving without the old master's
-//     acknowledgement, the old master discards them as soon as enough members of H have answered
-//     SEAL (freeRefusing).
+//  2. The leader sends HOLDFAST ENDSCRIPT. This kills the script unless it has written.
+//  3. If the master's script has written, the group fails over as if the master had died, provided it can do so
+//     without the master, which rejects SEAL during the script. That needs an eligible replica, and enough members of
+//     H that one has every acknowledged write (see choose).
+//  4. A node that is not the master gets rid of such a script by a restart (stuck.go).
 func (s *step) scripts() (remark string) {
 	g := s.g
 	for _, addr := range g.Addrs() {
 		n := s.a.node(addr)
 		switch left := endlessFor - s.now.Sub(n.endlessSince); {
-		case n.endlessSince.IsZero() || n.lost || n.hello == nil || !n.hello.Can(protocol.CapEndScript):
+		case !n.runsAway() || n.lost:
 		case left > 0:
 			s.wake(left)
-		case addr == g.Master.Addr && n.probe.ScriptWrote:
-			remark = s.replaceBusy(n.probe.Script)
-		default:
+		case n.probe.Vitals.Restartable: // one of the script's commands is stuck, and would not notice the kill
+		case !n.probe.ScriptWrote:
 			s.call(addr, protocol.Request{Command: protocol.EndScript})
+		case addr == g.Master.Addr:
+			remark = s.replaceBusy(n.probe.Script)
 		}
 	}
 	return remark
@@ -54,7 +51,7 @@ func (s *step) replaceBusy(script string) (remark string) {
 	}
 	fit := s.candidate(func(string) bool { return true }) != ""
 	if !fit || lowered(g) || g.Holders.N > 0 && up < needed(g.Holders) {
-		return busy + ", and too few replicas are up for another node to take over. SHUTDOWN NOSAVE on that node ends both the script and the master's process"
+		return busy + ", and too few replicas are up for another node to take over. Wait for the script to end, or " + killAdvice
 	}
 	remark = busy + "; another node" + protocol.PhraseTakesOver
 	if g.Reason != remark {
@@ -65,25 +62,9 @@ func (s *step) replaceBusy(script string) (remark string) {
 	return remark
 }
 
-// freeRefusing aborts runaway scripts that keep nodes from answering SEAL. Aborting a script can discard the node's
-// data. So freeRefusing first waits for answers from enough other replicas to be sure that one of them has every
-// acknowledged write.
-func (s *step) freeRefusing() {
-	g, have := s.g, 0
-	for _, n := range sealedNodes(g, s.a) {
-		if g.Holders.Has(n.Incarnation) {
-			have++
-		}
-	}
-	if g.Holders.N == 0 || have < needed(g.Holders) {
-		return
-	}
-	for _, addr := range g.Addrs() {
-		n := s.a.node(addr)
-		if n.sealedEpoch != g.Epoch && !n.endlessSince.IsZero() && n.hello != nil && n.hello.Can(protocol.CapEndScript) {
-			s.call(addr, protocol.Request{Command: protocol.EndScript})
-		}
-	}
+// runsAway reports whether the node has a runaway script, and understands HOLDFAST ENDSCRIPT.
+func (n *node) runsAway() bool {
+	return !n.endlessSince.IsZero() && n.hello != nil && n.hello.Can(protocol.CapEndScript)
 }
 
 // noteScript records when the node began to report a runaway script.

@@ -13,6 +13,7 @@ import (
 // has written is replaced, where others can do without it.
 func TestEndlessScripts(t *testing.T) {
 	lonely := func(g *group.Group) { alone(g); g.Settings.Strict = true }
+	withoutB := func(g *group.Group) { g.Holders.Members, g.LosslessFrom = []string{"c"}, 1 }
 	for name, c := range map[string]struct {
 		at     string // who executes the script
 		wrote  bool
@@ -23,13 +24,15 @@ func TestEndlessScripts(t *testing.T) {
 	}{
 		"the master's has written nothing":         {at: "a", want: "a"},
 		"a replica's":                              {at: "b", want: "b"},
-		"a replica's has written":                  {at: "b", wrote: true, want: "b"},
+		"a replica's has written":                  {at: "b", wrote: true, change: withoutB, want: "b"},
+		"a holder's has written":                   {at: "b", wrote: true},
 		"the master's has written":                 {at: "a", wrote: true, want: "failover", says: "another node takes over"},
 		"it ends in time":                          {at: "a", lasts: endlessFor - time.Millisecond},
 		"it has written, and there is nobody else": {at: "a", wrote: true, change: lonely, says: "too few replicas are up"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plot := story{change: c.change, say: func(addr string, at time.Duration, p *protocol.ProbeReply) {
+			plot := story{change: c.change, holdersChange: true, say: func(addr string, at time.Duration, p *protocol.ProbeReply) {
+				p.Vitals.Known = true
 				if addr == c.at && (c.lasts == 0 || at < c.lasts) {
 					p.Script, p.ScriptWrote = "sha", c.wrote
 				}

@@ -42,9 +42,17 @@ type stall struct {
 
 // remedies holds the advice for operators when a stalled master is not replaced.
 var remedies = map[group.StallKind]string{
-	group.Stuck:       "Stop the client that sends the command",
+	group.Stuck:       "Wait for the command to end",
 	group.Throttled:   "Check the CPU limits, and the load and swapping of the machines",
 	group.Unreachable: "Check the network and the firewall in front of that port, and the MTU",
+}
+
+// remedy returns the advice for an operator if the master is not replaced.
+func (f *stall) remedy() string {
+	if f.kind == group.Stuck && !f.slow {
+		return remedies[f.kind] + ", or " + killAdvice
+	}
+	return remedies[f.kind]
 }
 
 // stalls replaces a master that responds to probes but makes no progress. It returns true if a
@@ -56,7 +64,8 @@ var remedies = map[group.StallKind]string{
 //     several replicas get no stream from it (stream.go).
 //  2. The successor must be healthier according to its own report, and its data port must be reachable
 //     by those who cannot reach the master (healthier).
-//  3. Failovers for slowness are at least a minute apart (backoff.go).
+//  3. Failovers for slowness are at least a minute apart (backoff.go). A master that is stuck in a client's command
+//     is replaced at once, because that command is not repeated. One from a standby's source would be.
 //  4. If possible and useful, the master first stops accepting writes and lets the successor catch up. Otherwise
 //     the failover proceeds without the master, provided that enough of the replicas that acknowledge
 //     writes answer. The stalled master is then passed over as a candidate (see withoutStalled).
@@ -72,6 +81,7 @@ func (s *step) stalls() (replacing bool) {
 	s.reportAcks(&w.conditions)
 	s.reportReaders(&w.conditions)
 	s.reportFaultyHolders(&w.conditions)
+	s.restartStuck(&w.conditions)
 	if v := m.probe.Vitals; v.Blocked() && !v.Stuck { // a blocked master cannot report this on its data port
 		w.conditions.Problemf("engine-held", "one command has held the master %s for %v, and clients wait until it ends or reaches busy-command-limit. "+
 			"SLOWLOG GET names it afterwards", g.Master.Addr, v.Held.Round(time.Second))
@@ -115,17 +125,18 @@ func (s *step) replace(f *stall) (possible bool) {
 	case c != nil:
 		s.commit(c)
 	default:
-		report("master-"+string(f.kind), "%s, and it is not replaced: %s. %s", f.reason, obstacle, remedies[f.kind])
+		report("master-"+string(f.kind), "%s, and it is not replaced: %s. %s", f.reason, obstacle, f.remedy())
 		s.a.progress.conditions.About(s.g.Master.Addr)
 	}
 	return c != nil
 }
 
 func (s *step) stuck() *stall {
-	if !s.a.node(s.g.Master.Addr).probe.Vitals.Stuck {
+	v := s.a.node(s.g.Master.Addr).probe.Vitals
+	if !v.Stuck {
 		return nil
 	}
-	return &stall{kind: group.Stuck, slow: true, reached: s.g.Others(),
+	return &stall{kind: group.Stuck, slow: !v.Restartable, reached: s.g.Others(),
 		reason: fmt.Sprintf("one command has held the master %s for longer than busy-command-limit", s.g.Master.Addr)}
 }
 

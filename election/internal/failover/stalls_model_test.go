@@ -15,6 +15,8 @@ type ailment string
 
 const (
 	stuckEngine ailment = "one command holds its engine"
+	stuckClient ailment = "a client's command holds its engine, and a restart would end it"
+	stuckAndCut ailment = "the same, and its last writes reach no replica"
 	starved     ailment = "it is throttled"
 	closedPort  ailment = "nobody reaches its data port"
 	cutLinks    ailment = "no replica reaches its data port"
@@ -28,6 +30,8 @@ func (n *modelNode) vitals() protocol.Vitals {
 	switch n.ailment {
 	case stuckEngine:
 		v.Held, v.Stuck, v.Busy = time.Minute, true, true
+	case stuckClient, stuckAndCut:
+		v.Held, v.Stuck, v.Restartable, v.Busy = time.Minute, true, true, true
 	case slowRead:
 		v.Reading, v.Busy = true, true
 	case starved:
@@ -36,10 +40,12 @@ func (n *modelNode) vitals() protocol.Vitals {
 	return v
 }
 
-func (n *modelNode) engineHeld() bool { return n.ailment == stuckEngine || n.ailment == slowRead }
+func (n *modelNode) engineHeld() bool {
+	return n.ailment == stuckEngine || n.ailment == slowRead || n.vitals().Restartable
+}
 
 func (n *modelNode) cannotFollow(master *modelNode) bool {
-	return n.engineHeld() || master.ailment == slowRead || master.ailment == closedPort || master.ailment == cutLinks
+	return n.engineHeld() || master.ailment == slowRead || master.ailment == closedPort || master.ailment == cutLinks || master.ailment == stuckAndCut
 }
 
 func (w *world) checkPort(l *leader, c CheckPort) {

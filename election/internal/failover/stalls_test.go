@@ -14,8 +14,9 @@ import (
 type vitalsOf = map[string]protocol.Vitals
 
 var (
-	stuckVitals   = protocol.Vitals{Known: true, Held: time.Minute, Stuck: true, Busy: true}
-	starvedVitals = protocol.Vitals{Known: true, Starved: 90}
+	restartableVitals = protocol.Vitals{Known: true, Held: time.Minute, Stuck: true, Restartable: true, Busy: true}
+	stuckVitals       = protocol.Vitals{Known: true, Held: time.Minute, Stuck: true, Busy: true}
+	starvedVitals     = protocol.Vitals{Known: true, Starved: 90}
 )
 
 // stallStory is a story about progress, with its expected end.
@@ -208,14 +209,16 @@ func TestStalls(t *testing.T) {
 		"both disks fail":                      {disk: fails(), want: "1 of [b]"},
 		"both fail, and both must acknowledge": {disk: fails(), change: acks(2, false), says: "problem0:holder-disk-failed"},
 
-		"a command within the limit":  {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1, says: "problem0:engine-held"},
-		"stuck":                       {vitals: vitalsOf{"a": stuckVitals}, want: "seal for b, stuck, 1m0s"},
-		"stuck, and so is a holder":   {vitals: vitalsOf{"a": stuckVitals, "c": stuckVitals}, says: "too few replicas answer"},
-		"stuck, released replicas":    {vitals: vitalsOf{"a": stuckVitals, "b": {}, "c": {}}, says: "shown to be healthier"},
-		"stuck, and needed by strict": {vitals: vitalsOf{"a": stuckVitals}, change: acks(2, true), says: "too few replicas for write-acks 2"},
-		"stuck within the backoff":    {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(50 * time.Second), says: "problem0:master-stuck"},
-		"stuck after the backoff":     {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(58 * time.Second), want: "seal for b, stuck, 2m0s"},
-		"stuck after a calm hour":     {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(time.Hour), want: "seal for b, stuck, 1m0s"},
+		"a command within the limit":   {vitals: vitalsOf{"a": {Known: true, Held: 9 * time.Second}}, feed: repeats, outages: from(cut), proxies: 1, says: "problem0:engine-held"},
+		"stuck":                        {vitals: vitalsOf{"a": stuckVitals}, want: "seal for b, stuck, 1m0s"},
+		"stuck, and so is a holder":    {vitals: vitalsOf{"a": stuckVitals, "c": stuckVitals}, says: "too few replicas answer"},
+		"stuck, released replicas":     {vitals: vitalsOf{"a": stuckVitals, "b": {}, "c": {}}, says: "shown to be healthier"},
+		"stuck, and needed by strict":  {vitals: vitalsOf{"a": stuckVitals}, change: acks(2, true), says: "too few replicas for write-acks 2"},
+		"stuck within the backoff":     {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(50 * time.Second), says: "problem0:master-stuck"},
+		"stuck in a client's command":  {vitals: vitalsOf{"a": restartableVitals}, change: slowAgo(time.Second), want: "seal for b, stuck, 0s"},
+		"stuck, and nobody takes over": {vitals: vitalsOf{"a": restartableVitals, "b": {}, "c": {}}, says: "SIGKILL"},
+		"stuck after the backoff":      {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(58 * time.Second), want: "seal for b, stuck, 2m0s"},
+		"stuck after a calm hour":      {vitals: vitalsOf{"a": stuckVitals}, change: slowAgo(time.Hour), want: "seal for b, stuck, 1m0s"},
 
 		"throttled":                 {vitals: vitalsOf{"a": starvedVitals}, want: "switch to b, throttled, 1m0s"},
 		"throttled, like a replica": {vitals: vitalsOf{"a": starvedVitals, "b": starvedVitals}, want: "switch to c, throttled, 1m0s"},

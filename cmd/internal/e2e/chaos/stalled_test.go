@@ -9,9 +9,9 @@ import (
 	"holdfast/election/topology"
 )
 
-// A master that is stuck in one command is replaced, and only that command fails. A retry does
-// not cause another failover, even under another leader.
-func TestStuckMasterIsReplacedOnce(t *testing.T) {
+// A master that is stuck in one command is replaced, and only that command fails. The old master restarts by itself.
+// A retry causes the next failover at once.
+func TestStuckMasterIsReplacedAndRestarts(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	c := harness.StartCluster(t, harness.Fast+"--enable-debug-command yes --busy-command-limit 1s --busy-script-limit 1s --shared-connections 1 --down-after-milliseconds 5000")
@@ -28,16 +28,16 @@ func TestStuckMasterIsReplacedOnce(t *testing.T) {
 	replies := harness.Pipelined(t, c.Proxy(), incr, endless, incr)
 	harness.WantNext(t, "its client", replies, "1", "-UNKNOWN ", "2")
 	c.AwaitFailoverFor("stuck")
-	c.Kill(first)
-	c.Kill(c.Leader())
 	c.AwaitHealthy()
 
-	second, epoch := c.Master(), c.Epoch()
-	defer c.Kill(second)
-	harness.Pipelined(t, c.Proxy(), endless)
-	c.AwaitProblem("the next failover for slowness waits")
-	if now := c.Epoch(); now != epoch {
-		t.Errorf("the epoch went from %d to %d", epoch, now)
+	second := c.Master()
+	harness.WantNext(t, "the retry", harness.Pipelined(t, c.Proxy(), endless, incr), "-UNKNOWN ", "3")
+	c.AwaitHealthy()
+	if c.Master().Addr == second.Addr {
+		t.Error("the second master was not replaced")
+	}
+	for _, old := range []string{first.Addr, second.Addr} {
+		harness.AwaitValue(t, old, "n", "3")
 	}
 }
 

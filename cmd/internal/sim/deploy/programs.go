@@ -21,18 +21,16 @@ func (m *Machine) runNode(ctx context.Context) error {
 	}
 	m.torn = m.Torn(m.Node.Dir())
 	n, err := backend.New(settings, m.Node.log())
-	for ; err == nil && ctx.Err() == nil; n, err = n.Anew() {
-		if err := m.serveData(ctx, n); !errors.Is(err, backend.ErrStartAnew) {
-			return err
-		}
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-func (m *Machine) serveData(ctx context.Context, n *backend.Node) error {
 	m.node, m.nodeProcess = n, m.Node.Process()
 	defer context.AfterFunc(ctx, func() { n.Signal(syscall.SIGTERM) })()
-	return n.Run(context.WithoutCancel(ctx))
+	err = n.Run(context.WithoutCancel(ctx))
+	if errors.Is(err, backend.ErrRestart) { // there is no exec, so serve starts the node again
+		m.Node.Process().Kill()
+	}
+	return err
 }
 
 func (m *Machine) runSentinel(ctx context.Context) error {
