@@ -33,9 +33,11 @@ standalone server or in a group, where the sentinels assign its role.`,
 			return sentinelCommand().RunE(cmd, args)
 		}
 		launch := recordLaunch()
-		err := asNode(cmd, args)
-		if !errors.Is(err, backend.ErrRestart) {
+		if err := asNode(cmd, args); !errors.Is(err, backend.ErrRestart) {
 			return err
+		}
+		if cmd.Context().Err() != nil { // a signal has asked the node to stop, which it could not do while it was stuck
+			return nil
 		}
 		if file, _ := conf.SplitFlags(args); file == conf.Stdin {
 			return errors.New("the node cannot restart by itself, because it cannot read standard input again: start it again")

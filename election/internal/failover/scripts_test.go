@@ -13,7 +13,11 @@ import (
 // has written is replaced, where others can do without it.
 func TestEndlessScripts(t *testing.T) {
 	lonely := func(g *group.Group) { alone(g); g.Settings.Strict = true }
-	withoutB := func(g *group.Group) { g.Holders.Members, g.LosslessFrom = []string{"c"}, 1 }
+	withoutB := func(g *group.Group) {
+		b := g.Nodes["b"]
+		b.Priority = 0
+		g.Nodes["b"], g.Holders.Members, g.LosslessFrom = b, []string{"c"}, 1
+	}
 	for name, c := range map[string]struct {
 		at     string // who executes the script
 		wrote  bool
@@ -31,8 +35,10 @@ func TestEndlessScripts(t *testing.T) {
 		"it has written, and there is nobody else": {at: "a", wrote: true, change: lonely, says: "too few replicas are up"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plot := story{change: c.change, holdersChange: true, say: func(addr string, at time.Duration, p *protocol.ProbeReply) {
-				p.Vitals.Known = true
+			plot := story{change: c.change, say: func(addr string, at time.Duration, p *protocol.ProbeReply) {
+				if addr == "b" && c.at == "b" && c.change != nil {
+					p.Priority = 0
+				}
 				if addr == c.at && (c.lasts == 0 || at < c.lasts) {
 					p.Script, p.ScriptWrote = "sha", c.wrote
 				}

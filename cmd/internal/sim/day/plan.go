@@ -12,12 +12,13 @@ import (
 type plan struct {
 	features
 	load
-	rounds    []round
-	wrongHash *wrongHash // nil on most days
-	ages      bool       // see addWeeks
-	r         *rand.Rand // for the standby and the backup
-	stateful  *rand.Rand // for the clients of that package
-	visits    *rand.Rand // for the residence and its lag
+	rounds       []round
+	wrongHash    *wrongHash    // nil on most days
+	commandLimit time.Duration // see addLongCommands
+	ages         bool          // see addWeeks
+	r            *rand.Rand    // for the standby and the backup
+	stateful     *rand.Rand    // for the clients of that package
+	visits       *rand.Rand    // for the residence and its lag
 }
 
 // round is a series of events that overlap.
@@ -82,6 +83,7 @@ func drawPlan(seed uint64) plan {
 	p.addAbsences(fork(r))
 	p.addBlackout(fork(r))
 	p.addComparisons(fork(r))
+	p.addLongCommands(fork(r))
 	return p
 }
 
@@ -195,6 +197,8 @@ func (p plan) String() string {
 				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
 			} else if r.blackout {
 				fmt.Fprintf(w, "plan: blackout with %s\n", e.kind.name)
+			} else if e.kind == longRead || e.kind == stuckScript {
+				fmt.Fprintln(w, "plan:", e.kind.name)
 			} else if r.style != storm || e.kind.harm&(cutsPower|fills) != 0 || e.kind.name == failingReads || e.kind == coup || e.kind == directWrite || e.kind.harm == resets || slices.Contains(bundleFaults, e.kind) {
 				fmt.Fprintf(w, "plan: %s with %s\n", r.style, e.kind.name)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/backend/client"
+	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
 	"holdfast/cmd/internal/sim/deploy"
 )
@@ -148,11 +149,16 @@ func awaitService(g *deploy.Group, addr string, limit time.Duration, request []s
 }
 
 func visit(ctx context.Context, g *deploy.Group, addr string, request []string) error {
+	_, err := call(ctx, g, addr, request)
+	return err
+}
+
+// call sends a request on a connection of its own.
+func call(ctx context.Context, g *deploy.Group, addr string, request []string) (resp.Value, error) {
 	conn, err := client.Dial(ctx, addr, client.Options{Password: g.Spec.Password})
 	if err != nil {
-		return err
+		return resp.Value{}, err
 	}
 	defer conn.Close()
-	_, err = conn.Do(ctx, request...)
-	return err
+	return conn.Do(ctx, request...)
 }

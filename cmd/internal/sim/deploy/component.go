@@ -99,6 +99,14 @@ func (c *Component) launch() {
 	})
 }
 
+// exec replaces the component's process, without the supervisor's knowledge. That process calls it, and it does not
+// return.
+func (c *Component) exec() {
+	c.process.Kill()
+	c.launch()
+	select {}
+}
+
 // run returns the exit status.
 func (c *Component) run(ctx context.Context) int {
 	if c.wiped = !exists(c.file()); c.wiped && len(c.Ports) > 0 { // the agent has neither

@@ -27,10 +27,13 @@ func (m *Machine) runNode(ctx context.Context) error {
 	m.node, m.nodeProcess = n, m.Node.Process()
 	defer context.AfterFunc(ctx, func() { n.Signal(syscall.SIGTERM) })()
 	err = n.Run(context.WithoutCancel(ctx))
-	if errors.Is(err, backend.ErrRestart) { // there is no exec, so serve starts the node again
-		m.Node.Process().Kill()
+	if !errors.Is(err, backend.ErrRestart) {
+		return err
 	}
-	return err
+	if ctx.Err() == nil {
+		m.Node.exec()
+	}
+	return nil
 }
 
 func (m *Machine) runSentinel(ctx context.Context) error {

@@ -36,6 +36,9 @@ var moduleEdits = []Edit{
 	{File: "backend/batch.go", Old: "n.timing.clock > until", New: "n.timing.clock > until || s.batch.replies > 0 && oneIn(batchLength)"},
 	prologue("backend/idlelinks.go", "(s *session) becomeClient", "if oneIn(fullEvery) { s.node.links.closeOldestIdle() }"),
 
+	// For reads that take time.
+	prologue("backend/internal/commands/key.go", "keys", "linger(c)"),
+
 	// For copies.Observer.
 	observed("round.go", "(r *round) hash", "defer r.observeHash(c)"),
 	observed("comparison.go", "(k *comparison) conclude", "defer k.m.Own.observeVerdict()"),
