@@ -160,11 +160,9 @@ func listChannels(kind pubsub.Kind) func(*session, *commands.Ctx) {
 			x.Err(errUnknownSub("PUBSUB", clip(x.Args[1])))
 			return
 		}
-		var pattern []byte
-		if len(x.Args) == 3 {
-			pattern = x.Args[2]
-		}
-		x.Strings(s.node.hub.Names(kind, pattern))
+		x.Strings(s.node.hub.Names(kind, func(name string) bool {
+			return len(x.Args) == 2 || !x.Interrupted() && x.Matches(x.Args[2], []byte(name))
+		}))
 	}
 }
 

@@ -199,7 +199,7 @@ func (h *debugCopies) Interrupt(time.Duration) {
 
 // Call runs a command of the script being debugged, on the debugger's copy of the data. The earlier
 // call of h.Refuses has already copied the command's keys.
-func (h *debugCopies) Call(args [][]byte, proto int, _ bool) (reply []byte, took time.Duration) {
+func (h *debugCopies) Call(args [][]byte, proto int, _ bool) []byte {
 	n, x := h.s.node, &h.x
 	run := n.commands.lookupReal(args)
 	h.wrote = h.wrote || run.cmd.Has(command.Write)
@@ -218,7 +218,7 @@ func (h *debugCopies) Call(args [][]byte, proto int, _ bool) (reply []byte, took
 		defer n.Mu.Unlock()
 		run.session(h.s, x)
 	}
-	return x.Out, 0
+	return x.Out
 }
 
 // choose implements SELECT. Its effect ends with the script.

@@ -117,7 +117,7 @@ func (h *scriptHost) Find(args [][]byte) *command.Command {
 }
 
 // Call runs the command that Find has found.
-func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) (reply []byte, took time.Duration) {
+func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	n, x := h.s.node, &h.s.node.ctx.script
 	x.Out, x.Proto, x.Now, x.Replaying = x.Out[:0], proto, n.DataNow, h.obeys()
 	h.wrote = h.wrote || h.found.cmd.Has(command.Write)
@@ -126,7 +126,6 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) (reply []byte, 
 	if !atOnce {
 		n.timing.clock = n.Uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
-	began := n.timing.clock
 	h.beginWork()
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
@@ -136,7 +135,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) (reply []byte, 
 	if x.WasInterrupted() {
 		n.scripts.End(n.readLimit.Refusal())
 	}
-	return x.Out, time.Duration(n.timing.clock - began)
+	return x.Out
 }
 
 // beginWork records that the script makes progress, so that only one of its commands at a time counts toward

@@ -25,7 +25,7 @@ type NodeConfig struct {
 	WriteAcksDurable  bool          `conf:"write-acks-durable"`
 	BusyReply         time.Duration `conf:"busy-reply-threshold"` // script run time after which clients get -BUSY; 0: never
 	BusyScriptLimit   time.Duration `conf:"busy-script-limit"`    // script run time after which the sentinels intervene; 0: no limit
-	BusyCommandLimit  time.Duration `conf:"busy-command-limit"`   // command run time after which the master is replaced; 0: no limit
+	BusyCommandLimit  time.Duration `conf:"busy-command-limit"`   // command run time after which a read is ended, or the master is replaced; 0: no limit
 	ShutdownTimeout   time.Duration `conf:"shutdown-timeout"`
 	ShutdownOnSigint  []string      `conf:"shutdown-on-sigint"`
 	ShutdownOnSigterm []string      `conf:"shutdown-on-sigterm"`

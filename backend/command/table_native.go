@@ -35,7 +35,7 @@ var nativeCommands = []*Command{
 		native("holders", -6, 0),
 		native("sentinels", -5, 0),
 		native("nodes", -4, 0),
-		native("endscript", 4, 0),
+		native("endscript", -4, 0),
 		native("release", 3, 0),
 		native("resyncs", 4, 0),
 		native("features", 5, 0),

@@ -11,14 +11,14 @@ import (
 type TimeLimit struct {
 	// Overdue is set by another goroutine once the running request has exceeded the limit.
 	Overdue *atomic.Bool
-	// Enforce is called while Overdue is set. It returns the error that ends the request, or "" if the
-	// request must continue.
-	Enforce func(c *Ctx) (refusal string)
+	// Enforce is called for a client's read while Overdue is set. It returns the error that ends the read, or ""
+	// if the read must continue.
+	Enforce func(inScript bool) (refusal string)
 }
 
 // Interrupted reports whether the request must end now. Every loop whose length depends on the data or on the
 // number of arguments calls it. Once it is true, the handler only has to free what it has allocated and return:
-// the node replaces the reply. It is never true for a request that may write.
+// the node replaces the reply. It is never true for a request that may write, or that is replayed.
 func (c *Ctx) Interrupted() bool { return c.overdue.Load() && c.interrupt() }
 
 // WasInterrupted reports whether the last request was ended by its TimeLimit.
@@ -42,18 +42,20 @@ func (c *Ctx) interrupt() bool {
 	if c.WasInterrupted() {
 		return true
 	}
-	text := c.TimeLimit.Enforce(c)
+	if c.Replaying || c.mayWrite() {
+		c.overdue = &neverOverdue
+		return false
+	}
+	text := c.TimeLimit.Enforce(c.InScript)
 	if text != "" {
 		c.refusal, c.overdue = text, &alwaysOverdue
 	}
 	return text != ""
 }
 
-// OnlyReads reports whether the request can change nothing. A command with the flag Write may know that from
-// its options, as SORT does without STORE.
-func (c *Ctx) OnlyReads() bool {
-	return c.onlyReads || !command.Find(c.Args).Has(command.Write)
-}
+// mayWrite reports whether the request can change data. The options of a command with the flag Write may rule that
+// out, as for SORT without STORE.
+func (c *Ctx) mayWrite() bool { return !c.onlyReads && command.Find(c.Args).Has(command.Write) }
 
 // longMatch is the product of the lengths of a pattern and a name from which matching them can take a while.
 const longMatch = 1 << 16

@@ -48,7 +48,7 @@ var longWrites = []string{
 	"GEOSEARCHSTORE to geo FROMMEMBER 1 BYRADIUS 999 km", "SPOP set 2000", "XREADGROUP GROUP g c COUNT 2000 STREAMS stream 0",
 }
 
-func filledRig(t *testing.T, size int) *rig {
+func filledRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.do("SET", "text", strings.Repeat("ab", manyElements/2))
 	r.do("SET", strings.Repeat("a", manyElements), "1")
@@ -56,7 +56,7 @@ func filledRig(t *testing.T, size int) *rig {
 	r.line("PFADD hll a")
 	r.line("SADD one 1")
 	r.line("XGROUP CREATE stream g 0 MKSTREAM")
-	for i := range size {
+	for i := range manyElements {
 		for _, line := range []string{"SET k# #", "RPUSH list #", "HSET hash # #", "SADD set #", "ZADD zset 0 #", "GEOADD geo 1.# 1 #",
 			"XADD stream * f #", "XREADGROUP GROUP g c# STREAMS stream >", "XGROUP CREATE stream g# 0"} {
 			r.do(words(strings.ReplaceAll(line, "#", strconv.Itoa(i)))...)
@@ -76,10 +76,10 @@ func expand(line string) (all []string) {
 	return all
 }
 
-// runUntil runs an overdue request, and ends it at the given check unless it may write. It returns the number of checks.
+// runUntil runs an overdue request, and ends it at the given check. It returns the number of checks.
 func (r *rig) runUntil(line string, last int) (checks int) {
-	r.TimeLimit = &TimeLimit{Overdue: new(atomic.Bool), Enforce: func(c *Ctx) string {
-		if checks++; checks == last && c.OnlyReads() {
+	r.TimeLimit = &TimeLimit{Overdue: new(atomic.Bool), Enforce: func(bool) string {
+		if checks++; checks == last {
 			return "ERR ended"
 		}
 		return ""
@@ -93,11 +93,15 @@ func (r *rig) runUntil(line string, last int) (checks int) {
 func (r *rig) wantEnded(line string, leastChecks int) {
 	r.t.Helper()
 	checks := r.runUntil(line, 0)
-	whole, digest, used := len(r.Out), r.Store.Digest(), r.Store.UsedMemory()
+	whole, used := len(r.Out), r.Store.UsedMemory()
 	if checks < leastChecks || r.Out[0] == '-' {
 		r.t.Errorf("%.60s: %d checks for an interruption, and the reply %.60q", line, checks, r.Out)
 	}
-	for _, at := range []int{1, (checks + 1) / 2, checks} {
+	last := checks
+	if strings.Contains(line, "RAND") { // the number of checks varies
+		last = leastChecks
+	}
+	for _, at := range []int{1, (last + 1) / 2, last} {
 		r.runUntil(line, at)
 		if at == 1 && leastChecks > 1 && len(r.Out) > whole/2+500 {
 			r.t.Errorf("%.60s has built %d of %d bytes although it was interrupted at once", line, len(r.Out), whole)
@@ -106,30 +110,47 @@ func (r *rig) wantEnded(line string, leastChecks int) {
 			r.t.Errorf("%.60s, interrupted at check %d of %d: %.60q", line, at, checks, r.Out)
 		}
 	}
-	if r.Store.Digest() != digest || r.Store.UsedMemory() > used {
-		r.t.Errorf("%.60s has changed the data, or leaked %d bytes", line, r.Store.UsedMemory()-used)
+	if r.Store.UsedMemory() > used {
+		r.t.Errorf("%.60s has leaked %d bytes", line, r.Store.UsedMemory()-used)
 	}
 }
 
 func TestLongReadsCanBeInterrupted(t *testing.T) {
-	r := filledRig(t, manyElements)
+	r := filledRig(t)
+	digest := r.Store.Digest()
 	for _, line := range longReads {
 		r.wantEnded(line, manyElements/4)
 	}
-	r = filledRig(t, 5*manyElements)
+	if r.Store.Digest() != digest {
+		t.Error("the reads have changed the data")
+	}
+	for i := range 2 * manyElements { // more than one step of a scan
+		for _, line := range []string{"SET more# 1", "HSET hash more# 1", "SADD set more#", "ZADD zset 0 more#"} {
+			r.line(strings.ReplaceAll(line, "#", strconv.Itoa(i)))
+		}
+	}
 	for _, line := range longScans {
 		r.wantEnded(line, 1)
 	}
 }
 
 func TestWritesAreNotInterrupted(t *testing.T) {
-	limited, free := filledRig(t, manyElements), filledRig(t, manyElements)
+	limited, free := filledRig(t), filledRig(t)
 	for _, line := range longWrites {
 		limited.runUntil(line, 1)
 		free.do(expand(line)...)
 		if limited.WasInterrupted() || limited.Store.Digest() != free.Store.Digest() {
 			t.Errorf("%s has another result if it is overdue", line)
 		}
+	}
+}
+
+func TestReplayedReadsAreNotInterrupted(t *testing.T) {
+	r := newRig(t)
+	r.line("SET k v")
+	r.Replaying = true
+	if r.runUntil("KEYS *", 1); r.WasInterrupted() {
+		t.Error("a read of a replayed script was interrupted")
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/engine"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/role"
@@ -31,13 +30,9 @@ type ReadLimit struct {
 }
 
 // Enforce implements commands.TimeLimit.
-func (l *ReadLimit) Enforce(x *commands.Ctx) (refusal string) {
-	if x.Replaying || !x.OnlyReads() {
-		l.Mu.ClearOverdue()
-		return ""
-	}
+func (l *ReadLimit) Enforce(inScript bool) (refusal string) {
 	refusal = l.end()
-	if x.InScript || l.InExec {
+	if inScript || l.InExec {
 		l.ended = refusal
 	}
 	return refusal

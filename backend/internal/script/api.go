@@ -118,11 +118,8 @@ func (r *run) command(l *lua.Thread) (v lua.Value, failed bool) {
 			return r.failed(commandError("ERR " + killedText)), true
 		}
 	}
-	reply, took := r.host.Call(r.world.args, r.proto, r.isAtOnce())
-	r.endIfKilled(l)
-	if took > slowCommand {
-		l.Spend(int(took / stepTime))
-	}
+	reply := r.host.Call(r.world.args, r.proto, r.isAtOnce())
+	r.endIfKilled(l) // a script of slow commands can take minutes to reach the next watch
 	r.leftAt = r.world.StepsLeft()
 	l.Take(len(reply))
 	p := parser{in: reply}

@@ -25,8 +25,8 @@ type Host interface {
 	// Host.Refuses must have accepted the command. Call returns the whole reply in RESP version proto
 	// (2 or 3); the reply is valid until the next call. atOnce is true if the script has done almost
 	// no work since its previous command. The host can then use that command's end time as this
-	// command's start time. took is the duration of the command.
-	Call(args [][]byte, proto int, atOnce bool) (reply []byte, took time.Duration)
+	// command's start time.
+	Call(args [][]byte, proto int, atOnce bool) []byte
 	// Allowed reports whether the caller's user may run the command.
 	Allowed(args [][]byte) bool
 	// SetRepl sets whether the following effects of the script go to the AOF and to the replicas.

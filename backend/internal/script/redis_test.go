@@ -33,15 +33,15 @@ func newStoreHost(t *testing.T) *storeHost {
 	return h
 }
 
-func (h *storeHost) Call(args [][]byte, proto int, _ bool) ([]byte, time.Duration) {
+func (h *storeHost) Call(args [][]byte, proto int, _ bool) []byte {
 	run := h.rows[strings.ToLower(string(args[0]))]
 	h.ctx.Out, h.ctx.Proto = h.ctx.Out[:0], proto
 	if run == nil {
-		return []byte("+PONG\r\n"), 0
+		return []byte("+PONG\r\n")
 	}
 	h.ctx.Begin(args)
 	run(&h.ctx)
-	return h.ctx.Out, 0
+	return h.ctx.Out
 }
 
 // alike are scripts that must reply the same bytes as in Redis, errors included.

@@ -20,11 +20,7 @@ type fakeHost struct {
 	reply     string // of every command, if set
 }
 
-func (h *fakeHost) Call(args [][]byte, proto int, _ bool) ([]byte, time.Duration) {
-	return h.answer(args, proto), 0
-}
-
-func (h *fakeHost) answer(args [][]byte, proto int) []byte {
+func (h *fakeHost) Call(args [][]byte, proto int, _ bool) []byte {
 	var words []string
 	for _, a := range args {
 		words = append(words, string(a))

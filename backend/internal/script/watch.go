@@ -11,13 +11,6 @@ import (
 // checks of its running time. It corresponds to a few milliseconds.
 const watchSteps = 1 << 15
 
-// A command that takes longer than slowCommand counts as one step for each stepTime. A script of slow commands
-// would otherwise run for minutes between two checks.
-const (
-	slowCommand = 2 * time.Microsecond
-	stepTime    = 100 * time.Nanosecond
-)
-
 const killedText = "Script killed by user with SCRIPT KILL..."
 
 // Memory reports whether the script may allocate the given number of bytes. nil allows everything.

@@ -162,11 +162,10 @@ func AppendMessage(b []byte, proto int, k Kind, pattern string, channel, message
 	return resp.AppendBulk(resp.AppendBulk(b, channel), message)
 }
 
-// Names returns the channels or patterns of kind k that have subscribers and match the glob pattern. A
-// nil pattern matches all.
-func (h *Hub[C]) Names(k Kind, pattern []byte) (names []string) {
+// Names returns the channels or patterns of kind k that have subscribers, and for which wanted reports true.
+func (h *Hub[C]) Names(k Kind, wanted func(name string) bool) (names []string) {
 	for name := range h.listeners[k].All {
-		if pattern == nil || command.Match(pattern, []byte(name), false) {
+		if wanted(name) {
 			names = append(names, name)
 		}
 	}

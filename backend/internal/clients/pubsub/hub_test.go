@@ -33,7 +33,7 @@ func TestReceiversOfAMessage(t *testing.T) {
 	if got := fmt.Sprint(publish("news", true)); got != "[3smessage]" {
 		t.Errorf("on a shard it reaches %s", got)
 	}
-	if names := h.Names(Channels, []byte("o*")); !slices.Equal(names, []string{"other"}) || h.Len(Channels) != 2 || h.Listeners(Shards, []byte("news")) != 1 {
+	if names := h.Names(Channels, func(name string) bool { return name[0] == 'o' }); !slices.Equal(names, []string{"other"}) || h.Len(Channels) != 2 || h.Listeners(Shards, []byte("news")) != 1 {
 		t.Errorf("knows %v", names)
 	}
 	if subs[1].Count(Channels) != 2 || subs[2].Count(Channels) != 2 || subs[3].Count(Patterns) != 0 || subs[3].Count(Shards) != 1 {

@@ -15,7 +15,7 @@ import (
 
 // The overlay makes KEYS with the pattern slow:DURATION take that long.
 var (
-	longRead    = &kind{"long read", 0, action, delays, perform(readEndlessly)}
+	longRead    = &kind{"long read", 0, action, stalls, perform(readEndlessly)}
 	stuckScript = &kind{"stuck script", 0, action, stalls | kills, getStuck}
 )
 
@@ -57,8 +57,12 @@ func readEndlessly(s *strike) error {
 	if s.machine.Node == nil {
 		return nil
 	}
-	request := oneOf(s.r, []string{"KEYS", "slow:1h"}, []string{"EVAL_RO", "return redis.pcall('KEYS', 'slow:1h')", "0"})
-	_, err := callPatiently(s.group, oneOf(s.r, s.machine.NodeAddr(), s.machine.Endpoint()), request...)
+	s.component = s.machine.Node
+	addr, request := oneOf(s.r, s.machine.NodeAddr(), s.machine.Endpoint()), []string{"KEYS", "slow:1h"}
+	if addr == s.machine.Endpoint() && oneIn(s.r, 2) { // a replica would keep a script that its master lacks
+		request = []string{"EVAL_RO", "return redis.pcall('KEYS', 'slow:1h')", "0"}
+	}
+	_, err := callPatiently(s.group, addr, request...)
 	took, limit := time.Since(s.from), s.day.commandLimit
 	ended := err != nil && strings.Contains(err.Error(), "busy-command-limit")
 	switch {
