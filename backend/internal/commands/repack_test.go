@@ -143,6 +143,7 @@ func TestRandomKeyFindsTheOnlyLiveKey(t *testing.T) {
 
 func TestDistinctDrawsEndWhateverIsPicked(t *testing.T) {
 	r := newRig(t)
+	r.Begin(nil)
 	const size = 2000
 	var name []byte
 	r.draw(drawing{count: 300}, deck{
