@@ -54,18 +54,14 @@ func TestHealthOfPartialFailures(t *testing.T) {
 	c := harness.StartCluster(t, "--enable-debug-command yes --busy-command-limit 1s --hold-timeout 500ms")
 	c.AwaitHealthy()
 	state := c.State()
-	sentinel, node := state.Sentinels[0], c.Master()
+	sentinel := state.Sentinels[0]
 	if sentinel == c.Leader() {
 		sentinel = state.Sentinels[1]
 	}
-	ofSentinel, ofNode := healthz(t, sentinel), healthz(t, node)
-	ofNode("ok")
+	ofSentinel := healthz(t, sentinel)
 
 	limitFiles(t, sentinel, 0)
-	defer c.Kill(node)
-	harness.Pipelined(t, node.Addr, []string{"DEBUG", "SLEEP", "600"}) // the failover makes the sentinel write
-	ofNode(fails + "one command has held the engine")
-	awaitOutput(c, 1, "did not answer PING", "health", "--timeout", "200ms", node.Addr)
+	c.Kill(c.Master()) // the failover makes the sentinel write
 	ofSentinel(fails + "cannot write raft.db")
 	awaitOutput(c, 1, "cannot write raft.db", "health", sentinel.Addr)
 	limitFiles(t, sentinel, unix.RLIM_INFINITY)
@@ -73,8 +69,20 @@ func TestHealthOfPartialFailures(t *testing.T) {
 	awaitOutput(c, 0, "", "health", sentinel.Addr)
 
 	awaitOutput(c, 0, "", "health", c.Proxy())
+	c.AwaitHealthy()
 	s := &harness.Scenario{Cluster: c}
 	defer s.Thaw()
-	s.Freeze(state.Nodes...)
+	s.Freeze(c.State().Nodes...)
 	awaitOutput(c, 1, "reaches no master: UNAVAILABLE", "health", c.Proxy())
+	s.Thaw()
+
+	c.AwaitHealthy()
+	node := c.Master()
+	ofNode := healthz(t, node)
+	ofNode("ok")
+	s.Freeze(state.Sentinels...) // they would restart the node
+	defer c.Kill(node)
+	harness.Pipelined(t, node.Addr, []string{"DEBUG", "SLEEP", "600"})
+	ofNode(fails + "one command has held the engine")
+	awaitOutput(c, 1, "did not answer PING", "health", "--timeout", "200ms", node.Addr)
 }
