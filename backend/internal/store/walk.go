@@ -99,8 +99,14 @@ func (w *Walk) Step(n int) (done bool, err error) {
 
 // Behind reports whether more keys have been added than Step has passed. The walk has to pass new keys too, so the
 // caller must then call Step more often. A walk that keeps up ends by the time its database has about tripled. While it
-// waits for a large value, it passes no keys, and is not behind.
-func (w *Walk) Behind() bool { return w.lag > 0 && w.freezer.Len() == 0 }
+// waits for a large value, it passes no keys, and the same holds for the new elements of a hash, set or sorted set.
+func (w *Walk) Behind() bool {
+	if w.freezer.Len() == 0 {
+		return w.lag > 0
+	}
+	table, ok := w.freezer.First().Value.(interface{ Behind() bool })
+	return ok && table.Behind()
+}
 
 // Abort cancels the iteration: the sink is no longer called, and Step returns err. Store.Tidy later
 // marks the remaining entries as visited, so that another Walk can start.

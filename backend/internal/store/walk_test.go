@@ -185,3 +185,40 @@ func TestOneWalkAtATime(t *testing.T) {
 		t.Fatal("the failed walk was not swept up")
 	}
 }
+
+// A snapshot has to pass the new members of a large set too, so it must not rest while they arrive faster.
+func TestWalkIsBehindAGrowingSet(t *testing.T) {
+	const members = 5000
+	for _, c := range []struct {
+		adds   int // for each member that the snapshot reads
+		behind bool
+	}{{0, false}, {10, true}} {
+		s, next := newTestStore(t), 0
+		add := func(n int) {
+			set, _ := s.DB(0).MakeSet(b("set"), b("member"), 1)
+			for range n {
+				next++
+				set.Add(fmt.Append(nil, "member", next))
+			}
+			set.Done(true)
+		}
+		add(members)
+		w, _ := s.StartWalk(func(int, []byte, Value, int64) error { return nil })
+		f := w.FreezeLarge(between(func() {}), 1<<30)
+		for f.Len() == 0 {
+			w.Step(1)
+		}
+		read, wasBehind := 0, false
+		f.First().Value.(*types.FrozenSet).Each(func([]byte) {
+			if w.Behind() {
+				wasBehind = true
+			} else {
+				add(c.adds)
+			}
+			read++
+		})
+		if read != members || wasBehind != c.behind || next > 3*members {
+			t.Errorf("%+v: read %d members while the set grew to %d; behind: %v", c, read, next, wasBehind)
+		}
+	}
+}

@@ -17,7 +17,7 @@ const (
 	// stepSize is the number of bytes after which a step checks whether its turn is over.
 	stepSize = 8 << 10
 	// share is the percentage of the time that a snapshot earns beside long commands (see package pacing). It is
-	// pacing.MaxShare while keys are added faster than the snapshot passes them.
+	// pacing.MaxShare while keys or elements are added faster than the snapshot passes them.
 	share = 25
 	// restFactor is the longest pause between two steps of a snapshot, as a multiple of the step. Beside short
 	// commands, a snapshot thus runs at least 1/25 of the time, which bounds its duration. While a replica waits
@@ -49,7 +49,7 @@ type walk struct {
 	spent  int64         // total ns for which commands had held the engine lock, as of the last step
 	parts  []part        // encoded pieces of the snapshot that the last step made ready for writing
 	midKey bool          // the last step ended within a large key
-	behind bool          // the last step ended behind the new keys
+	behind bool          // the last step ended behind the new keys or elements
 
 	// The engine lock guards the fields below.
 	enc    Encoder

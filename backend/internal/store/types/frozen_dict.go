@@ -12,6 +12,7 @@ type frozenDict struct {
 
 	cursor  uint64 // cursor for Dict.Scan
 	warm    int    // number of buckets after cursor that are prefetched
+	passed  int    // number of entries that the scan has passed, including new ones
 	found   []Ref  // entries to read next, protected from being changed or freed
 	removed Ref    // linked list of entries that were removed from the Dict before being read
 	cleared bool   // the Dict is being freed, so the snapshot can no longer scan it
@@ -46,6 +47,9 @@ func (d *Dict) free(e Ref) {
 
 // Len returns the number of elements.
 func (f *frozenDict) Len() int { return f.count }
+
+// Behind reports whether the Dict has grown by more entries than the scan has passed.
+func (f *frozenDict) Behind() bool { return f.d.Len()-f.count > f.passed }
 
 func (f *frozenDict) each(visit func(e Ref)) {
 	for range f.count {
@@ -90,6 +94,7 @@ func (f *frozenDict) search() {
 		f.warm = d.Warm(f.cursor) - 1
 	}
 	f.cursor = d.Scan(f.cursor, func(e Ref) {
+		f.passed++
 		if d.unread(e) {
 			d.SetMeta(e, d.generation|d.Meta(e)&metaExpires)
 			d.a.share(e)
