@@ -131,48 +131,91 @@ func bulk(request string, n func(p *player) int) history {
 	}}
 }
 
+// lifetimes is a history in which most elements expire. The request gives one of them V ms to live.
+func lifetimes(request string) history {
+	return history{name: "short and long lifetimes", play: func(p *player) {
+		for _, name := range p.shuffled(p.fill(p.size))[p.left:] {
+			p.value = strconv.Itoa(1 + p.IntN(900))
+			p.run(request, name)
+		}
+		p.value = ""
+		p.Now += 1000
+		p.Store.SetNow(p.Now)
+		for p.Store.ActiveExpire(100) {
+		}
+	}}
+}
+
+// grown is a history in which strings grow by a request, where N counts its repetitions.
+func grown(request string) history {
+	return history{name: "grown by " + words(request)[0], play: func(p *player) {
+		p.value = long
+		for key := range 20 {
+			for i := range p.left / 5 {
+				p.run(strings.Replace(request, " E ", " key:"+strconv.Itoa(key)+" ", 1), strconv.Itoa(i+1))
+			}
+		}
+		p.value = ""
+	}}
+}
+
 func surplus(p *player) int { return p.size - p.left }
 func rest(p *player) int    { return p.left }
 
 var subjects = []*subject{
-	{
-		name: "keys", prefix: "key:", add: "SET E V", remove: "DEL E", replace: "SET E V", all: "KEYS *", scan: "SCAN", draw: "RANDOMKEY",
-		reads: []string{"KEYS *", "DBSIZE"}, unordered: true, copy: copyBy("GET E"),
-		probes: []string{"GET E", "DEL E; SET E v", "RANDOMKEY", "SCAN 0 COUNT 100", "KEYS none"},
-		histories: []history{{name: "appended", play: func(p *player) {
-			for _, name := range p.fill(20) {
-				for range p.left / 10 {
-					p.do("APPEND", name, long)
-				}
+	keySubject("keys", "SET E V", "GET E", grown("APPEND E V"), grown("SETRANGE E N0 V"), grown("PFADD E N"),
+		history{name: "had expiries", play: func(p *player) {
+			for _, name := range p.fill(p.left) {
+				p.run("EXPIRE E 9N", name)
 			}
-		}}},
-	},
+			for _, name := range p.shuffled(p.names()) {
+				p.run("PERSIST E", name)
+			}
+		}}),
+	keySubject("keys with expiries", "SET E V EX 9N0", "GET E", lifetimes("PEXPIRE E V")),
+	keySubject("keys of large hashes", "HSET E "+long[:100]+" V; HEXPIRE E 9N0 FIELDS 1 "+long[:100], "HGET E "+long[:100],
+		lifetimes("HPEXPIRE E V FIELDS 1 "+long[:100])),
 	setSubject("set", "member:"),
 	setSubject("set of integers", "",
 		history{name: "had a wide integer", play: func(p *player) { p.hadMember("1" + strings.Repeat("0", 15)) }},
 		history{name: "had a string", play: func(p *player) { p.hadMember(long[:1+p.IntN(100)]) }}),
-	hashSubject("hash", "HSET K E V"),
-	hashSubject("hash with expiries", "HSET K E V; HEXPIRE K 9N FIELDS 1 E", history{name: "short and long lifetimes", play: func(p *player) {
-		for _, name := range p.shuffled(p.fill(p.size))[p.left:] {
-			p.do("HPEXPIRE", p.key, strconv.Itoa(1+p.IntN(900)), "FIELDS", "1", name)
+	hashSubject("hash", "HSET K E V", history{name: "had expiries", play: func(p *player) {
+		for _, name := range p.fill(p.left) {
+			p.run("HEXPIRE K 9N FIELDS 1 E", name)
 		}
-		p.Now += 1000
-		p.Store.SetNow(p.Now)
-		for p.DB.ExpireDueFields([]byte(p.key)) > 0 {
+		for _, name := range p.shuffled(p.names()) {
+			p.run("HPERSIST K FIELDS 1 E", name)
 		}
 	}}),
+	hashSubject("hash with expiries", "HSET K E V; HEXPIRE K 9N FIELDS 1 E", lifetimes("HPEXPIRE K V FIELDS 1 E")),
 	{
 		name: "sorted set", prefix: "m", add: "ZADD K N E", remove: "ZREM K E", all: "ZRANGE K 0 -1", scan: "ZSCAN K", draw: "ZRANDMEMBER K",
 		reads: []string{"ZRANGE K 0 -1 WITHSCORES"}, copy: copyBy(""),
 		probes: []string{"ZSCORE K E", "ZRANK K E", "ZREM K E; ZADD K N E", "ZRANDMEMBER K -10", "ZSCAN K 0 COUNT 100", "ZRANGE K 0 -1"},
 		histories: []history{bulk("ZPOPMIN K N", surplus), bulk("ZPOPMAX K N", surplus), bulk("ZREMRANGEBYRANK K N -2", rest),
-			bulk("ZREMRANGEBYSCORE K 2 N", surplus)},
+			bulk("ZREMRANGEBYSCORE K 2 N", surplus),
+			{name: "rescored", play: func(p *player) {
+				names := p.fill(p.left)
+				for range p.size {
+					p.do("ZINCRBY", p.key, strconv.Itoa(p.IntN(p.size)), names[p.IntN(p.left)])
+				}
+				for _, name := range p.shuffled(names) {
+					p.run(p.add, name)
+				}
+			}}},
 	},
 	{
-		name: "list", prefix: "e", add: "RPUSH K E", remove: "LREM K 1 E", all: "LRANGE K 0 -1",
+		name: "list", prefix: long[:60], add: "RPUSH K E", remove: "LREM K 1 E", all: "LRANGE K 0 -1",
 		reads: []string{"LRANGE K 0 -1"}, copy: copyBy(""),
 		probes: []string{"LINDEX K 2", "LPOS K E", "LMOVE K K LEFT RIGHT", "LPUSH K x; LREM K 1 x", "LRANGE K 0 -1"},
 		histories: []history{bulk("LTRIM K N -1", surplus), bulk("LPOP K N", surplus), bulk("RPOP K N", surplus),
+			{name: "LINSERT", play: func(p *player) {
+				names := p.fill(1)
+				for i := range p.left {
+					names = append(names, "i"+strconv.Itoa(i))
+					p.do("LINSERT", p.key, "BEFORE", names[p.IntN(i+1)], names[i+1])
+				}
+			}},
 			{name: "LREM of the filling", play: func(p *player) {
 				for range p.size / 4 {
 					p.fill(1)
@@ -229,6 +272,14 @@ var subjects = []*subject{
 
 const newGroup = "XGROUP CREATE K g 0 MKSTREAM"
 
+func keySubject(name, add, read string, more ...history) *subject {
+	return &subject{
+		name: name, prefix: "key:", add: add, remove: "DEL E", replace: add, all: "KEYS *", scan: "SCAN", draw: "RANDOMKEY",
+		reads: []string{"KEYS *"}, unordered: true, copy: copyBy(read), histories: more,
+		probes: []string{read, "DEL E; " + add, "RANDOMKEY", "SCAN 0 COUNT 100", "KEYS none"},
+	}
+}
+
 func setSubject(name, prefix string, more ...history) *subject {
 	return &subject{
 		name: name, prefix: prefix, add: "SADD K E", remove: "SREM K E", all: "SMEMBERS K", scan: "SSCAN K", draw: "SRANDMEMBER K",
@@ -236,6 +287,9 @@ func setSubject(name, prefix string, more ...history) *subject {
 		probes: []string{"SISMEMBER K E", "SREM K E; SADD K E", "SRANDMEMBER K -10", "SSCAN K 0 COUNT 100", "SMEMBERS K"},
 		histories: append(more, bulk("SPOP K N", surplus), history{name: "SADD of duplicates", play: func(p *player) {
 			p.do(slices.Concat([]string{"SADD", p.key}, slices.Repeat(p.fill(p.left), p.size/p.left))...)
+		}}, history{name: "SDIFFSTORE", play: func(p *player) {
+			p.do(slices.Concat([]string{"SADD", "other"}, p.fill(p.size)[p.left:])...)
+			p.run("SDIFFSTORE K K other; DEL other", "")
 		}}),
 	}
 }
@@ -305,7 +359,7 @@ func (p *player) expand(template, name string) (requests [][]string) {
 				request[i] = name
 			case "V":
 				request[i] = cmp.Or(p.value, "v")
-			case "N", "9N", "cN", "N-1":
+			case "N", "N0", "9N", "9N0", "cN", "N-1":
 				request[i] = strings.Replace(word, "N", strings.TrimPrefix(name, p.prefix), 1)
 			}
 		}
@@ -401,22 +455,13 @@ func (p *player) shuffled(names []string) []string {
 	return names
 }
 
-// time returns the seconds that a probe takes for a sample of names, in the fastest of several rounds.
-func (p *player) time(probe string, names []string) float64 {
-	const rounds, samples = 15, 50
-	var requests [][]string
-	for i := range samples {
-		requests = append(requests, p.expand(probe, names[i*len(names)/samples])...)
+// time returns how long the requests take.
+func (p *player) time(requests [][]string) time.Duration {
+	began := time.Now()
+	for _, request := range requests {
+		p.do(request...)
 	}
-	best := time.Hour
-	for range rounds {
-		began := time.Now()
-		for _, request := range requests {
-			p.do(request...)
-		}
-		best = min(best, time.Since(began))
-	}
-	return best.Seconds()
+	return time.Since(began)
 }
 
 func reversed(names []string) []string {

@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend/internal/store"
 	"holdfast/backend/internal/store/types"
@@ -28,8 +30,13 @@ func TestHistories(t *testing.T) {
 	eachHistory(sizes, func(name string, s *subject, h history, to shape) {
 		t.Run(name, func(t *testing.T) {
 			aged := play(t, s, h, to, seed)
+			before := aged.content()
+			aged.idle()
+			if after := aged.content(); after != before {
+				t.Fatalf("the replies changed while the node was idle:\n%.500s\n%.500s", after, before)
+			}
 			fresh := aged.freshCopy()
-			if got, want := aged.content(), fresh.content(); !slices.Equal(got, want) {
+			if got, want := aged.content(), fresh.content(); got != want {
 				t.Fatalf("the replies differ from those of a fresh copy:\n%.500s\n%.500s", got, want)
 			}
 			if got, want := aged.Store.UsedMemory(), fresh.Store.UsedMemory(); got > maxMemoryRatio*want {
@@ -39,30 +46,64 @@ func TestHistories(t *testing.T) {
 			if got.lookup > maxWorkRatio*want.lookup || got.walk > maxWorkRatio*want.walk {
 				t.Errorf("work: %+v, and %+v for a fresh copy", got, want)
 			}
+			if got, want := aged.DB.Len(), fresh.DB.Len(); got != want {
+				t.Errorf("%d keys, and %d in a fresh copy", got, want)
+			}
 			aged.checkScan()
 			aged.checkDraws()
 		})
 	})
 }
 
-// BenchmarkHistories reports the highest ratio of a command's time after a history to its time on a fresh copy.
+// BenchmarkHistories reports the highest ratio of a command's time after a history to its time on a fresh copy. The
+// last line has the highest ratios of all histories. Run it with -benchtime 1x.
 func BenchmarkHistories(b *testing.B) {
-	eachHistory([]int{10 * usualSize, 200 * usualSize}, func(name string, s *subject, h history, to shape) {
+	var highestTime, highestMemory float64
+	eachHistory([]int{usualSize, 10 * usualSize}, func(name string, s *subject, h history, to shape) {
 		b.Run(name, func(b *testing.B) {
 			aged := play(b, s, h, to, *seedFlag)
+			aged.idle()
 			fresh := aged.freshCopy()
+			memory := float64(aged.Store.UsedMemory()) / float64(fresh.Store.UsedMemory())
 			names := fresh.names()
 			worst, command := 0.0, ""
 			for _, probe := range s.probes {
-				if ratio := aged.time(probe, names) / fresh.time(probe, names); ratio > worst {
+				if ratio := timeRatio(aged, fresh, probe, names); ratio > worst {
 					worst, command = ratio, probe
 				}
 			}
+			highestTime, highestMemory = max(highestTime, worst), max(highestMemory, memory)
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(worst, "x-time-of-"+words(command)[0])
-			b.ReportMetric(float64(aged.Store.UsedMemory())/float64(fresh.Store.UsedMemory()), "x-memory")
+			b.ReportMetric(memory, "x-memory")
 		})
 	})
+	b.Run("highest", func(b *testing.B) {
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(highestTime, "x-time")
+		b.ReportMetric(highestMemory, "x-memory")
+	})
+}
+
+// timeRatio compares the time of a probe on two stores, for a sample of names. The stores take turns, and the fastest
+// round of each counts.
+func timeRatio(aged, fresh *player, probe string, names []string) float64 {
+	const rounds = 15
+	samples := 50
+	if fresh.time(fresh.expand(probe, names[0])) > 50*time.Microsecond { // it reads all elements
+		samples = 3
+	}
+	var requests [][]string
+	for i := range samples {
+		requests = append(requests, aged.expand(probe, names[i*len(names)/samples])...)
+	}
+	aged.time(aged.expand(probe, names[0]))
+	agedTime, freshTime := time.Hour, time.Hour
+	for range rounds {
+		agedTime = min(agedTime, aged.time(requests))
+		freshTime = min(freshTime, fresh.time(requests))
+	}
+	return float64(agedTime) / float64(freshTime)
 }
 
 // shape is the number of elements at the peak of a history, and whether "few" or "many" are left at its end.
@@ -88,7 +129,7 @@ func eachHistory(sizes []int, run func(name string, s *subject, h history, to sh
 	}
 }
 
-// play returns a store that has gone through history h, and has then been idle.
+// play returns a store that has gone through history h.
 func play(t testing.TB, s *subject, h history, to shape, seed uint64) *player {
 	size := to.size
 	p := &player{rig: newRig(t), subject: s, size: size, key: "k"}
@@ -101,7 +142,6 @@ func play(t testing.TB, s *subject, h history, to shape, seed uint64) *player {
 	}
 	p.run(s.create, "")
 	h.play(p)
-	p.idle()
 	return p
 }
 
@@ -125,7 +165,6 @@ func (p *player) idle() {
 	for range 10 {
 		p.Now += 1000
 		p.Store.SetNow(p.Now)
-		p.DB.ExpireDueFields([]byte(p.key))
 		for p.Store.Tidy(100) || p.Store.Rehash(100) {
 		}
 	}
@@ -143,7 +182,8 @@ func (p *player) freshCopy() *player {
 }
 
 // content returns the replies that describe the data.
-func (p *player) content() (replies []string) {
+func (p *player) content() string {
+	var replies []string
 	for _, read := range p.reads {
 		elements := p.list(read)
 		if p.unordered {
@@ -151,7 +191,7 @@ func (p *player) content() (replies []string) {
 		}
 		replies = append(replies, elements...)
 	}
-	return replies
+	return strings.Join(replies, " ")
 }
 
 // work is what commands must read, as the structure implies it. Units are entries of a table, or elements of a listpack.
@@ -197,6 +237,7 @@ func tableWork(tables []types.TableStats) (w work) {
 		}
 	}
 	w.lookup = 1 + w.lookup/float64(entries) // the bucket, and the entries
+	w.lookup = max(w.lookup, 2.25)           // the average of a half-full table; a tiny one can be lucky
 	return w
 }
 
@@ -241,7 +282,7 @@ func (p *player) checkDraws() {
 	if k := float64(len(names)); chi > k+10*math.Sqrt(k)+50 {
 		p.t.Fatalf("draws: chi square is %.0f, and %d of %d elements were drawn", chi, len(hits), len(names))
 	}
-	if p.name == "keys" {
+	if p.draw == "RANDOMKEY" {
 		return
 	}
 	wanted := len(names) / 4

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"holdfast/backend/internal/store"
@@ -109,6 +110,45 @@ func TestRepackFollowsTheKey(t *testing.T) {
 	}
 }
 
+func TestDuplicateArgumentsLeaveNoLargeEncoding(t *testing.T) {
+	for _, c := range []struct {
+		command, template string
+		distinct          int
+		want              string
+	}{{"SADD", "N", 300, "intset"}, {"SADD", "mN", 70, "listpack"}, {"HSET", "N v", 70, "listpack"}, {"ZADD", "1 N", 70, "listpack"}} {
+		p := &player{rig: newRig(t), key: "k"}
+		limits := &p.Store.Space().Limits
+		limits.HashMaxListpackEntries, limits.SetMaxListpackEntries, limits.ZSetMaxListpackEntries = 100, 100, 100
+		request := []string{c.command, p.key}
+		for i := range c.distinct * 9 / 5 {
+			request = append(request, words(strings.Replace(c.template, "N", strconv.Itoa(i%c.distinct), 1))...)
+		}
+		for _, key := range []string{"new", "existing"} {
+			p.do(request...)
+			p.idle()
+			if got := p.line("OBJECT ENCODING k"); got != c.want {
+				t.Errorf("%+v, %s key: %s", c, key, got)
+			}
+			p.do("DEL", p.key)
+			p.do(request[:4]...)
+		}
+	}
+}
+
+func TestHashWithoutExpiriesDropsTheirColumn(t *testing.T) {
+	p := &player{rig: newRig(t)}
+	p.do("HSET", "k", "a", "1", "2", "b")
+	p.line("HEXPIRE k 100 FIELDS 1 a")
+	for _, want := range []string{"listpackex", "listpack"} {
+		p.idle()
+		p.script("OBJECT ENCODING k => " + want)
+		if got := sortedReply(p.rig, words("HGETALL k")); !slices.Equal(got, words("1 2 a b")) {
+			t.Errorf("%s: %q", want, got)
+		}
+		p.line("HPERSIST k FIELDS 1 a")
+	}
+}
+
 func TestStreamsWithGroupsKeepTheirNodesUntilAllowed(t *testing.T) {
 	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
 	p.run(newGroup, "")
@@ -124,6 +164,56 @@ func TestStreamsWithGroupsKeepTheirNodesUntilAllowed(t *testing.T) {
 			t.Errorf("%d nodes instead of %d", nodes, want)
 		}
 		p.Store.RepackStreamsWithGroups(true)
+	}
+}
+
+// Deletions near the head of a long stream must keep neither its tail nor other keys from being repacked.
+func TestRepackEndsBesideSteadyDeletions(t *testing.T) {
+	const entries, nodeEntries = 3000, 10
+	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
+	p.Store.Space().Limits.StreamNodeMaxEntries = nodeEntries
+	names := p.fill(entries)
+	for i, name := range names[entries-10*nodeEntries:] {
+		if i%nodeEntries != 0 {
+			p.run("XDEL K N-1", name)
+		}
+	}
+	nodes := func() int {
+		s, _, _ := p.Store.DB(0).Stream([]byte(p.key))
+		n, _ := s.Nodes()
+		return n
+	}
+	p.DB = p.Store.DB(1)
+	p.do("SADD", "set", "a", long)
+	p.do("SREM", "set", long)
+	p.DB = p.Store.DB(0)
+	const steps = 100
+	for step := range steps {
+		p.do("XTRIM", p.key, "MINID", strconv.Itoa(step*nodeEntries+nodeEntries/2))
+		p.Now += 1000
+		p.Store.SetNow(p.Now)
+		p.Store.Tidy(20)
+	}
+	if got, most := nodes(), entries/nodeEntries-steps-8; got > most {
+		t.Errorf("%d nodes, want at most %d", got, most)
+	}
+	p.DB = p.Store.DB(1)
+	p.script("OBJECT ENCODING set => listpack")
+}
+
+// Entries that are deleted behind a running repack get another one, even if no command follows.
+func TestDeletionsBehindARepackAreNotForgotten(t *testing.T) {
+	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
+	p.Store.Space().Limits.StreamNodeMaxEntries = 2
+	p.fill(200)
+	p.script("XDEL k 2-1 199-1 => :2")
+	p.Now += 1000
+	p.Store.SetNow(p.Now)
+	p.Store.Tidy(50)
+	p.script("XDEL k 3-1 => :1")
+	p.idle()
+	if s, _, _ := p.DB.Stream([]byte(p.key)); s.NeedsRepack() {
+		t.Error("the stream still waits for a repack")
 	}
 }
 

@@ -116,9 +116,7 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, t Type)) uin
 			db.s.hidden++
 		}
 	}
-	// Visit at most 10 buckets per requested key, as Redis does. After many deletions a table has far
-	// more buckets than keys.
-	for range count * 10 {
+	for range count * types.ScanBuckets {
 		cursor = db.ks.dict.Scan(cursor, each)
 		for _, e := range past {
 			db.expireNow(e)

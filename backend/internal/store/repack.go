@@ -88,13 +88,15 @@ func (ks *keyspace) cancelRepack(e types.Ref) {
 func (s *Store) RepackStreamsWithGroups(allowed bool) { s.repacksGroups = allowed }
 
 // repack does about n elements of repacking, and reports whether more are due. It waits for a running
-// snapshot, which may be reading the collections.
+// snapshot, which may be reading the collections. The databases take turns, so that a busy one does not
+// delay the others.
 func (s *Store) repack(n int) (more bool) {
 	if s.walk != nil {
 		return false
 	}
-	for _, db := range s.dbs {
-		if !db.repackStep(&n) {
+	for range s.dbs {
+		s.repackTurn = (s.repackTurn + 1) % len(s.dbs)
+		if !s.dbs[s.repackTurn].repackStep(&n) {
 			return true
 		}
 	}
@@ -155,5 +157,8 @@ func (db *DB) repackKey(key []byte, n *int) (done bool) {
 		ks.setRoot(e, r.Root())
 	}
 	ks.cancelRepack(e)
+	if v.Type == Stream { // entries may have been deleted behind the repack
+		db.scheduleRepack(e)
+	}
 	return true
 }

@@ -98,6 +98,7 @@ type Store struct {
 	sweep     int     // database in which expired keys were last looked for
 
 	repacksGroups bool // see RepackStreamsWithGroups
+	repackTurn    int  // database that was last repacked
 
 	fieldSweep int // database in which expired hash fields were last looked for
 	expired    expiredFields

@@ -20,7 +20,7 @@ type Dict struct {
 	tables [2]table // the second is empty unless a rehash is in progress
 	moved  int      // number of buckets of tables[0] already rehashed; -1 if no rehash is in progress
 	paused uint16   // number of Pause calls not yet matched by Resume; rehashing stops while it is above 0
-	shrunk bool     // an entry was removed or shortened since the last repack
+	shrunk bool     // since the last repack, an entry was removed or shortened, or more were expected
 	warmth byte     // sum of the bytes read for prefetching; storing it keeps the compiler from removing the reads
 
 	generation uint32      // incremented for each snapshot of this Dict; new entries record it, so the snapshot skips them
@@ -271,6 +271,9 @@ func (d *Dict) insert(h uint64, key []byte, vlen int) Ref {
 	*b = e
 	t.used++
 	d.checkChain(t, e)
+	if t.crowded && d.moved < 0 {
+		d.startRehash(len(t.buckets))
+	}
 	return e
 }
 

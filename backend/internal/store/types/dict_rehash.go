@@ -38,8 +38,8 @@ func (d *Dict) Expand(n int) {
 	}
 }
 
-// makeRoom ensures that a table exists, and starts growing it at a load factor of 1, or scattering it
-// if it is crowded. It fails only if the first table cannot be allocated.
+// makeRoom ensures that a table exists, and starts growing it at a load factor of 1. It fails only if the
+// first table cannot be allocated.
 func (d *Dict) makeRoom() bool {
 	t := &d.tables[0]
 	if len(t.buckets) == 0 {
@@ -47,12 +47,8 @@ func (d *Dict) makeRoom() bool {
 		*t, ok = d.newTable(minBuckets)
 		return ok
 	}
-	switch {
-	case d.moved >= 0:
-	case t.used >= len(t.buckets) && d.mayGrow(bucketsFor(t.used+1)):
+	if d.moved < 0 && t.used >= len(t.buckets) && d.mayGrow(bucketsFor(t.used+1)) {
 		d.startRehash(bucketsFor(t.used + 1))
-	case t.crowded:
-		d.startRehash(len(t.buckets))
 	}
 	return true
 }

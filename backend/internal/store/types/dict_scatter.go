@@ -108,8 +108,13 @@ func (d *Dict) forgetPosition(e Ref) {
 	}
 }
 
+// visitPosition visits the entries at position p if they are in a scattered table. After movePositions has
+// failed, d.positions also has some that are still in a plain one.
 func (d *Dict) visitPosition(p uint32, visit func(e Ref)) {
-	_, bucket := d.home(cursorAt(p))
+	t, bucket := d.home(cursorAt(p))
+	if !t.scattered {
+		return
+	}
 	for e := *bucket; e != 0; e = d.at(e).next {
 		if position(d.hash(d.Key(e))) == p {
 			visit(e)

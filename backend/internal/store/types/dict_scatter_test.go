@@ -107,6 +107,18 @@ func TestScanOrderKeepsChainsShortAndTablesSmall(t *testing.T) {
 	}
 }
 
+// The background continues a rehash of the keys, but begins none.
+func TestLastInsertionBeginsTheScattering(t *testing.T) {
+	d := NewDict(newTestArena(t))
+	for _, key := range inScanOrder(d, 5000)[:100] {
+		d.Put(key, nil)
+		d.Rehash(1 << 20)
+		if d.tables[0].crowded {
+			t.Fatalf("a table of %d entries stays crowded", d.Len())
+		}
+	}
+}
+
 func TestScatteredTableBecomesPlainAgain(t *testing.T) {
 	d := NewDict(newTestArena(t))
 	crowd := inScanOrder(d, 5000)[:100]
@@ -173,6 +185,22 @@ func TestScatteredDictIsCompactedAndRunsOutOfSpace(t *testing.T) {
 	d.Clear()
 	if a.Allocated() != 0 {
 		t.Errorf("%d bytes are left", a.Allocated())
+	}
+}
+
+// A second visit would make the callers of Scan delete or free an entry twice.
+func TestScanVisitsOnceAfterScatteringRanOutOfSpace(t *testing.T) {
+	d := NewDict(newTestArena(t))
+	for _, key := range inScanOrder(d, 5000) {
+		if d.Put(key, nil); d.scattered() {
+			break
+		}
+	}
+	d.Each(func(e Ref) bool { return d.positions.add(position(d.hash(d.Key(e)))) }) // as a failed movePositions leaves some
+	visits := 0
+	scanDict(d, 0, 1000, func(Ref) { visits++ })
+	if d.tables[0].scattered || visits != d.Len() {
+		t.Errorf("%d visits of %d entries", visits, d.Len())
 	}
 }
 

@@ -5,6 +5,10 @@ import (
 	"unsafe"
 )
 
+// ScanBuckets is the number of buckets that a command may scan for each entry that it was asked for. That is
+// enough for the sparsest table, and limits the cost of a range that a cleanup in SCAN order has emptied.
+const ScanBuckets = maxSparsity + 1
+
 // Scan calls visit for the entries of some buckets and returns the next cursor. Cursor 0 starts and
 // ends a scan. It gives SCAN's guarantee: an entry that exists throughout the scan is visited at least
 // once, and the table may change between calls. The cursor counts with its bits reversed (Pieter

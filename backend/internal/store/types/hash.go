@@ -159,6 +159,7 @@ func (h *Hash) Expect(n int) {
 	if !h.large() && n > h.sp.Limits.HashMaxListpackEntries {
 		h.convert()
 		h.dict().Expand(n)
+		h.dict().shrunk = true // the fields may turn out to be duplicates
 	}
 }
 
@@ -219,12 +220,10 @@ func (h *Hash) Scan(cursor uint64, count int, visit func(field, value []byte)) u
 	return 0
 }
 
-// scanDict scans d until it has visited count entries or 10*count buckets, and returns the next
-// cursor. The bucket limit matters after many deletions, when a table has far more buckets than
-// entries.
+// scanDict scans d until it has visited count entries or ScanBuckets*count buckets, and returns the next cursor.
 func scanDict(d *Dict, cursor uint64, count int, visit func(e Ref)) uint64 {
 	visited := 0
-	for buckets := 0; buckets < 10*count; buckets++ {
+	for buckets := 0; buckets < ScanBuckets*count; buckets++ {
 		cursor = d.Scan(cursor, func(e Ref) {
 			visited++
 			visit(e)

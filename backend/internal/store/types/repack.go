@@ -16,13 +16,18 @@ package types
 // to fit a compact encoding with the given limit on their number.
 func (d *Dict) needsRepack(compactLen int) bool {
 	from, to := &d.tables[0], &d.tables[1]
-	wasLarger := d.shrunk || len(from.buckets) >= 2*compactLen
-	if wasLarger && d.Len() <= compactLen {
+	if d.mayFit(compactLen) {
 		return true
 	}
 	unfinished := d.moved >= 0 && len(to.buckets) <= len(from.buckets) // unfinished growth costs little
 	crowded := from.crowded || to.crowded
 	return unfinished || crowded || d.sparserThan(maxSparsity)
+}
+
+// mayFit reports whether the Dict is within a limit on its entries, but has shrunk or was created for more.
+// A command sizes a new collection by its arguments, which may have duplicates.
+func (d *Dict) mayFit(entries int) bool {
+	return d.Len() <= entries && (d.shrunk || len(d.tables[0].buckets) > entries)
 }
 
 // fit gives the table the size that a new one would have, in steps as Repack does.
@@ -70,7 +75,7 @@ func (s *Set) NeedsRepack() bool {
 		return s.Len() <= limits.SetMaxIntsetEntries && s.lp().allIntegers()
 	}
 	d := s.dict()
-	if d.shrunk && d.Len() <= limits.SetMaxIntsetEntries {
+	if d.mayFit(limits.SetMaxIntsetEntries) {
 		if _, isInt := ParseInt(d.Key(d.nth(0))); isInt {
 			return true
 		}
@@ -110,7 +115,10 @@ func (s *Set) Repack(n *int) (done bool) {
 
 // NeedsRepack reports whether Repack may make the hash smaller or faster.
 func (h *Hash) NeedsRepack() bool {
-	return h.large() && h.dict().needsRepack(h.sp.Limits.HashMaxListpackEntries)
+	if h.large() {
+		return h.dict().needsRepack(h.sp.Limits.HashMaxListpackEntries)
+	}
+	return h.root.Encoding == EncodingListpackEx && h.NextExpiry() == 0
 }
 
 // noteShortening records whether giving a field of a large hash this value may let the hash fit a listpack.
@@ -127,48 +135,48 @@ func (h *Hash) noteShortening(field, value []byte) {
 // Repack gives the hash the encoding and the table of a new one. The handle must not hide expired fields.
 func (h *Hash) Repack(n *int) (done bool) {
 	if !h.large() {
+		if h.NeedsRepack() {
+			*n -= h.Len()
+			h.pack(EncodingListpack)
+		}
 		return true
 	}
 	if !h.dict().fit(n) {
 		return false
 	}
-	entries, expires := h.sp.Limits.HashMaxListpackEntries, h.NextExpiry() != 0
-	if expires {
-		entries = min(entries, maxListpackEx)
+	entries, encoding := h.sp.Limits.HashMaxListpackEntries, EncodingListpack
+	if h.NextExpiry() != 0 {
+		entries, encoding = min(entries, maxListpackEx), EncodingListpackEx
 	}
-	if !h.dict().fitsListpack(entries, h.sp.Limits.HashMaxListpackValue, true, n) {
-		return true
+	if h.dict().fitsListpack(entries, h.sp.Limits.HashMaxListpackValue, true, n) {
+		h.pack(encoding)
 	}
-	encoding := EncodingListpack
-	if expires {
-		encoding = EncodingListpackEx
-	}
-	h.packFields(expires)
-	h.Free()
-	h.root = Root{Encoding: encoding, Ref: h.sp.storePacked()}
 	return true
 }
 
-// packFields encodes the fields of a large hash into Space.packed, in the order of their expiries.
-func (h *Hash) packFields(withExpiry bool) {
-	d, p := h.dict(), &h.sp.packed
+// pack stores the fields in a new listpack, in the order of their expiries. Only a large hash may have some.
+func (h *Hash) pack(encoding Encoding) {
+	p := &h.sp.packed
 	p.reset()
-	add := func(e Ref) {
-		p.text(d.Key(e))
-		p.text(d.fieldValue(e))
-		if withExpiry {
-			p.int(d.fieldExpiry(e))
+	add := func(field, value []byte, at int64) {
+		p.text(field)
+		p.text(value)
+		if encoding == EncodingListpackEx {
+			p.int(at)
 		}
 	}
-	if withExpiry {
-		d.expiries.each(add)
+	if encoding == EncodingListpackEx {
+		d := h.dict()
+		d.expiries.each(func(e Ref) { add(d.Key(e), d.fieldValue(e), d.fieldExpiry(e)) })
 	}
-	d.Each(func(e Ref) bool {
-		if d.fieldExpiry(e) == 0 {
-			add(e)
+	h.EachWithExpiry(func(field, value []byte, at int64) bool {
+		if at == 0 {
+			add(field, value, 0)
 		}
 		return true
 	})
+	h.Free()
+	h.root = Root{Encoding: encoding, Ref: h.sp.storePacked()}
 }
 
 // NeedsRepack reports whether Repack may make the sorted set smaller or faster.

@@ -20,8 +20,9 @@ type Stream struct {
 type streamHead struct {
 	nodes idTree // the listpacks of entries, indexed by the ID at which each begins
 	StreamInfo
-	groups   nameTable
-	wasteful idSpan // covers the nodes that wait for Repack
+	groups    nameTable
+	wasteful  idSpan // covers the nodes that wait for the next run of Repack
+	repacking idSpan // what is left of the current run
 }
 
 // StreamInfo holds the counters of a stream.
@@ -93,7 +94,7 @@ func (s *Stream) Clone() Stream {
 		return true
 	})
 	to.head().StreamInfo = s.head().StreamInfo
-	to.head().wasteful = s.head().wasteful
+	to.head().wasteful, to.head().repacking = s.head().wasteful, s.head().repacking
 	s.EachGroup(func(g Group) bool {
 		copied, _ := to.AddGroup(g.Name(), g.LastID(), g.EntriesRead())
 		g.cloneTo(copied)

@@ -5,20 +5,18 @@ import "bytes"
 // A deleted entry stays in its node, where it takes memory and every reader has to skip it. Repack
 // rewrites such nodes and joins the small ones that result.
 
-// idSpan is a range of stream IDs, including both ends. The zero value is empty.
-type idSpan struct {
-	from, to StreamID
-	any      bool
-}
+// idSpan is a range of stream IDs, including both ends. The zero value is empty, since no entry has the ID 0-0.
+type idSpan struct{ from, to StreamID }
+
+func (r *idSpan) empty() bool { return r.to.IsZero() }
 
 func (r *idSpan) include(id StreamID) {
-	if !r.any || id.Less(r.from) {
+	if r.empty() || id.Less(r.from) {
 		r.from = id
 	}
-	if !r.any || r.to.Less(id) {
+	if r.to.Less(id) {
 		r.to = id
 	}
-	r.any = true
 }
 
 // noteDeleted schedules node n for Repack if deleted entries may take a third of it. size is the length in
@@ -31,25 +29,31 @@ func (s *Stream) noteDeleted(n *streamNode, size int) {
 }
 
 // NeedsRepack reports whether Repack may make the stream smaller or faster.
-func (s *Stream) NeedsRepack() bool { return s.head().wasteful.any }
+func (s *Stream) NeedsRepack() bool { return !s.head().wasteful.empty() || !s.head().repacking.empty() }
 
 // Repack drops the deleted entries of the scheduled nodes, and joins each node to its predecessor if it fits there.
+// Nodes that are scheduled meanwhile wait for the next run, or steady deletions would keep this one from ending.
 func (s *Stream) Repack(n *int) (done bool) {
-	span := &s.head().wasteful
-	for span.any && *n > 0 {
+	h := s.head()
+	span := &h.repacking
+	if span.empty() {
+		*span, h.wasteful = h.wasteful, idSpan{}
+	}
+	for !span.empty() && *n > 0 {
 		c := s.nodes().seek(span.from)
 		if !c.ok() {
-			span.any = false
+			*span = idSpan{}
 			break
 		}
 		// The first node after the span is included, because its predecessor may have room for it now.
-		master := c.id()
-		next, more := master.Next()
-		span.from = next
-		span.any = more && !span.to.Less(master)
+		if next, more := c.id().Next(); more && !span.to.Less(c.id()) {
+			span.from = next
+		} else {
+			*span = idSpan{}
+		}
 		*n -= s.repackNode(c)
 	}
-	return !span.any
+	return span.empty()
 }
 
 // isWasteful reports whether node n, which is at c, has deleted entries or would fit in its predecessor.
