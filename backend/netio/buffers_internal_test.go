@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"container/heap"
 	"testing"
 
 	"holdfast/backend/netio/bufpool"
@@ -33,5 +34,18 @@ func TestBuffersLeaveWithTheirConnections(t *testing.T) {
 	l.trimFree()
 	if len(l.free) != 3 || l.free[:4][3] != nil {
 		t.Errorf("3 connections have %d buffers, or the list still refers to another", len(l.free))
+	}
+}
+
+func TestTimerHeapShrinks(t *testing.T) {
+	var all timers
+	for range 100 * keptTimers {
+		heap.Push(&all, new(Timer))
+	}
+	for len(all) > 1 {
+		heap.Pop(&all)
+	}
+	if cap(all) > keptTimers {
+		t.Errorf("one timer has room for %d", cap(all))
 	}
 }

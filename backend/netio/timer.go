@@ -2,6 +2,7 @@ package netio
 
 import (
 	"container/heap"
+	"slices"
 	"time"
 )
 
@@ -42,6 +43,9 @@ type timerHeap struct {
 
 type timers []*Timer
 
+// keptTimers is the capacity up to which the heap does not shrink with its content.
+const keptTimers = 256
+
 func (t timers) Len() int           { return len(t) }
 func (t timers) Less(i, j int) bool { return t[i].at.Before(t[j].at) }
 func (t timers) Swap(i, j int) {
@@ -60,6 +64,9 @@ func (t *timers) Pop() any {
 	n := (*t)[last]
 	(*t)[last] = nil
 	*t = (*t)[:last]
+	if cap(*t) > keptTimers && last < cap(*t)/4 {
+		*t = slices.Clone(*t)
+	}
 	n.pos = -1
 	return n
 }

@@ -11,7 +11,7 @@ const closeIdleEvery = 5 * time.Second
 
 // closeIdle closes clients that have been idle for longer than the timeout directive allows. It also
 // closes the node connections that no client has used for dedicated-idle-timeout: pooled dedicated
-// connections, and those for a user and database that no session has any more.
+// connections, and those for a user and database that no session has any more. The others give up spare capacity.
 func (l *loop) closeIdle() {
 	cfg, now := l.engine.cfg, l.engine.clock.coarse()
 	idle := func(since uint64) time.Duration { return time.Duration(now-since) * time.Millisecond }
@@ -32,6 +32,7 @@ func (l *loop) closeIdle() {
 			l.queueSets.Delete(key)
 		}
 	}
+	l.memory.trimBuffers() // without traffic, no audit follows a burst
 	l.receipts.sendSoon()
 	l.idleTimer.Stop() // the timer is still pending if a change of the settings caused this call
 	l.idleTimer = l.io.After(next, l.closeIdle)

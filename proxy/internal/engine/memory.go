@@ -232,7 +232,7 @@ func (m *memoryAudit) trimBuffers() {
 		m.loop.scratch = nil
 	}
 	for s := range m.loop.pools {
-		for _, nq := range slices.Concat([]*nodeQueue{s.master}, s.replicas, s.dedicated) {
+		for _, nq := range s.queues() {
 			if nq.fifo.trim(); nq.conn != nil {
 				nq.conn.nc.Trim()
 			}

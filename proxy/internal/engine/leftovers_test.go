@@ -1,6 +1,6 @@
 package engine
 
-// These tests show that a table's oldest entries do not hide the newer ones.
+// These tests show that what clients have left behind neither hides newer entries nor keeps memory.
 
 import (
 	"strings"
@@ -70,5 +70,28 @@ func TestShortFirstNamesDoNotHideLongOnes(t *testing.T) {
 	}
 	if got := namesBytes(names.Map); got < long*length/2 || got > long*length*2 {
 		t.Errorf("names of %d bytes count as %d", long*length, got)
+	}
+}
+
+func TestIdleProxyTrimsItsQueues(t *testing.T) {
+	t.Parallel()
+	p := startProxyWithClient(t)
+	trimmed := p.sumLoops(func(l *loop) int {
+		pool := l.queueSetFor(sessionWithPassword("p")).pools[0]
+		subscriptions := pool.newNodeQueue()
+		pool.broadcast = &broadcast{nq: subscriptions}
+		defer func() { pool.broadcast = nil }()
+		for range 5 {
+			pool.master.fifo.grow()
+			subscriptions.fifo.grow()
+		}
+		l.closeIdle()
+		if len(pool.master.fifo.ring) > minRing || len(subscriptions.fifo.ring) > minRing {
+			return 0
+		}
+		return 1
+	})
+	if trimmed == 0 {
+		t.Error("an empty queue keeps its largest size")
 	}
 }
