@@ -19,8 +19,14 @@ var (
 	idle = flag.Duration("tables.idle", testkit.Timeout, "time in which a server must clean up; 10s on an idle machine")
 )
 
-// buffers is the memory, in bytes, by which the servers' bounded buffers and statistics may grow with their use.
-const buffers = 256 << 10
+// Bytes of the heap that a history may leave beside the tables.
+const (
+	buffers = 256 << 10 // the servers' bounded buffers and statistics grow with their use
+
+	// For each client at the peak: the arrays indexed by descriptor, and the names of senders that a node keeps for a
+	// proxy's connection, up to protocol.MaxSenders.
+	perFormerClient = 128
+)
 
 // trial is a history of one table.
 type trial struct {
@@ -93,7 +99,15 @@ type outcome struct {
 	allocations float64
 }
 
+// freshOutcome takes the larger heap of two fresh copies. The previous trial's history may become garbage during one
+// measurement, which then seems to need no memory.
 func (x trial) freshOutcome(t testing.TB) outcome {
+	first, second := x.playFresh(t), x.playFresh(t)
+	first.usage.heap = max(first.usage.heap, second.usage.heap)
+	return first
+}
+
+func (x trial) playFresh(t testing.TB) outcome {
 	s := start(t, x.withProxy)
 	defer s.close()
 	empty := s.usage()
@@ -115,7 +129,7 @@ func TestHistoryLeavesNoTrace(t *testing.T) {
 					return fmt.Errorf("it holds\n%.2000s\nand a fresh one\n%.2000s", content, fresh.content)
 				}
 				got, want := s.usage().since(empty), fresh.usage
-				if got.heap > 2*want.heap+buffers || got.reported > 2*want.reported+buffers {
+				if got.heap > 2*want.heap+buffers+perFormerClient*s.mostClients || got.reported > 2*want.reported+buffers {
 					return fmt.Errorf("it takes %+v bytes, and a fresh one %+v", got, want)
 				}
 				return nil

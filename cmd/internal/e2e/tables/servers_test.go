@@ -30,6 +30,8 @@ type servers struct {
 	admin     *conn // to the node
 	clients   map[any]*conn
 	stop      func() error
+
+	mostClients int // that were connected at a time
 }
 
 // started keeps the closed servers reachable. Their timers do so for a while anyway, and the heap would otherwise shrink
@@ -80,6 +82,7 @@ func (s *servers) play(table table, h history) {
 		if s.clients[id] == nil {
 			s.clients[id] = s.dial()
 			s.clients[id].do(table.login)
+			s.mostClients = max(s.mostClients, len(s.clients))
 		}
 		c := s.clients[id]
 		if e.begins {
