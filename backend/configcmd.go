@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/group/groupsetup"
 	"holdfast/backend/internal/info"
@@ -28,7 +27,7 @@ var configRows = []row{
 }
 
 func configGet(s *session, x *commands.Ctx) {
-	found := s.node.Settings.GetBy(command.Match, texts(x.Args[2:])...)
+	found := s.node.Settings.GetBy(x.Match, texts(x.Args[2:])...)
 	x.Map(len(found))
 	for _, p := range found {
 		x.BulkString(p.Name)

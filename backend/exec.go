@@ -184,13 +184,13 @@ func (n *Node) run(s *session, x *commands.Ctx, h *handler, args [][]byte) {
 	n.timing.countCall(s, h, args, n.timing.elapsed(began))
 }
 
-// hasWritten reports whether the command that has just run in x has changed data or published a message. A script
-// does so only through its commands.
+// hasWritten reports whether the command that has just run in x has changed data, users or settings, or has
+// published a message. A script does so only through its commands.
 func (h *handler) hasWritten(x *commands.Ctx) bool {
 	if h.session == nil {
 		return x.Dirty() > 0
 	}
-	return !h.scripts && (h.cmd.Has(command.Write) || mayReplicate(h.cmd))
+	return !h.scripts && (h.cmd.Has(command.Write) || mayReplicate(h.cmd) || storesSetup(h.cmd))
 }
 
 // runCommand runs a command that needs the session. Changes of users and settings run although the append-only file

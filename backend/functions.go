@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 
-	"holdfast/backend/command"
 	"holdfast/backend/internal/commands"
 	"holdfast/backend/internal/info"
 	"holdfast/backend/internal/rdb"
@@ -157,7 +156,7 @@ func functionList(s *session, x *commands.Ctx) {
 	}
 	var found []script.Library
 	for _, lib := range s.node.scripts.Libraries() {
-		if !named || command.Match(pattern, []byte(lib.Name), true) {
+		if !named || x.Match(pattern, []byte(lib.Name), true) {
 			found = append(found, lib)
 		}
 	}

@@ -71,6 +71,28 @@ func TestLongReadsEnd(t *testing.T) {
 	}
 }
 
+// Commands that match a pattern against names other than keys end too.
+func TestLongListingsEnd(t *testing.T) {
+	t.Parallel()
+	m := found(t, 1, 0, shortLimit...)[0]
+	m.lease(1, 0)
+	long := strings.Repeat("a", 1<<20)
+	reply(t, m.data, "FUNCTION", "LOAD", "#!lua name="+long+"\nredis.register_function('f', function() end)")
+	reply(t, m.dial(m.port), "SUBSCRIBE", long)
+	longClass := "*[" + strings.Repeat("#", 1<<20) + "]" // is read once for each letter of each name
+	for _, request := range [][]string{
+		{"FUNCTION", "LIST", "LIBRARYNAME", endlessPattern},
+		{"PUBSUB", "CHANNELS", endlessPattern},
+		{"COMMAND", "LIST", "FILTERBY", "PATTERN", longClass},
+		{"CONFIG", "GET", longClass},
+	} {
+		if got := reply(t, m.data, request...); !strings.HasPrefix(got, readEnded) {
+			t.Errorf("%.20q: %.100s", request, got)
+		}
+	}
+	m.must("PING")
+}
+
 // outlast repeats a request with ever longer patterns until it has taken several times the limit. It must never fail.
 func (p *process) outlast(request func(pattern string) error) {
 	p.t.Helper()
@@ -101,12 +123,14 @@ func TestSomeLongReadsFinish(t *testing.T) {
 	m.addLongKey()
 	m.outlast(do(m, "EVAL", "redis.call('SET', 'k', 1) return redis.call('KEYS', ARGV[1])", "0"))
 	m.outlast(do(m, "EVAL", "redis.call('PUBLISH', 'c', 1) return redis.call('KEYS', ARGV[1])", "0"))
-	m.outlast(func(pattern string) error {
-		if got := m.transact([]string{"SET", "k", "2"}, []string{"KEYS", pattern}); got[1] != "" {
-			return errors.New(got[1])
-		}
-		return nil
-	})
+	for _, change := range []string{"SET k 2", "ACL SETUSER someone on"} {
+		m.outlast(func(pattern string) error {
+			if got := m.transact(strings.Fields(change), []string{"KEYS", pattern}); got[1] != "" {
+				return fmt.Errorf("after %s: %s", change, got[1])
+			}
+			return nil
+		})
+	}
 	settle(t, m, reports)
 	reports.must("CONFIG SET replica-priority 0 replica-announced no")
 	reports.outlast(do(reports, "KEYS"))

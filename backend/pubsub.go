@@ -161,7 +161,7 @@ func listChannels(kind pubsub.Kind) func(*session, *commands.Ctx) {
 			return
 		}
 		x.Strings(s.node.hub.Names(kind, func(name string) bool {
-			return len(x.Args) == 2 || !x.Interrupted() && x.Matches(x.Args[2], []byte(name))
+			return len(x.Args) == 2 || x.Match(x.Args[2], []byte(name), false)
 		}))
 	}
 }

@@ -68,6 +68,11 @@ func (c *Ctx) Matches(pattern, name []byte) bool {
 	return command.MatchUntil(pattern, name, false, c.Interrupted)
 }
 
+// Match is command.Match for a loop that has no check of its own. It is false if the request is interrupted.
+func (c *Ctx) Match(pattern, name []byte, fold bool) bool {
+	return !c.Interrupted() && command.MatchUntil(pattern, name, fold, c.Interrupted)
+}
+
 // sortStable is slices.SortStableFunc for a request that can be interrupted. From then on all elements count as
 // equal, which ends the sort in linear time.
 func sortStable[T any](c *Ctx, elements []T, compare func(a, b T) int) {

@@ -17,7 +17,7 @@ const manyElements = 2000
 var longReads = []string{
 	"KEYS *", "KEYS nothing*", "EXISTS k1…", "TOUCH k1…", "MGET k1…", "LCS text text", "LCS text text IDX", "PFCOUNT hll…",
 	"BITFIELD text GET,u8,0…", "BITFIELD_RO text GET,u8,0…",
-	"DUMP set", "DUMP hash", "DUMP zset",
+	"DUMP set", "DUMP hash", "DUMP zset", "DUMP stream",
 	"LRANGE list 0 -1", "SORT list", "SORT_RO list BY k* GET k*", "SORT set ALPHA LIMIT 0 1", "SORT zset BY nosort",
 	"HGETALL hash", "HKEYS hash", "HVALS hash", "HMGET hash 1…", "HRANDFIELD hash -2000", "HRANDFIELD hash 2000",
 	"HTTL hash FIELDS 2000 1…", "HPTTL hash FIELDS 2000 1…", "HEXPIRETIME hash FIELDS 2000 1…", "HPEXPIRETIME hash FIELDS 2000 1…",

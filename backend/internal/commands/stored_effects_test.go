@@ -49,7 +49,7 @@ func TestLongResultIsReplicatedInParts(t *testing.T) {
 		for effect := range strings.SplitSeq(master.propagated(), "; ") {
 			replica.line(effect)
 		}
-		if n := len(master.Effects().counts); n != 4 || master.DB.DigestOf([]byte("d")) != replica.DB.DigestOf([]byte("d")) {
+		if n := len(master.Effects().counts); n != 4 || master.DB.DigestOf([]byte("d"), nil) != replica.DB.DigestOf([]byte("d"), nil) {
 			t.Errorf("%s is replicated as %d commands; want 4, with the same result", request, n)
 		}
 	}

@@ -135,7 +135,7 @@ func (g *Governor) Retry(x *commands.Ctx, run commands.Handler, before int, dire
 		need := g.Wanted
 		g.Wanted = 0
 		switch {
-		case !direct || g.InExec || x.Dirty() > 0:
+		case !direct || g.InExec || x.Dirty() > 0 || x.WasInterrupted():
 			return
 		case x.CutShort(): // the reply ran out of memory and its full size is unknown: try twice as much, up to a cap, so that a huge reply cannot evict every key
 			if need *= 2; need > g.Guard.Limits().Budget/2 {

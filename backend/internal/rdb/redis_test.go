@@ -240,7 +240,7 @@ func TestDumpsAreExchangedWithRedis(t *testing.T) {
 		if err := restore(back, 0, []byte(key), []byte(theirs), store.NoExpire); err != nil {
 			t.Errorf("%s: %v", key, err)
 		}
-		if got, want := r.do("DEBUG", "DIGEST-VALUE", key), hexOf(back.DB(0).DigestOf([]byte(key))); got != want {
+		if got, want := r.do("DEBUG", "DIGEST-VALUE", key), hexOf(back.DB(0).DigestOf([]byte(key), nil)); got != want {
 			t.Errorf("%s: redis-server's digest is %s, ours %s", key, got, want)
 		}
 	}

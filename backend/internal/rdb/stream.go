@@ -11,6 +11,9 @@ import (
 func (w *Writer) stream(s *types.StreamImage) {
 	w.length(uint64(s.Nodes()))
 	s.EachNode(func(master types.StreamID, lp types.Listpack) {
+		if !w.continues() {
+			return
+		}
 		w.length(types.StreamIDSize)
 		w.buf = master.AppendRaw(w.buf)
 		w.listpack(lp)
@@ -21,7 +24,7 @@ func (w *Writer) stream(s *types.StreamImage) {
 	w.streamID(s.MaxDeleted)
 	w.length(s.Added)
 	w.length(uint64(len(s.Groups)))
-	for i := range s.Groups {
+	for i := 0; i < len(s.Groups) && w.continues(); i++ {
 		w.group(&s.Groups[i])
 	}
 }

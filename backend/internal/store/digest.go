@@ -17,9 +17,11 @@ const DigestSize = sha1.Size
 // (debug.c), regardless of encodings and of the order of writes. Unordered elements are combined by
 // XOR, and ordered elements are hashed in sequence. The running time grows with the size of the data.
 // Expired keys are included until they are deleted.
-func (s *Store) Digest() [DigestSize]byte {
-	var d digester
-	d.sha = sha1.New()
+func (s *Store) Digest() [DigestSize]byte { return s.DigestUntil(nil) }
+
+// DigestUntil is like Digest, but gives up once stop, which may be nil, reports true. The result is then meaningless.
+func (s *Store) DigestUntil(stop func() bool) [DigestSize]byte {
+	d := digester{sha: sha1.New(), stop: stop}
 	var all [DigestSize]byte
 	for _, db := range s.dbs {
 		if db.Len() == 0 {
@@ -29,17 +31,17 @@ func (s *Store) Digest() [DigestSize]byte {
 		db.ks.dict.Each(func(e types.Ref) bool {
 			one := d.entry(db.ks.dict.Key(e), db.ks.value(e), db.ks.expireOf(e) != 0)
 			d.xor(&all, one[:])
-			return true
+			return d.continues()
 		})
 	}
 	return all
 }
 
 // DigestOf returns the digest of one value, for DEBUG DIGEST-VALUE. It is all zeroes if there is no
-// such key.
-func (db *DB) DigestOf(key []byte) (sum [DigestSize]byte) {
+// such key. It gives up as DigestUntil does.
+func (db *DB) DigestOf(key []byte, stop func() bool) (sum [DigestSize]byte) {
 	if e := db.find(key); e != 0 {
-		d := digester{sha: sha1.New()}
+		d := digester{sha: sha1.New(), stop: stop}
 		d.value(&sum, db.ks.value(e), db.ks.expireOf(e) != 0)
 	}
 	return sum
@@ -49,7 +51,10 @@ type digester struct {
 	sha  hash.Hash
 	sum  [DigestSize]byte
 	text [64]byte
+	stop func() bool // may be nil
 }
+
+func (d *digester) continues() bool { return d.stop == nil || !d.stop() }
 
 // xor XORs the SHA1 of data into sum, so the order of the calls does not affect the result.
 func (d *digester) xor(sum *[DigestSize]byte, data []byte) {
@@ -86,7 +91,7 @@ func (d *digester) pair(sum *[DigestSize]byte, a, b []byte, expires bool) {
 
 // stream adds the entries of a stream to sum. As in Redis, consumer groups are ignored.
 func (d *digester) stream(sum *[DigestSize]byte, s *types.Stream) {
-	for e := s.Entries(types.StreamID{}, types.MaxStreamID, false); e.Next(); {
+	for e := s.Entries(types.StreamID{}, types.MaxStreamID, false); e.Next() && d.continues(); {
 		id := e.ID.Append(d.text[:0])
 		id[bytes.IndexByte(id, '-')] = '.'
 		d.mix(sum, id)
@@ -120,19 +125,19 @@ func (d *digester) value(sum *[DigestSize]byte, v Value, expires bool) {
 		d.mix(sum, v.Bytes)
 	case List:
 		l := v.List()
-		l.Each(0, math.MaxInt, types.Tail, func(e []byte) bool { d.mix(sum, e); return true })
+		l.Each(0, math.MaxInt, types.Tail, func(e []byte) bool { d.mix(sum, e); return d.continues() })
 	case Set:
 		s := v.Set()
-		s.Each(func(m []byte) bool { d.xor(sum, m); return true })
+		s.Each(func(m []byte) bool { d.xor(sum, m); return d.continues() })
 	case ZSet:
 		z := v.ZSet()
 		z.Each(0, z.Len(), false, func(m []byte, score float64) bool {
 			d.pair(sum, m, types.AppendDouble(d.text[32:32], score), false)
-			return true
+			return d.continues()
 		})
 	case Hash:
 		h := v.Hash()
-		h.EachWithExpiry(func(f, v []byte, at int64) bool { d.pair(sum, f, v, at != 0); return true })
+		h.EachWithExpiry(func(f, v []byte, at int64) bool { d.pair(sum, f, v, at != 0); return d.continues() })
 	case Stream:
 		s := v.Stream()
 		d.stream(sum, &s)

@@ -42,7 +42,7 @@ func TestDigestIsThatOfRedis(t *testing.T) {
 		"h":    "42e8aee1f7247f7f7997132f31f0ea5085e70d29",
 		"none": "0000000000000000000000000000000000000000",
 	} {
-		if got := db.DigestOf(b(key)); hex.EncodeToString(got[:]) != want {
+		if got := db.DigestOf(b(key), nil); hex.EncodeToString(got[:]) != want {
 			t.Errorf("%s: %x, want %s", key, got, want)
 		}
 	}

@@ -13,7 +13,7 @@ func (m Manual) List(x *commands.Ctx) {
 	switch {
 	case len(x.Args) == 2:
 	case len(x.Args) == 5 && strings.EqualFold(string(x.Args[2]), "filterby"):
-		if match = filter(string(x.Args[3]), string(x.Args[4])); match != nil {
+		if match = filter(x, string(x.Args[3]), x.Args[4]); match != nil {
 			break
 		}
 		fallthrough
@@ -36,14 +36,15 @@ func (m Manual) List(x *commands.Ctx) {
 }
 
 // filter returns the filter that FILTERBY names, or nil if it is unknown.
-func filter(kind, value string) func(*command.Command) bool {
+func filter(x *commands.Ctx, kind string, value []byte) func(*command.Command) bool {
 	switch strings.ToLower(kind) {
 	case "module": // a node has no modules
 		return func(*command.Command) bool { return false }
 	case "aclcat":
-		return func(c *command.Command) bool { return c.In(command.Category(value)) }
+		category := command.Category(string(value))
+		return func(c *command.Command) bool { return c.In(category) }
 	case "pattern":
-		return func(c *command.Command) bool { return command.Match([]byte(value), []byte(c.Full), true) }
+		return func(c *command.Command) bool { return x.Match(value, []byte(c.Full), true) }
 	}
 	return nil
 }

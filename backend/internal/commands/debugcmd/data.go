@@ -23,7 +23,7 @@ const (
 
 // Digest replies with a digest of all data.
 func Digest(x *commands.Ctx) {
-	sum := x.Store.Digest()
+	sum := x.Store.DigestUntil(x.Interrupted)
 	x.Simple(hex.EncodeToString(sum[:]))
 }
 
@@ -31,7 +31,10 @@ func Digest(x *commands.Ctx) {
 func DigestValue(x *commands.Ctx) {
 	x.Array(len(x.Args) - 2)
 	for _, key := range x.Args[2:] {
-		sum := x.DB.DigestOf(key)
+		if x.Interrupted() {
+			return
+		}
+		sum := x.DB.DigestOf(key, x.Interrupted)
 		x.Simple(hex.EncodeToString(sum[:]))
 	}
 }
@@ -48,7 +51,7 @@ func Object(x *commands.Ctx, listMax int) {
 	if !x.Affords(x.DB.PartUsage(x.Args[2], math.MaxInt)) {
 		return
 	}
-	dumped, _ := rdb.AppendDump(nil, o.Value)
+	dumped, _, _ := rdb.AppendDumpUntil(nil, o.Value, types.Wide, x.Interrupted)
 	text := fmt.Sprintf("Value at:0x%x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		o.Block, o.Encoding, max(len(dumped)-foot, 0), o.Clock, o.Idle)
 	if q, ok := o.Value.Root.Large.(*types.Quicklist); ok {

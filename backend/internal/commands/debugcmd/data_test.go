@@ -1,7 +1,10 @@
 package debugcmd
 
 import (
+	"bytes"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"holdfast/backend/internal/commands"
@@ -12,12 +15,54 @@ import (
 func run(t *testing.T, s *store.Store, f commands.Handler, line string) string {
 	t.Helper()
 	x := commands.Ctx{Store: s, DB: s.DB(0), Proto: 2, Options: new(commands.Options)}
-	x.Begin(nil)
-	for _, w := range strings.Fields(line) {
-		x.Args = append(x.Args, []byte(w))
-	}
+	x.Begin(bytes.Fields([]byte(line)))
 	f(&x)
 	return string(x.Out)
+}
+
+// The subcommands that read whole values check for an interruption at every key and element.
+func TestLongDebugReadsCanBeInterrupted(t *testing.T) {
+	const size = 1000
+	s, err := store.New(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	handlers := map[string]commands.Handler{}
+	for _, row := range commands.Rows() {
+		handlers[row.Name] = row.Run
+	}
+	for i := range size {
+		for _, line := range []string{"set k# #", "rpush list #", "sadd set m#", "hset hash # #", "zadd zset 0 #", "xadd stream 1-* f #"} {
+			name, _, _ := strings.Cut(line, " ")
+			run(t, s, handlers[name], strings.ReplaceAll(line, "#", strconv.Itoa(i)))
+		}
+	}
+	for line, f := range map[string]commands.Handler{
+		"DEBUG DIGEST":              Digest,
+		"DEBUG DIGEST-VALUE list":   DigestValue,
+		"DEBUG DIGEST-VALUE set":    DigestValue,
+		"DEBUG DIGEST-VALUE hash":   DigestValue,
+		"DEBUG DIGEST-VALUE zset":   DigestValue,
+		"DEBUG DIGEST-VALUE stream": DigestValue,
+		"DEBUG OBJECT set":          func(x *commands.Ctx) { Object(x, -2) },
+
+		"DEBUG DIGEST-VALUE" + strings.Repeat(" k1", size): DigestValue,
+	} {
+		checks := 0
+		limit := &commands.TimeLimit{Overdue: new(atomic.Bool), Enforce: func(bool) string {
+			if checks++; checks == size/2 {
+				return "ERR ended"
+			}
+			return ""
+		}}
+		limit.Overdue.Store(true)
+		x := commands.Ctx{Store: s, DB: s.DB(0), Proto: 2, TimeLimit: limit}
+		x.Begin(bytes.Fields([]byte(line)))
+		if f(&x); !x.WasInterrupted() {
+			t.Errorf("%.40s: only %d checks for an interruption", line, checks)
+		}
+	}
 }
 
 func TestDebugOnData(t *testing.T) {
