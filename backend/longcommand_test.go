@@ -163,6 +163,20 @@ func TestSlowCommandsCountTowardTheScriptLimit(t *testing.T) {
 	m.soon("ERR the transaction was ended after busy-script-limit", last)
 }
 
+// A script that spends its time in slow commands becomes busy like any other, so SCRIPT KILL reaches it.
+func TestScriptOfSlowCommandsBecomesBusy(t *testing.T) {
+	t.Parallel()
+	p := begin(t, t.TempDir(), "--busy-reply-threshold", "20")
+	p.addLongKey()
+	other := p.dial(p.port)
+	script := p.answer("EVAL", "for i = 1, 500 do redis.call('KEYS', ARGV[1]) end return 'done'", "0", "*"+strings.Repeat("a", 16)+"b")
+	testkit.Eventually(t, "the script ends", func() bool {
+		_, err := ask(t, other, "SCRIPT", "KILL")
+		return err == nil || len(script) > 0
+	})
+	p.soon(killed, script)
+}
+
 func TestTimeAdvancesInABusyScript(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--busy-reply-threshold", "20")

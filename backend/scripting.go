@@ -105,6 +105,8 @@ type scriptHost struct {
 	found *handler // handler of the command most recently looked up by scriptHost.Find
 
 	wrote bool // the script has written, so maxmemory must not stop it partway
+
+	unwatched time.Duration // the time in commands since the last call of Interrupt
 }
 
 // Find returns the command that args names, taking rename-command into account. It replaces a renamed
@@ -127,6 +129,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 		n.timing.clock = n.Uptime() // restart the clock, so that the command's duration excludes time spent in Lua
 	}
 	h.beginWork()
+	began := n.timing.clock
 	n.run(h.s, x, h.found, args)
 	h.db, h.s.db = h.s.db, outer
 	if h.found.hasWritten(x) {
@@ -134,8 +137,23 @@ func (h *scriptHost) Call(args [][]byte, proto int, atOnce bool) []byte {
 	}
 	if x.WasInterrupted() {
 		n.scripts.End(n.readLimit.Refusal())
+	} else if h.unwatched += min(time.Duration(n.timing.clock-began), mostPerCommand); h.unwatched > busySlice {
+		h.interruptAfterCommands()
 	}
 	return x.Out
+}
+
+// mostPerCommand caps what one command adds to scriptHost.unwatched. As in Redis, a script with only a few slow commands
+// then delays other clients, and does not make their requests fail with -BUSY.
+const mostPerCommand = busySlice / 4
+
+// interruptAfterCommands calls Interrupt for a script that spends its time in commands. The interpreter counts only
+// steps, so such a script would run for minutes before it pauses for -BUSY and SCRIPT KILL.
+func (h *scriptHost) interruptAfterCommands() {
+	n := h.s.node
+	what, _ := n.scripts.Running()
+	h.Interrupt(time.Since(what.Started))
+	n.timing.clock = n.Uptime() // a pause must not count toward the next command
 }
 
 // beginWork records that the script makes progress, so that only one of its commands at a time counts toward
@@ -222,6 +240,7 @@ func (h *scriptHost) Log(level int, text string) {
 // Interrupt is called regularly while a script runs.
 func (h *scriptHost) Interrupt(ran time.Duration) {
 	n := h.s.node
+	h.unwatched = 0
 	n.scripts.onProgress(h.obeys() && n.applying, ran)
 	h.beginWork()
 }
