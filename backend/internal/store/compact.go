@@ -17,10 +17,10 @@ type CompactStats struct {
 // only indexes and key names, no pointers, so commands may change any data meanwhile. The pass skips
 // deleted values and flushed databases, which Tidy frees.
 type compaction struct {
-	db              int
-	ttl             types.Countdown
-	buckets, hashes types.CompactCursor
-	unfinished      []compactedKey // partly compacted collections, from the few hash buckets visited last
+	db                       int
+	ttl                      types.Countdown
+	buckets, hashes, repacks types.CompactCursor
+	unfinished               []compactedKey // partly compacted collections, from the few hash buckets visited last
 }
 
 type compactedKey struct {
@@ -81,7 +81,8 @@ func (p *compaction) step(c *types.Compactor, db *DB) (done bool) {
 		return 1
 	}
 	return p.resume(c, db) && c.Dict(ks.dict, &p.buckets, entry) && len(p.unfinished) == 0 &&
-		c.Each(&p.ttl, len(ks.ttl.pieces), piece) && c.ExpiryIndex(ks.hashes, &p.hashes)
+		c.Each(&p.ttl, len(ks.ttl.pieces), piece) && c.ExpiryIndex(ks.hashes, &p.hashes) &&
+		c.Dict(ks.repacks.keys, &p.repacks, func(_, _ types.Ref) {})
 }
 
 // resume continues compacting the collections that earlier steps left unfinished, and reports whether
