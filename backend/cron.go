@@ -88,7 +88,7 @@ func (n *Node) everySecond() {
 	}
 	n.memory.LimitTables()
 	n.Store.AgeClocks()
-	n.Store.RepackStreamsWithGroups(!n.mayReplayRedis())
+	n.Store.RepackStreams(!n.mayReplayRedis())
 	n.forgetStreamIfDue()
 	n.watchProof.Trim()
 	n.links.sweep(&n.State)

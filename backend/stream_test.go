@@ -3,6 +3,7 @@ package backend_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -156,14 +157,17 @@ func streamRequest(r *rand.Rand) string {
 	return all[r.IntN(len(all))]
 }
 
+// streamLayout matches the fields of XINFO STREAM that change when a node repacks the stream.
+var streamLayout = regexp.MustCompile(`radix-tree-\w+ \d+`)
+
 // streamState returns everything that must be equal on master and replicas: the entries, the
 // groups, and the pending entries with their consumers and times.
 func streamState(p *process) string {
 	var b strings.Builder
 	for i := range 3 {
 		key := fmt.Sprint("s", i)
-		info := p.attempt("XINFO STREAM " + key)
-		fmt.Fprintln(&b, key, strings.Join(info.Strings(), " "))
+		info := strings.Join(p.attempt("XINFO STREAM "+key).Strings(), " ")
+		fmt.Fprintln(&b, key, streamLayout.ReplaceAllString(info, ""))
 		for _, g := range []string{"g0", "g1"} {
 			fmt.Fprintln(&b, g, flat(p.attempt("XPENDING "+key+" "+g)))
 			pending := p.attempt("XPENDING " + key + " " + g + " - + 1000")

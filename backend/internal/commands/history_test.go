@@ -24,7 +24,7 @@ const (
 
 func TestHistories(t *testing.T) {
 	seed, sizes := newSeed(t), []int{usualSize}
-	if testkit.RunsLong() {
+	if testkit.RunsLong() && !testing.Short() {
 		sizes = append(sizes, 10*usualSize)
 	}
 	eachHistory(sizes, func(name string, s *subject, h history, to shape) {
@@ -135,7 +135,7 @@ func play(t testing.TB, s *subject, h history, to shape, seed uint64) *player {
 	p := &player{rig: newRig(t), subject: s, size: size, key: "k"}
 	p.Rand = rand.New(rand.NewPCG(seed, uint64(size)+checksum(s.name+h.name+to.left)))
 	p.drawScanOrder()
-	p.Store.RepackStreamsWithGroups(true)
+	p.Store.RepackStreams(true)
 	p.left = []int{5 + p.IntN(50), 130 + p.IntN(100)}[p.IntN(2)] // within the compact encodings, or just beyond
 	if to.left == "many" {
 		p.left = size/10 + p.IntN(size*4/10)

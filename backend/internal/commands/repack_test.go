@@ -14,7 +14,7 @@ import (
 func TestRepackingChangesNoReply(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 0))
 	tidy, untidy := newRig(t), newRig(t)
-	tidy.Store.RepackStreamsWithGroups(true)
+	tidy.Store.RepackStreams(true)
 	for _, r := range []*rig{tidy, untidy} {
 		limits := &r.Store.Space().Limits
 		limits.HashMaxListpackEntries, limits.SetMaxListpackEntries, limits.ZSetMaxListpackEntries = 8, 8, 8
@@ -149,9 +149,8 @@ func TestHashWithoutExpiriesDropsTheirColumn(t *testing.T) {
 	}
 }
 
-func TestStreamsWithGroupsKeepTheirNodesUntilAllowed(t *testing.T) {
+func TestStreamsKeepTheirNodesUntilAllowed(t *testing.T) {
 	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
-	p.run(newGroup, "")
 	for i, name := range p.fill(300) {
 		if i%100 != 0 {
 			p.run("XDEL K N-1", name)
@@ -163,7 +162,7 @@ func TestStreamsWithGroupsKeepTheirNodesUntilAllowed(t *testing.T) {
 		if nodes, _ := s.Nodes(); nodes != want {
 			t.Errorf("%d nodes instead of %d", nodes, want)
 		}
-		p.Store.RepackStreamsWithGroups(true)
+		p.Store.RepackStreams(true)
 	}
 }
 
@@ -172,6 +171,7 @@ func TestRepackEndsBesideSteadyDeletions(t *testing.T) {
 	const entries, nodeEntries = 3000, 10
 	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
 	p.Store.Space().Limits.StreamNodeMaxEntries = nodeEntries
+	p.Store.RepackStreams(true)
 	names := p.fill(entries)
 	for i, name := range names[entries-10*nodeEntries:] {
 		if i%nodeEntries != 0 {
@@ -204,6 +204,7 @@ func TestRepackEndsBesideSteadyDeletions(t *testing.T) {
 // Entries that are deleted behind a running repack get another one, even if no command follows.
 func TestDeletionsBehindARepackAreNotForgotten(t *testing.T) {
 	p := &player{rig: newRig(t), subject: &subject{add: "XADD K N-1 f V"}, key: "k"}
+	p.Store.RepackStreams(true)
 	p.Store.Space().Limits.StreamNodeMaxEntries = 2
 	p.fill(200)
 	p.script("XDEL k 2-1 199-1 => :2")

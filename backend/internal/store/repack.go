@@ -82,10 +82,10 @@ func (ks *keyspace) cancelRepack(e types.Ref) {
 	}
 }
 
-// RepackStreamsWithGroups says whether streams with consumer groups may be repacked, which is not the case
-// at first. They must keep their nodes while the store may replay commands of Redis: Redis replicates a trim
-// with ACKED verbatim, and the result depends on where the nodes end (see types.Stream.PlanTrim).
-func (s *Store) RepackStreamsWithGroups(allowed bool) { s.repacksGroups = allowed }
+// RepackStreams says whether streams may be repacked, which is not the case at first. They must keep their nodes
+// while the store may replay commands of Redis: Redis replicates a trim with ACKED verbatim, and the result depends
+// on where the nodes end (see types.Stream.PlanTrim).
+func (s *Store) RepackStreams(allowed bool) { s.repacksStreams = allowed }
 
 // repack does about n elements of repacking, and reports whether more are due. It waits for a running
 // snapshot, which may be reading the collections. The databases take turns, so that a busy one does not
@@ -146,11 +146,10 @@ func (db *DB) repackKey(key []byte, n *int) (done bool) {
 		return true
 	}
 	v := ks.value(e)
-	r := v.repacker()
-	if s, ok := r.(*types.Stream); ok && s.Groups() > 0 && !db.s.repacksGroups {
+	if v.Type == Stream && !db.s.repacksStreams {
 		return true // the key stays listed
 	}
-	if r != nil {
+	if r := v.repacker(); r != nil {
 		if !r.Repack(n) {
 			return false
 		}

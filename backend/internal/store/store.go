@@ -97,8 +97,8 @@ type Store struct {
 	retired   []*heap // memory regions that held the data before a flush; Tidy frees them
 	sweep     int     // database in which expired keys were last looked for
 
-	repacksGroups bool // see RepackStreamsWithGroups
-	repackTurn    int  // database that was last repacked
+	repacksStreams bool // see RepackStreams
+	repackTurn     int  // database that was last repacked
 
 	fieldSweep int // database in which expired hash fields were last looked for
 	expired    expiredFields
