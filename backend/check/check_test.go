@@ -237,8 +237,10 @@ func TestNotToBeFixed(t *testing.T) {
 	if r, err := check.AOF(manifest, check.AOFOptions{Fix: true}); !errors.Is(err, check.ErrBroken) || r.Kept != "" || !strings.Contains(err.Error(), "bytes of the stream are missing") {
 		t.Errorf("a hole: %q, %v", r.Kept, err)
 	}
-	write(t, manifest, []byte("file x\n"))
-	if _, err := check.AOF(manifest, check.AOFOptions{Fix: true}); !errors.Is(err, check.ErrBroken) {
-		t.Errorf("a broken manifest: %v", err)
+	for _, broken := range []string{"file x\n", "# no file\n", "file a.1 seq 1 type h\n", "# hold\x00\x00\x00"} {
+		write(t, manifest, []byte(broken))
+		if _, err := check.AOF(manifest, check.AOFOptions{Fix: true}); !errors.Is(err, check.ErrBroken) {
+			t.Errorf("the manifest %q: %v", broken, err)
+		}
 	}
 }

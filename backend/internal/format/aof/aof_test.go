@@ -88,6 +88,9 @@ func TestManifest(t *testing.T) {
 	if m, err := aof.ParseManifest([]byte("# a comment\nFILE a SEQ 1 TYPE i new thing\n")); err != nil || m.Incr[0].Seq != 1 {
 		t.Errorf("with what later versions add: %+v, %v", m, err)
 	}
+	if _, err := aof.ParseManifest(new(aof.Manifest).Format()); err != nil {
+		t.Errorf("with only a checksum: %v", err)
+	}
 }
 
 func TestRead(t *testing.T) {

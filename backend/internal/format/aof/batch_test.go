@@ -208,6 +208,15 @@ func TestDamagedManifest(t *testing.T) {
 			t.Errorf("accepted %q", flipped)
 		}
 	}
+	for from := range text {
+		for to := from + 1; to <= len(text); to++ {
+			zeroed := bytes.Clone(text)
+			clear(zeroed[from:to])
+			if _, err := aof.ParseManifest(zeroed); err == nil {
+				t.Errorf("accepted %q", zeroed)
+			}
+		}
+	}
 	if got, err := aof.ParseManifest(bytes.ReplaceAll(bytes.TrimSpace(text), []byte("\n"), []byte("\r\n"))); err != nil || *got.Base != *m.Base {
 		t.Errorf("after an editor has saved it: %+v, %v", got, err)
 	}

@@ -97,7 +97,7 @@ type ManifestError struct {
 }
 
 func (e *ManifestError) Error() string {
-	return fmt.Sprintf("the AOF manifest, line %d, %q: %v", e.Line, e.Text, e.Err)
+	return fmt.Sprintf("the AOF manifest, line %d, %.128q: %v", e.Line, e.Text, e.Err)
 }
 
 // Unwrap returns the cause.
@@ -113,29 +113,29 @@ func IsManifest(head []byte) bool {
 func ParseManifest(data []byte) (Manifest, error) {
 	var m Manifest
 	text := conf.DecodeText(data)
-	if len(text) == 0 {
-		return m, &ManifestError{1, "", errManifestEmpty}
-	}
 	first, others, _ := strings.Cut(text, "\n")
 	sum := manifestSum(others)
 	m.Verified = strings.TrimSuffix(first, "\r") == sumPrefix+sum
 	if !m.Verified && strings.HasPrefix(first, "#") && (strings.HasPrefix(first, sumPrefix) || strings.Contains(first, sum)) {
-		return m, &ManifestError{1, first[:min(len(first), 128)], errManifestSum}
-	}
-	if strings.HasPrefix(sumPrefix, text) {
-		return m, &ManifestError{1, text, errManifestEmpty}
+		return m, &ManifestError{1, first, errManifestSum}
 	}
 	for n := 1; len(text) > 0; n++ {
 		line, rest, _ := strings.Cut(text, "\n")
 		text = rest
 		if err := m.line(line); err != nil {
-			return m, &ManifestError{n, line[:min(len(line), 128)], err}
+			return m, &ManifestError{n, line, err}
 		}
+	}
+	if !m.Verified && len(m.Loaded()) == 0 { // Purge after Discard writes a manifest that has only its checksum
+		return m, &ManifestError{1, first, errManifestEmpty}
 	}
 	return m, nil
 }
 
 func (m *Manifest) line(line string) error {
+	if strings.ContainsRune(line, 0) { // zeros from a disk can turn the checksum and the lines after it into one comment
+		return errManifestFormat
+	}
 	if strings.HasPrefix(line, "#") {
 		return nil
 	}
