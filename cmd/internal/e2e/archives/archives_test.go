@@ -47,7 +47,7 @@ func TestArchives(t *testing.T) {
 
 // open unpacks an archive, and runs test in a network namespace, because the addresses are part of the data.
 func open(t *testing.T, name string, test func(*testing.T, archive)) {
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		a := archive{name: name, dir: t.TempDir()}
 		harness.MustRun(t, "tar", "-xzf", "testdata/"+name+".tar.gz", "-C", a.dir)

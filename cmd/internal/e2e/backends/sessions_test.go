@@ -58,7 +58,7 @@ var variants = []variant{
 // session spreads its connections.
 func TestSessions(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	report := sessions.NewReport()
 	var running sync.WaitGroup
 	for i, s := range setups(t) {

@@ -33,7 +33,7 @@ type row struct {
 // Every feature works in front of every back end and across its events, or the manual says how it differs.
 func TestFeatures(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	manual := readManual(t)
 	var running sync.WaitGroup
 	for _, s := range setups(t) {

@@ -34,10 +34,10 @@ const (
 // group, its clocks and its store. A restore is refused only for a cause that an event has given, and names it.
 func TestGenerator(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for i := 0; i*restoresPerGroup < *restoreCount; i++ {
 		t.Run(fmt.Sprint("group_", i+1), func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			harness.Sandboxed(t, func(t *testing.T) {
 				testkit.RequireProgram(t, "nft")
 				g := newGenerator(t, cmp.Or(*seed, rand.Uint64N(1<<32))+uint64(i))

@@ -11,7 +11,7 @@ import (
 // A group that is upgraded node by node continues the backup of the previous release, without a gap or a second writer.
 func TestUpgradedGroupContinuesItsBackup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	g := startGroup(t, groupOptions{program: released})
 	g.clients.start()

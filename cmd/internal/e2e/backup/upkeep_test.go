@@ -16,7 +16,7 @@ import (
 // For fifteen times backup-interval, reads and heartbeats cause no upload, and each node checks the store at most once.
 func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t, groupOptions{})
 	g.clients.writeFor(0)
 	g.awaitStored()
@@ -41,7 +41,7 @@ func TestIdleGroupOnlyChecksTheStore(t *testing.T) {
 
 func TestLaggingListingIsNoGap(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s"}})
 	var listings atomic.Int64
 	g.store.relay.inject(lagging(&listings))
@@ -54,7 +54,7 @@ func TestLaggingListingIsNoGap(t *testing.T) {
 // Objects that are older than backup-retention are deleted, and every second since then can be restored.
 func TestRetentionKeepsItsWindow(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const retention = 3 * time.Second
 	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s", fmt.Sprint("backup-retention ", retention)}})
 	g.clients.writeFor(0)
@@ -90,7 +90,7 @@ func TestWrongClockPrunesNothing(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("clocks can be set only on amd64")
 	}
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t, groupOptions{backup: []string{"backup-snapshot-interval 1s", "backup-retention 10m"}})
 	g.clients.start()
 	g.awaitSnapshots(2, time.Time{})

@@ -23,7 +23,7 @@ func TestStrongReadsAreLinearizable(t *testing.T) {
 // checkConsistency runs the workload while one master is killed, and the next freezes.
 func checkConsistency(t *testing.T, consistency, flags string) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := &harness.Scenario{Cluster: harness.StartCluster(t, harness.Fast+flags)}
 	defer s.Thaw()
 	for range *harness.ChaosRuns {

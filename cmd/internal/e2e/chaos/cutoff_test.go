@@ -14,7 +14,7 @@ import (
 // promised pause. No client gets an error, and the group is healthy afterwards.
 func TestWritesContinueDuringSilentCuts(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		f := newFirewall(t)
 		c := startTaggedCluster(t, t.TempDir(), harness.Fast)

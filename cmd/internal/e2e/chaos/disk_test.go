@@ -20,7 +20,7 @@ import (
 // space is available.
 func TestASentinelsDiskIsFull(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, disks := harness.DiskCluster(t, harness.Fast, "s1", "s2", "s3")
 	for _, leading := range []bool{true, false} {
 		s := harness.NewScenario(c, load.VerifiedOptions{})
@@ -48,7 +48,7 @@ func TestASentinelsDiskIsFull(t *testing.T) {
 // reports it and continues when space is available.
 func TestAReplicasDiskIsFull(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, disks := harness.DiskCluster(t, "--down-after-milliseconds 1000 --restart-after 0 --hold-timeout 60s", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})
 	s.AwaitHolders(2)
@@ -79,7 +79,7 @@ func TestAReplicasDiskIsFull(t *testing.T) {
 // space is available. If all disks are full, no failover happens and reads continue.
 func TestAMastersDiskIsFull(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, disks := harness.DiskCluster(t, harness.Fast+"--appendonly yes", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})
 	s.AwaitHolders(2)
@@ -118,7 +118,7 @@ func TestAMastersDiskIsFull(t *testing.T) {
 // is promoted.
 func TestReplicasReturnToAMasterWhoseDiskIsFull(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, disks := harness.DiskCluster(t, harness.Fast+"--restart-after 3s --appendonly yes", "n1", "n2", "n3")
 	s := harness.NewScenario(c, load.VerifiedOptions{})
 	s.AwaitHolders(2)
@@ -146,7 +146,7 @@ func TestReplicasReturnToAMasterWhoseDiskIsFull(t *testing.T) {
 // that connect earlier wait.
 func TestAProxyIsStartedFirst(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	ports := harness.ClusterPorts(t)
 	opts, err := up.Parse(strings.Fields("--dir " + t.TempDir() + " " + ports))
 	if err != nil {

@@ -38,7 +38,7 @@ func startNamedComponent(t *testing.T, kind string, port int, flags ...string) *
 // has fallen silent. Clients that wait in XREAD with $, and may do nothing else, get the next entry.
 func TestFailoverWithoutANameServer(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		silent := mockNameServer(t)
 		var nodes []*harness.Daemon

@@ -27,7 +27,7 @@ import (
 // the one case that "fresh" does not cover.
 func TestReadsThroughThreeProxiesAreLinearizable(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startLaggingGroup(t)
 	random := rand.New(rand.NewPCG(*chaosSeed, 0))
 	for run := 0; run < *harness.ChaosRuns && !t.Failed(); run++ {

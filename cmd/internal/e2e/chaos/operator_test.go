@@ -80,7 +80,7 @@ var operations = []struct {
 // TestOperations checks that no operation loses a write, closes a client or leaks a resource.
 func TestOperations(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --dedicated-idle-timeout 2s")
 	c.Fill(20_000)
 	for range *harness.ChaosRuns {

@@ -35,7 +35,7 @@ func inNetwork(t *testing.T, play func(*testing.T, lan)) {
 // onHosts is inNetwork for a long test that runs in parallel with the others.
 func onHosts(t *testing.T, play func(*testing.T, lan)) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	inNetwork(t, play)
 }
 

@@ -22,7 +22,7 @@ import (
 // the way back.
 func TestServeUpgradeAndDowngrade(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	inNetwork(t, func(t *testing.T, lan lan) {
 		all := newServers(t, lan)

@@ -17,7 +17,7 @@ var sentinelFsync = flag.Duration("sentinel-fsync", 100*time.Millisecond, "time 
 // replace both, a write in flight succeeds, and status names the disks.
 func TestSentinelsOnSlowDisks(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "n", "1")

@@ -21,7 +21,7 @@ import (
 // replicas, the proxy and status find the nodes all the same, and there is no series of failovers.
 func TestNodesMoveWhileNamesAreStale(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		harness.ServeNames(t, "127.0.0.1", func(_ netip.Addr, name string) netip.Addr {
 			if name[0] == 'n' {

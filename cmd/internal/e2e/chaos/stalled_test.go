@@ -13,7 +13,7 @@ import (
 // A retry causes the next failover at once.
 func TestStuckMasterIsReplacedAndRestarts(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--enable-debug-command yes --busy-command-limit 1s --busy-script-limit 1s --shared-connections 1 --down-after-milliseconds 5000")
 	c.AwaitHealthy()
 	incr, endless := []string{"INCR", "n"}, []string{"DEBUG", "SLEEP", "600"}
@@ -43,7 +43,7 @@ func TestStuckMasterIsReplacedAndRestarts(t *testing.T) {
 
 func TestThrottledMasterIsReplaced(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--down-after-milliseconds 3000")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "kept")

@@ -17,7 +17,7 @@ import (
 // Libraries that are configured for a single server work, and keep their connections when slots and masters change.
 func TestStandaloneClients(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	e := startEndpoint(t)
 	t.Run("redis-py", func(t *testing.T) {
 		const python = "/usr/bin/python3"

@@ -23,7 +23,7 @@ var (
 
 func TestPlannedChangesUnderLoad(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	e := startEndpoint(t)
 	load := startLoad(e, "planned")
 	moveSlots := func(to *clustertest.Node) {
@@ -72,7 +72,7 @@ func (e *endpoint) awaitDrained(n *clustertest.Node) {
 
 func TestMasterFailsUnderLoad(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	e := startEndpoint(t)
 	if *elections {
 		e.SetNodeTimeout(2 * time.Second)

@@ -18,7 +18,7 @@ import (
 
 func TestRedisCli(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-cli")
 	c := harness.StartCluster(t, "--read-policy master") // each command is a session of its own
 	cli := func(args ...string) string {
@@ -51,7 +51,7 @@ func TestRedisCli(t *testing.T) {
 
 func TestRedisBenchmark(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-benchmark")
 	c := harness.StartCluster(t, noFailover)
 	for _, args := range []string{"-n 640", "-n 1920 -P 16"} {
@@ -74,7 +74,7 @@ func TestRedisBenchmark(t *testing.T) {
 // error.
 func TestGoRedisAcrossAFailover(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)

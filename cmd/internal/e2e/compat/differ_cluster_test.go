@@ -17,7 +17,7 @@ import (
 // redis-server. In half of the rounds all keys share a hash tag. In the others the keys are spread over the shards.
 func TestAnswersAsRedisThroughACluster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := clustertest.Start(t, 3, 1, "--hz", "100")
 	d := newDiffer(t, harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--cluster", c.Seeds(), "--admin", "", "--hold-timeout", "60s")))
 	d.cluster, d.permitted, d.mostUnequal = true, clusterDifferences, mostUnequalInCluster

@@ -31,7 +31,7 @@ const mostUnequal = 0.0005
 // and, after each round, the whole data set by its digest.
 func TestAnswersAsRedis(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	redistest.Path(t)
 	target := *differTarget
 	if target == "" {
@@ -44,7 +44,7 @@ func TestAnswersAsRedis(t *testing.T) {
 // it answers itself, routes or queues has to read like the server's own reply.
 func TestAnswersAsRedisThroughAProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	redistest.Path(t)
 	newDiffer(t, startComparedProxy(t)).run(*differCommands)
 }

@@ -23,12 +23,12 @@ var moveRounds = flag.Int("move.rounds", 2, "how often data moves from each serv
 // snapshot. The node must have the same data as a replica, and after its promotion and a reload.
 func TestLiveMove(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	t.Run("holdfast", func(t *testing.T) { moveFrom(t, startComparedNode(t), "") })
 	t.Run("newer", func(t *testing.T) {
 		for _, program := range redistest.Newer(t) {
 			t.Run(strings.ReplaceAll(program, "/", "_"), func(t *testing.T) {
-				t.Parallel()
+				harness.Parallel(t)
 				moveFrom(t, startReference(t, program), startReference(t, program))
 			})
 		}

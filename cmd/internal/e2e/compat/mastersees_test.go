@@ -16,7 +16,7 @@ import (
 // nothing that the proxy asks by itself. CLIENT PAUSE holds them up.
 func TestMonitorAndPauseConcernAllRequests(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")

@@ -45,7 +45,7 @@ var sessionsInMulti = map[string]string{
 // state as on one server, also for a restricted user.
 func TestSessionCommandsInMultiAnswerAsRedis(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	reference := redistest.Start(t).Addr
 	node := startComparedNode(t)
 	proxy := harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--master", node, "--admin", ""))

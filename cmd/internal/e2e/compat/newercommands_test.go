@@ -11,7 +11,7 @@ import (
 // A new node and the endpoint of a new group answer the commands that Redis 8 and Valkey 9 share.
 func TestCommandsOfNewerServers(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, addr := range map[string]string{"node": startComparedNode(t), "group": harness.StartCluster(t, "--hold-timeout 60s --write-acks-timeout 60s").Proxy()} {
 		server := dialRaw(t, addr)
 		for _, step := range [][2]string{

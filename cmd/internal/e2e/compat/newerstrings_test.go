@@ -15,7 +15,7 @@ import (
 // The string commands of newer servers and Valkey's names work in a running group.
 func TestNewerStringsAndValkeyNames(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, noFailover)
 	c.AwaitHealthy()
 	proxy, master, sentinel := c.Proxy(), c.Master().Addr, c.Leader().Addr

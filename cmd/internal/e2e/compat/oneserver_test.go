@@ -19,7 +19,7 @@ import (
 // pause.
 func TestPausedWritesHoldUpTheirClientsOnly(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+noFailover+"--shared-connections 1 --read-policy master ")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")
@@ -40,7 +40,7 @@ func TestPausedWritesHoldUpTheirClientsOnly(t *testing.T) {
 // A transaction learns at once that the master would refuse its command.
 func TestTransactionIsRefusedWhereOneServerWouldRefuseIt(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--busy-reply-threshold 100 --read-policy master ")
 	c.AwaitHealthy()
 	const aborted = "-EXECABORT Transaction discarded because of"
@@ -68,7 +68,7 @@ func TestTransactionIsRefusedWhereOneServerWouldRefuseIt(t *testing.T) {
 // A RESP2 client redirects its invalidation messages to another client, also after a failover.
 func TestInvalidationsAreRedirected(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+noFailover)
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

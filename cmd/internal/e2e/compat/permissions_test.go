@@ -37,7 +37,7 @@ var peopleWithRules = map[string]string{
 // the same error and the same ACL LOG entry.
 func TestRefusalsThroughAProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, start := range map[string]func(t *testing.T) (addr string){
 		"node": func(t *testing.T) string {
 			return harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no", "--acllog-max-len", "100000"))
@@ -45,7 +45,7 @@ func TestRefusalsThroughAProxy(t *testing.T) {
 		"redis-server": func(t *testing.T) string { return redistest.Start(t, "--acllog-max-len", "100000").Addr },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			server := start(t)
 			proxy := harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--master", server, "--admin", ""))
 			for user, rules := range peopleWithRules {

@@ -16,7 +16,7 @@ import (
 // kind of write. Writes are not confirmed here, so the replicas often lag.
 func TestPooledConnectionsSeeEachOther(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000 --proxy.event-loops 2")
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

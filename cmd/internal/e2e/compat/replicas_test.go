@@ -23,7 +23,7 @@ var replicaRounds = flag.Int("replicas.rounds", 24, "rounds of random writes aft
 // compact encodings.
 func TestReplicasEqualTheirMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	w := newRandomWriter(t, func(string) bool { return true })
 	w.seed = append(w.seed, expiringFieldLines...)
 	dir, common := t.TempDir(), []string{"replicaof " + strings.Replace(w.master.addr, ":", " ", 1), "managed no", "enable-debug-command yes", `save ""`}
@@ -61,7 +61,7 @@ func TestReplicasEqualTheirMaster(t *testing.T) {
 // own code.
 func TestRedisReplicaEqualsItsMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	addr := startReference(t, redistest.Path(t))
 	redis := dialRaw(t, addr)
 	w := newRandomWriter(t, func(name string) bool { return redis.knows(name) && !strings.Contains(name, "restore") }) // a payload may be too new

@@ -13,7 +13,7 @@ import (
 // to each sentinel, as with Redis.
 func TestRearrangeARemovedGroup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)
 	old, replicas, leader := c.Master(), c.Replicas(), c.Leader().Addr
@@ -44,7 +44,7 @@ func TestRearrangeARemovedGroup(t *testing.T) {
 // With the default of parallel-syncs, a second full resync waits until the first has been loaded.
 func TestParallelSyncs(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--enable-debug-command yes --down-after-milliseconds 5000")
 	c.AwaitHolders(2)
 	c.Fill(2000)

@@ -50,7 +50,7 @@ func TestRedisSentinelSuite(t *testing.T) {
 	}
 	for _, unit := range sentinelUnits {
 		t.Run(unit.name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			harness.Sandboxed(t, func(t *testing.T) {
 				out := runSentinelUnit(t, copySentinelSuite(t, checkout), unit.name)
 				passed, setUp := countPassed(out)

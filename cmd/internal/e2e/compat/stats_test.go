@@ -57,7 +57,7 @@ func askFigures(t *testing.T, addr string) (m monitored) {
 // A dashboard at the endpoint shows what one server would, though replicas answer most reads.
 func TestFiguresAreThoseOfOneServer(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-server")
 	const settings = "--slowlog-max-len 10000 --latency-tracking yes "
 	c, redis := harness.StartCluster(t, harness.Fast+settings), redistest.Start(t, "--slowlog-max-len", "10000").Addr

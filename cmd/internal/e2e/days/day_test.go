@@ -63,7 +63,7 @@ func TestFeaturesTogether(t *testing.T) {
 
 // sideBySide runs a test in a sandbox, in parallel with the others.
 func sideBySide(t *testing.T, play func(t *testing.T)) {
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, play)
 }
 

@@ -69,7 +69,7 @@ func TestBusyDedicatedLinks(t *testing.T) {
 
 func TestDeletedValueLeavesAllSnapshots(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--rdbcompression no")
 	const secret = "a secret that was deleted"
 	worker := testkit.DialRaw(t, c.Proxy())

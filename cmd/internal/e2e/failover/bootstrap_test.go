@@ -48,7 +48,7 @@ func obeysOthers(t *topology.Topology) bool {
 // why. An operator can transfer the nodes; the first group then reports that.
 func TestSecondGroupOfSentinels(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	epoch := c.Epoch()
 	second := secondSentinels(c)
@@ -65,7 +65,7 @@ func TestSecondGroupOfSentinels(t *testing.T) {
 // the old ones are silent, and keep every acknowledged write.
 func TestSentinelsFoundedAnew(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 0s")
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")
 	for _, p := range c.State().Sentinels {

@@ -17,7 +17,7 @@ import (
 // Redis, a replica is promoted, the files are rewritten, and the old master returns as a replica.
 func TestClassicalArrangement(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	lab := classicalLab(t)
 	old := lab[0]
 	harness.AwaitDo(t, 30*time.Second, harness.Local(old.node.Port), "SET", "abc", "hahahahah")

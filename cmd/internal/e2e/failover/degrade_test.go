@@ -33,7 +33,7 @@ func killReplicas(c *harness.Cluster) (addrs []string) {
 // confirmed again, so killing the master then loses nothing.
 func TestWritesGoOnWithoutReplicas(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	// Both groups mostly wait for up to start something again. With t.Parallel they would queue behind all
 	// other tests, and the package would end with only these two running.
 	var groups sync.WaitGroup
@@ -74,7 +74,7 @@ func writesGoOnWithoutReplicas(t *testing.T, nodes int) {
 // With write-acks-policy strict, no write is acknowledged before a replica has it.
 func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--nodes 3 --down-after-milliseconds 1000 --restart-after 6s --write-acks-policy strict "+
 		"--write-acks-timeout 2m --hold-timeout 2m")
 	c.AwaitHealthy()
@@ -94,7 +94,7 @@ func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
 // A degraded master serves as long as sentinels grant it a lease, and no longer.
 func TestALeaseEndsWithTheSentinels(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--nodes 1 --restart-after 0 --hold-timeout 2m")
 	harness.AwaitDo(t, 20*time.Second, c.Proxy(), "SET", "k", "1")
 	node := c.State().Nodes[0].Addr
@@ -117,7 +117,7 @@ func TestALeaseEndsWithTheSentinels(t *testing.T) {
 // its lease to expire.
 func TestADeadMastersLeaseIsNotWaitedFor(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const lease = time.Minute // the longest
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 1000 --restart-after 0 --hold-timeout 3m --lease-milliseconds "+fmt.Sprint(lease.Milliseconds()))
 	c.AwaitHealthy()

@@ -19,7 +19,7 @@ import (
 // master, however the old one was demoted. Clients of the proxy notice nothing.
 func TestClientsLeaveADemotedMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	for _, way := range []struct {
 		name   string

@@ -40,14 +40,14 @@ func (j judgment) check(t *testing.T, all []drill.Outcome) {
 func runs() string { return fmt.Sprintf("--duration 300ms --runs %d", *harness.DrillRuns) }
 
 func TestKillMaster(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 1500}.check(t, c.Drill("kill-master", runs()))
 }
 
 func TestFreezeMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 2500}.check(t, c.Drill("freeze-master", runs()))
 }
@@ -59,7 +59,7 @@ func TestSwitchover(t *testing.T) {
 
 func TestKillLeadingSentinel(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	judgment{pause: 300}.check(t, c.Drill("kill-sentinel", runs()))
 }
@@ -67,7 +67,7 @@ func TestKillLeadingSentinel(t *testing.T) {
 // Two proxies share the load, and half of it are reads.
 func TestKillMasterBehindTwoProxies(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2")
 	judgment{pause: 1500}.check(t,
 		c.Drill("kill-master", "--duration 300ms --runs 1 --reads 0.5 --writers 32"))

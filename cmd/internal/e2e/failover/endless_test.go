@@ -14,7 +14,7 @@ import (
 // has written, another node is promoted.
 func TestEndlessScripts(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--busy-script-limit 500ms --busy-reply-threshold 100")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "a", "1")

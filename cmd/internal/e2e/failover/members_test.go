@@ -41,7 +41,7 @@ func joinSentinel(c *harness.Cluster, id string, port int, through string) *newS
 // with.
 func TestSentinelsAreReplaced(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 200ms")
 	c.AwaitHealthy()
 	users := harness.StartLoad(t, load.VerifiedOptions{Addrs: []string{c.Proxy()}, Prefix: "members", Clients: 4, Reads: 0.3, Interval: harness.LoadInterval()})

@@ -17,7 +17,7 @@ import (
 
 func TestMessagesInAGroup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--down-after-milliseconds 5000")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "CONFIG", "SET", "notify-keyspace-events", "EA")

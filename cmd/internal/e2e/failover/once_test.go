@@ -18,7 +18,7 @@ import (
 // and the master is killed. Every request executes once and in order, and gets its own reply.
 func TestRequestsTakeEffectOnceAcrossCuts(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 60s --write-acks-timeout 60000 ")
 	c.AwaitHealthy()
 	// The first expiring field raises the group's feature level, and gets -TRYAGAIN if the sentinels are slow.

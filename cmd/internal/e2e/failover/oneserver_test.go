@@ -100,7 +100,7 @@ func startTwoProxies(t *testing.T) (c *harness.Cluster, a, b string) {
 // CLIENT PAUSE holds at every proxy across switchovers, and does not come back once it has ended.
 func TestSwitchoverKeepsClientPause(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, a, b := startTwoProxies(t)
 	subscriber := dialPeer(t, b, "SUBSCRIBE news")
 
@@ -157,7 +157,7 @@ func TestSwitchoverKeepsClientPause(t *testing.T) {
 // The clients of a deleted user are closed everywhere, although a user with the same name and rules exists at once.
 func TestDeletedUserIsClosedAlthoughCreatedAgain(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, a, b := startTwoProxies(t)
 	const create, remove, login = "ACL SETUSER u on >p ~* &* +@all", "ACL DELUSER u", "AUTH u p"
 	dialPeer(t, a, create, "ACL SETUSER other on >p ~* &* +@all", "WAIT 2 0")

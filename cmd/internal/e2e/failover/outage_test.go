@@ -40,7 +40,7 @@ func TestWritesGoOnWithoutSentinels(t *testing.T) {
 // by itself.
 func TestAnOutageIsNamedAndHeals(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --restart-after 0 --hold-timeout 2s")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "before", "1")
@@ -68,7 +68,7 @@ func TestAnOutageIsNamedAndHeals(t *testing.T) {
 // write-acks-policy strict; it must not be acknowledged.
 func TestWithoutReplicasNothingIsAcknowledged(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--nodes 2 --down-after-milliseconds 1000 --restart-after 0 --hold-timeout 2s "+
 		"--write-acks-policy strict --write-acks-timeout 2s")
 	c.AwaitHealthy()
@@ -96,7 +96,7 @@ func TestWithoutReplicasNothingIsAcknowledged(t *testing.T) {
 // cleanly or killed.
 func TestAWholeGroupComesBack(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	ports := harness.ClusterPorts(t)
 	dir := t.TempDir()
 	c := harness.StartClusterIn(t, dir, ports, harness.Fast)
@@ -126,7 +126,7 @@ func TestAWholeGroupComesBack(t *testing.T) {
 
 // All nodes die at once and are started again one by one, while clients wait.
 func TestAllNodesDieAndReturn(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	for _, n := range c.State().Nodes {
@@ -188,7 +188,7 @@ func checkAudit(t *testing.T, v *load.Verified) {
 // adopts that data, and the other nodes replicate it.
 func TestSnapshotRestoredIntoANewGroup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "v")

@@ -124,7 +124,7 @@ func newPipeliners(t *testing.T, proxy string) (all []*pipeliner) {
 // gets the reply that it gets without a failure.
 func TestOvertakenRequestsGetTheirReplies(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--write-acks-policy strict --read-policy master --databases 512")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('peek', function(_, a) return redis.call('get', a[1]) end)")

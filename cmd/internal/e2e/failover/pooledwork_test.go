@@ -21,7 +21,7 @@ import (
 // own lock, and each job runs once.
 func TestPooledLocksAndJobsAcrossFailovers(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)

@@ -21,7 +21,7 @@ func awaitWorkers(c *harness.Cluster, n int64) {
 
 func TestFrozenProxyTakesNoJobs(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--hold-timeout 60s")
 	s := &harness.Scenario{Cluster: c}
 	t.Cleanup(func() { s.Thaw() })
@@ -60,7 +60,7 @@ func isServed(conn net.Conn) bool {
 
 func TestBalancedProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--hold-timeout 60s --load-balanced yes")
 	s := &harness.Scenario{Cluster: c}
 	t.Cleanup(func() { s.Thaw() })

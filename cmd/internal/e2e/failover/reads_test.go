@@ -40,7 +40,7 @@ func TestReadsReachReplicasAndMissNoOwnWrite(t *testing.T) {
 // its timeout.
 func TestWaitThroughAProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000")
 	c.AwaitHealthy()
 	s := &harness.Scenario{Cluster: c}

@@ -23,7 +23,7 @@ func groupID(c *harness.Cluster) string {
 // One command gives a stopped group a new id. Its data and its users stay.
 func TestResetGroupID(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir := t.TempDir()
 	c := harness.StartClusterIn(t, dir, harness.ClusterPorts(t), harness.Fast)
 	c.AwaitHealthy()

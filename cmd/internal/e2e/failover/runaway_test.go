@@ -11,7 +11,7 @@ import (
 // clients get BUSY, as in Redis.
 func TestRunawayScriptIsKilledThroughTheProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--busy-reply-threshold 300 --shared-connections 1 --read-policy master ")
 	c.AwaitHealthy()
 	const endless = "while true do end"

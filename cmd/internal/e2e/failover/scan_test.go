@@ -16,7 +16,7 @@ import (
 // All nodes iterate in the same order, so the cursor stays valid.
 func TestScanGoesOnAfterAFailover(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--down-after-milliseconds 1000 --hold-timeout 60s")
 	c.AwaitHealthy()
 	conn := harness.Dial(t, c.Proxy(), client.Options{})

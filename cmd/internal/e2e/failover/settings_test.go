@@ -15,7 +15,7 @@ import (
 // that restarts with a different value in its flags.
 func TestSettingsOfTheGroup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--failover-timeout 9000")
 	c.AwaitHealthy()
 	everywhere := func(field, want string) {

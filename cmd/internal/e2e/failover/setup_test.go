@@ -15,7 +15,7 @@ import (
 // notifications and the memory limit.
 func TestSetupOutlivesTheMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

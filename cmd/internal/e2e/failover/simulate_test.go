@@ -16,7 +16,7 @@ import (
 // failover.
 func TestSimulatedFailures(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	for _, step := range []string{"crash-after-election", "crash-after-promotion"} {
 		c.AwaitHealthy()

@@ -147,7 +147,7 @@ func (s *broadcastScene) awaitPublished() {
 // Every publication succeeds, also one that is in flight at a crash, and every subscriber gets it once and in order.
 func TestSubscribersMissNothing(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--proxies 2 --write-acks-policy strict --down-after-milliseconds 5000 --hold-timeout 60s")
 	c.AwaitHealthy()
 	from, to := c.State().Proxies[0], c.State().Proxies[1]
@@ -217,7 +217,7 @@ func (c messageConn) wantClosed(why string) {
 // Without acknowledgements, only a switchover proves that nothing is missing.
 func TestSubscribersAreClosedOnlyWithoutProof(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--write-acks 0 --down-after-milliseconds 5000 --hold-timeout 60s")
 	c.AwaitHealthy()
 	writer, events, news := dialMessageConn(t, c.Proxy()), dialMessageConn(t, c.Proxy()), dialMessageConn(t, c.Proxy())

@@ -11,7 +11,7 @@ import (
 // serves all other clients.
 func TestLongRequestEndsOneMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--read-policy master ")
 	for _, story := range []struct {
 		threshold string // past which others are let in half-way; 0: they are not

@@ -18,7 +18,7 @@ import (
 // for the default user, and a user without @dangerous cannot list or kill other connections.
 func TestLimitedUsersAcrossFailovers(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "ACL", "SETUSER", "alice", "on", ">wonder", "+get", "+incr", "~alice:*")

@@ -41,7 +41,7 @@ var watchCases = []struct {
 
 func TestWatchSurvivesEvents(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, a, b := startTwoProxies(t)
 	dialPeer(t, b, "ACL SETUSER app on >secret ~w* +@transaction +@string")
 	for round, event := range []func(){
@@ -91,7 +91,7 @@ func TestWatchSurvivesEvents(t *testing.T) {
 // Busy clients meet the events at every step of a transaction. Each has its own key, so every EXEC must run, once.
 func TestWatchInFlight(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c, a, _ := startTwoProxies(t)
 	dialPeer(t, a, "CONFIG SET repl-backlog-size 8mb")
 	var clients sync.WaitGroup

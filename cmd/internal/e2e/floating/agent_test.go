@@ -90,7 +90,7 @@ func isReset(c net.Conn, wait time.Duration) bool {
 }
 
 func inBothFamilies(t *testing.T, play func(*testing.T, netip.Addr)) {
-	t.Parallel()
+	harness.Parallel(t)
 	for name, addr := range map[string]netip.Addr{"IPv4": floating4, "IPv6": floating6} {
 		t.Run(name, func(t *testing.T) { onBridge(t, func(t *testing.T) { play(t, addr) }) })
 	}

@@ -77,7 +77,7 @@ func TestAilingMachine(t *testing.T) {
 		testkit.Long(t)
 	}
 	testkit.RequireProgram(t, "nft")
-	t.Parallel()
+	harness.Parallel(t)
 	for _, r := range ailingRows() {
 		t.Run(r.String(), func(t *testing.T) { onBridge(t, r.play) })
 	}

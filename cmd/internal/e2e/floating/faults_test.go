@@ -31,7 +31,7 @@ type loss struct {
 
 func TestLossOfTheHolder(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	losses := map[string]loss{
 		"master_NAT":             {nat: true},
 		"replica_IPv6_TLS_bound": {replica: true, addr: floating6, tls: true, bound: true},
@@ -126,7 +126,7 @@ func TestPlannedStop(t *testing.T) {
 // The write has run, and its reply waits for frozen replicas.
 func TestPlannedStopAwaitsASlowWrite(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, reloads := range map[string]bool{"alone": false, "during_a_reload": true} {
 		t.Run(name, func(t *testing.T) { onBridge(t, func(t *testing.T) { stopWithSlowWrite(t, reloads) }) })
 	}

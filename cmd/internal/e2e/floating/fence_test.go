@@ -163,7 +163,7 @@ func nextHolderAwaitsTheMaster(g *group, h *host) {
 // The nodes and proxies keep running, so they know later generations than the sentinels.
 func TestHolderServesAfterSentinelsLoseEntries(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	losses := map[string]string{"rolled_back": "cp %[1]s.db %[1]s/sentinel/raft.db"}
 	if *all {
 		losses["lost"] = "rm %s/sentinel/raft.db"

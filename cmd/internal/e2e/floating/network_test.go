@@ -23,7 +23,8 @@ import (
 
 var all = flag.Bool("floating.all", false, "lose the holder in more roles and networks, and play the slow faults")
 
-func TestMain(m *testing.M) { harness.Main(m) }
+// Few tests run at once, because a group has fifteen processes and short time limits.
+func TestMain(m *testing.M) { harness.MainWithParallelism(m, 3) }
 
 var (
 	floating4 = netip.MustParseAddr("192.0.2.100")
@@ -36,17 +37,12 @@ const (
 	hookFile = "/run/hook"
 )
 
-// sandboxes limits the tests that run at once, because a group has fifteen processes and short time limits.
-var sandboxes = make(chan struct{}, 3)
-
 // network is that of the sandbox, which runs only one test.
 var network *harness.Network
 
 // onBridge runs play in a sandbox whose bridge connects the hosts.
 func onBridge(t *testing.T, play func(t *testing.T)) {
-	t.Parallel()
-	sandboxes <- struct{}{}
-	defer func() { <-sandboxes }()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		harness.Shell(t, "mount -t tmpfs none /run; touch %[1]s; mount --bind '%[2]s' %[1]s", program, harness.Program())
 		network = harness.NewNetwork(t)

@@ -98,7 +98,7 @@ func TestHookMovesTheAddress(t *testing.T) {
 
 func TestObstaclesAreNamed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, c := range map[string]struct {
 		prepare       func(i int, m *machine)
 		cause, remedy string

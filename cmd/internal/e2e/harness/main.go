@@ -38,8 +38,11 @@ func init() {
 
 // Main is the TestMain of every end-to-end package. It builds the program and
 // runs the tests, except under -short.
-func Main(m *testing.M) {
-	testkit.SetParallelism(6)
+func Main(m *testing.M) { MainWithParallelism(m, 6) }
+
+// MainWithParallelism is Main with another default for -parallel.
+func MainWithParallelism(m *testing.M, n int) {
+	testkit.SetParallelism(n)
 	if testing.Short() {
 		fmt.Println("end-to-end tests are skipped by -short")
 		return

@@ -19,7 +19,8 @@ import (
 	"holdfast/cmd/internal/testonly/docpage"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+// A story takes seconds to boot its machines, so harness.Parallel would let too many begin before it sees their load.
+func TestMain(m *testing.M) { harness.MainWithParallelism(m, 3) }
 
 // gateway is the address of the test's own process.
 const gateway = "10.0.0.254"
@@ -36,15 +37,10 @@ type site struct {
 	transcript harness.SafeBuffer // logged last, so that the reason of a failure comes first
 }
 
-// playing limits the stories that run at a time. More would finish no sooner, and use more processor time.
-var playing = make(chan struct{}, 3)
-
 // story runs a test at a site without machines.
 func story(t *testing.T, play func(*testing.T, *site)) {
 	testkit.Long(t)
-	t.Parallel()
-	playing <- struct{}{}
-	defer func() { <-playing }()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		s := &site{t: t, dir: t.TempDir(), machines: map[int]*machine{}, members: []int{1, 2, 3}}
 		s.values = []string{"--wait 5m", "--wait 100s"} // status explains a failure only if it ends before the test kills it

@@ -197,10 +197,10 @@ var alertStories = []alertStory{
 // The alerts of conf/prometheus/alerts.yml fire on the metrics of real processes in real conditions.
 func TestAlertsFire(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, story := range alertStories {
 		t.Run(story.name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			s := &scene{t: t}
 			story.start(s)
 			s.healthy = s.awaitAlerts(alertStep{name: "all is well"})

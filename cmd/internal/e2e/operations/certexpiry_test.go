@@ -18,7 +18,7 @@ const day = 24 * time.Hour
 // Only the raft ports of this group use TLS between components, so nothing but the dates shows that it cannot fail over.
 func TestCertificateExpiryIsReported(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, ca, port := t.TempDir(), certify(t, nil, 900*day, "ca"), freeport.Port(t)
 	file, caFile := filepath.Join(dir, "own.pem"), savePEM(t, filepath.Join(dir, "ca.pem"), ca)
 	renew := func(life time.Duration) { savePEM(t, file, certify(t, ca, life, "own")) }

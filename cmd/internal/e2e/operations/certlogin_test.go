@@ -81,7 +81,7 @@ func certifiedClient(t *testing.T, port int, cert *tls.Certificate) func(want st
 
 func TestCertificateNamesTheUser(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	ca, files := certLoginDirectives(t)
 	proxy, node := freeport.Port(t), freeport.Port(t)
 	c := harness.StartCluster(t, fmt.Sprint(harness.Fast, "--", strings.Join(files, " --"), " --proxy.tls-port ", proxy))

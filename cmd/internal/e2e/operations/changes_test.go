@@ -19,7 +19,7 @@ import (
 // end, by the commands for separate units.
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	s := newSite(t)
 	s.files = withRequirepass
@@ -79,7 +79,7 @@ func TestManualForChanges(t *testing.T) {
 // A group moves to three other machines as separate-units.md says, and nothing of it is left on the old ones.
 func TestManualForMoving(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := newSite(t)
 	s.begin(harness.Program())
 	s.wantClosed("wrong", "SECRET")

@@ -12,7 +12,7 @@ import (
 // A read-only mount stands for the unit's sandbox, and user 65534 for the service's.
 func TestCheckWithTheRightsOfTheService(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.Require(t, "mount", exec.Command("unshare", "-mn", "true").Run())
 	const prepare = `set -e; exec 3<"$0"; ip link set lo up; mount -t tmpfs none /mnt; cd /mnt; mkdir -p data/node ro; cat <&3 >holdfast; chmod 755 holdfast
 		echo 'peers = ["127.0.0.1"]' >file; echo word >secret; chmod 600 secret; chown -R 65534 data file
@@ -53,7 +53,7 @@ func TestCheckWithTheRightsOfTheService(t *testing.T) {
 // The file names a password file that root does not have. That fails the check only if it can reproduce the unit.
 func TestCheckWarnsOfWhatItCannotReproduce(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.Require(t, "mount", exec.Command("unshare", "-mn", "true").Run())
 	const script = `set -e; exec 3<"$0" 4<"$1/conf/systemd/holdfast.service"; ip link set lo up
 		mount -t tmpfs none /run; mkdir -p /run/systemd/system; cd /run; ln -s /proc/$$/fd/3 holdfast

@@ -21,7 +21,7 @@ import (
 // proxy is to read only from replicas.
 func TestDisputesAreSettledByTheManual(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--enable-debug-command yes --read-policy replica --down-after-milliseconds 20000")
 	d := dispute{harness.NewScenario(c, load.VerifiedOptions{Clients: 4, Interval: 10 * time.Millisecond})}
 	harness.MustDo(t, c.Proxy(), "ACL", "SETUSER", "blind", "on", ">word", "+@all", "~other:*")

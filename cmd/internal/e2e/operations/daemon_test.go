@@ -20,7 +20,7 @@ import (
 // change.
 func TestDaemon(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	port, dir := freeport.Port(t), t.TempDir()
 	file, pidFile := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "pid")
 	text := fmt.Sprintf("# in the background\ndaemonize yes\nport %d\ncontrol-port %d\nbind 127.0.0.1\ndir %s\npidfile %s\nsave \"\"\n",
@@ -57,7 +57,7 @@ func TestDaemon(t *testing.T) {
 // Its configuration can be read from standard input once only.
 func TestDaemonOfStandardInput(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	out, stderr, status := harness.Execute(t, time.Minute, "node", "-", "--daemonize", "yes")
 	if status != 1 || !strings.Contains(stderr, "needs a configuration file") {
 		t.Errorf("status %d: %s%s", status, out, stderr)

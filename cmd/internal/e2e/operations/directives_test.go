@@ -35,7 +35,7 @@ import (
 func eachComponent(t *testing.T, test func(t *testing.T, kind string)) {
 	for _, kind := range []string{"node", "sentinel", "proxy"} {
 		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			test(t, kind)
 		})
 	}
@@ -66,7 +66,7 @@ func startSingle(t *testing.T, kind, host, master string, flags ...string) (addr
 
 func TestDirectivesOfTheProcess(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	eachComponent(t, func(t *testing.T, kind string) {
 		dir, admin := t.TempDir(), freeport.Addr(t)
 		log, pidFile, socket := filepath.Join(dir, "log"), filepath.Join(dir, "pid"), filepath.Join(dir, "s")
@@ -141,7 +141,7 @@ func awaitKeepAlive(t *testing.T, addr string, seconds int) {
 
 func TestProtectedModeOfEachComponent(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		const outside = "192.0.2.1"
 		harness.MustRun(t, "ip", "address", "add", outside+"/32", "dev", "lo")
@@ -162,7 +162,7 @@ func TestProtectedModeOfEachComponent(t *testing.T) {
 
 func TestPasswordMayBeOptional(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	eachComponent(t, func(t *testing.T, kind string) {
 		for optional, want := range map[string]string{"yes": "PONG", "no": "NOAUTH"} {
 			addr := startSingle(t, kind, "127.0.0.1", freeport.Addr(t), "--password", "secret", "--password-optional", optional)
@@ -192,7 +192,7 @@ func encryptedKey(t *testing.T, file, pass string) string {
 
 func TestDirectivesOfTLS(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	eachComponent(t, func(t *testing.T, kind string) {
 		inward, outward := selfsigned.File(t, "inward"), selfsigned.File(t, "outward")
 		masterCert, clientCert := selfsigned.File(t, "master"), selfsigned.File(t, "client")
@@ -251,7 +251,7 @@ func TestDirectivesOfTLS(t *testing.T) {
 
 func TestRaftPortSpeaksTLS(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	cert, raft := selfsigned.File(t, "raft"), freeport.Addr(t)
 	startSingle(t, "sentinel", "127.0.0.1", freeport.Addr(t), "--raft.tls", "yes", "--raft.listen", raft,
 		"--tls-cert-file", cert, "--tls-key-file", cert, "--tls-ca-cert-file", cert)
@@ -288,7 +288,7 @@ func closesWithin(t *testing.T, c *client.Conn, limit time.Duration) bool {
 
 func TestTimeoutClosesOnlyIdleClients(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	node := startSingle(t, "node", "127.0.0.1", "", "--timeout", "1")
 	proxy := startSingle(t, "proxy", "127.0.0.1", node, "--timeout", "1")
 	sentinel := startSingle(t, "sentinel", "127.0.0.1", freeport.Addr(t), "--timeout", "1")
@@ -336,7 +336,7 @@ func TestTimeoutClosesOnlyIdleClients(t *testing.T) {
 // CONFIG SET at one proxy applies to the clients of the other, also after the master and that proxy have died.
 func TestConfigSetReachesEveryProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--proxies 2 --restart-after 100ms --proxy.tcp-keepalive 100")
 	c.AwaitHealthy()
 	other := c.State().Proxies[1]

@@ -45,7 +45,7 @@ func psyncAsOlder(t *testing.T, addr string) error {
 // The first expiring field raises the level without an error, even in the middle of a script.
 func TestFeatureLevelRisesAtFirstUse(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	sentinel := c.State().Sentinels[0].Addr
 	awaitRedisVersion(t, c.Proxy(), conf.NewestRedisVersion)

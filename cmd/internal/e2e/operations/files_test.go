@@ -24,7 +24,7 @@ var allFileForms = flag.Bool("files.all", false, "TestEveryFileInEveryForm combi
 // Components and tools read all their files in every ordinary form, and a rewrite preserves the form.
 func TestEveryFileInEveryForm(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for e, encoding := range fileEncodings {
 		for p, form := range filePlacements {
 			for x, syntax := range []string{"conf", "toml"} {
@@ -150,7 +150,7 @@ func (s fileSite) sentinelFiles(t *testing.T) {
 // A container sees a file as a mount point, which cannot be renamed, and often in a read-only directory.
 func TestRewriteOfMountedFiles(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.Require(t, "mount", exec.Command("unshare", "-rm", "true").Run())
 	for mounts, reply := range map[string]string{
 		`mount --bind "$F" "$F"`: "OK",
@@ -174,7 +174,7 @@ func TestRewriteOfMountedFiles(t *testing.T) {
 
 func TestBackupFollowsALink(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	node := startWithFiles(t, "node", t.TempDir())
 	link := filePlacements[0].write(t, t.TempDir(), "backup.rdb", "old")
 	target, err := filepath.EvalSymlinks(link)
@@ -190,7 +190,7 @@ func snapshotOf(magic, body string) string { return magic + body + "\xff" + stri
 // An intact snapshot that a node cannot load is not reported as damaged.
 func TestAdviceForIntactSnapshots(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const moduleID = "\x45\xe2\x52\x38\xdf\x91\x2c\x03" // ReJSON-RL, version 3
 	for want, content := range map[string]string{
 		"databases":      snapshotOf("REDIS0011", "\xfe\x14\x00\x01a\x01b"),

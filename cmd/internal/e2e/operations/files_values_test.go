@@ -40,7 +40,7 @@ func okIf(valid bool) string {
 // A node refuses an address, or writes it so that the next start reads the same.
 func TestNodeAddressesSurviveARewrite(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, name := range []string{"redis.conf", "node.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")
 		node := startWithFiles(t, "node", t.TempDir(), file)
@@ -61,7 +61,7 @@ func TestNodeAddressesSurviveARewrite(t *testing.T) {
 // A sentinel refuses a value, or has the same one after a restart.
 func TestSentinelValuesSurviveARestart(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, name := range []string{"sentinel.conf", "sentinel.toml"} {
 		file := fileForm{}.write(t, t.TempDir(), name, "")
 		sentinel := startWithFiles(t, "sentinel", t.TempDir(), file, "--deny-scripts-reconfig", "no")

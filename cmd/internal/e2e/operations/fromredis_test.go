@@ -20,7 +20,7 @@ import (
 // see no error on the way in.
 func TestManualFromRedisAndBack(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-server")
 	testkit.RequireProgram(t, "redis-cli")
 	s := newSite(t)

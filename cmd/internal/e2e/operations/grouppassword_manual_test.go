@@ -30,7 +30,7 @@ func withRequirepass(name, text string) string {
 // An open group is closed and its password is changed, by the manual and under load. One machine misses the change.
 func TestGroupPasswordByTheManual(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := newSite(t)
 	s.files, s.password = withoutPassword, ""
 	s.begin(harness.Program())

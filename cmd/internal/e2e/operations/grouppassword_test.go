@@ -50,13 +50,13 @@ func raftGreets(t *testing.T, addr string) bool {
 // A password of `holdfast up` closes all ports, and appears neither in ps nor in a world-readable file.
 func TestGroupPasswordOfUp(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const password = "hush-hush"
 	file := filepath.Join(t.TempDir(), "password")
 	harness.WriteFile(t, file, password+"\n")
 	for flag, value := range map[string]string{"requirepass": password, "password-file": file} {
 		t.Run(flag, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			c := harness.StartCluster(t, "--nodes 1 --sentinels 1 --"+flag+" "+value)
 			pids := []int{c.Cmd.Process.Pid}
 			for _, p := range c.Components() {
@@ -128,7 +128,7 @@ func wantToolsToLogIn(t *testing.T, c *harness.Cluster, password, file string) {
 // passwords from an address that is monitored under the group's name later. So does a proxy.
 func TestStoredPasswordsOfASentinel(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, "requirepass first", fmt.Sprintf("control-port %d", freeport.Port(t)))
 	sentinel := harness.NewService(t, "sentinel", dir, freeport.Port(t), "sentinel raft-single yes", "sentinel raft-listen "+freeport.Addr(t),

@@ -49,7 +49,7 @@ func limitFiles(t *testing.T, p up.Process, offset uint64) {
 // all fail their health checks.
 func TestHealthOfPartialFailures(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const fails = "503 Service Unavailable: "
 	c := harness.StartCluster(t, "--enable-debug-command yes --busy-command-limit 1s --hold-timeout 500ms")
 	c.AwaitHealthy()

@@ -57,10 +57,10 @@ func startPlanted(t *testing.T, part conf.Part, byFlag bool, lines ...string) *h
 
 func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, byFlag := range []bool{false, true} {
 		t.Run(fmt.Sprint("flags=", byFlag), func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			raft := harness.Local(freeport.Port(t))
 			node := startPlanted(t, conf.Node, byFlag, "managed yes", fmt.Sprint("control-port ", freeport.Port(t)))
 			sentinel := startPlanted(t, conf.Sentinel, byFlag, "raft-single yes", "raft-id a", "raft-listen "+raft, "raft-members a="+raft,
@@ -126,7 +126,7 @@ func TestToolsShowNoSecretKeyOrValue(t *testing.T) {
 
 func TestOnlyTheJournalGetsPriorities(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, format := range conf.Lookup(conf.Node, "log-format").Enum {
 		for _, isJournal := range []bool{true, false} {
 			dir := t.TempDir()

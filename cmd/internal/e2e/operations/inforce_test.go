@@ -275,7 +275,7 @@ func (g *ruledGroup) checkStatus() error {
 
 func TestSettingsFollowTheRule(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startRuledGroup(t, "")
 	g.step("edit reload", g.leader(), knobs[0], knobs[0].values[0])
 	steps := []string{"edit", "edit reload", "edit reload", "edit reload", "delete reload", "reload", "edit stop start", "set", "set", "set", "set rewrite",
@@ -299,7 +299,7 @@ func TestSettingsFollowTheRule(t *testing.T) {
 // The values of CONFIG SET stay in force through an upgrade, also over a line in the file, until a reset.
 func TestUpgradeKeepsTheSettings(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g, memory := startRuledGroup(t, harness.PreviousRelease(t)), knobs[0]
 	first := g.leader()
 	g.step("edit reload", first, memory, memory.values[1])
@@ -333,7 +333,7 @@ func TestUpgradeKeepsTheSettings(t *testing.T) {
 
 func TestSettingsOfSeparateUnits(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir := t.TempDir()
 	node := harness.NewService(t, "node", dir, freeport.Port(t), "managed yes", "maxmemory 200000000", "masterauth planted")
 	sentinel := harness.NewService(t, "sentinel", dir, freeport.Port(t), "raft.single yes", "raft.id a", "raft.listen "+freeport.Addr(t),

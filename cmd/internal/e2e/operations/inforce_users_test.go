@@ -201,9 +201,9 @@ func (d *userDraw) walkAll(n int) {
 // The seed decides which of the two groups has ACL files, and which has user lines.
 func TestUsersFollowTheRule(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	t.Run("new", func(t *testing.T) {
-		t.Parallel()
+		harness.Parallel(t)
 		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 1)), startUserGroup(t, "", *settingsSeed%2 == 1), "bruno"}
 		d.group.step("edit reload delete restart", "alice", d.machines()...)
 		order := d.machines()
@@ -212,7 +212,7 @@ func TestUsersFollowTheRule(t *testing.T) {
 		d.walkAll(*settingsSteps)
 	})
 	t.Run("upgraded", func(t *testing.T) {
-		t.Parallel()
+		harness.Parallel(t)
 		d := userDraw{rand.New(rand.NewPCG(*settingsSeed, 2)), startUserGroup(t, harness.PreviousRelease(t), *settingsSeed%2 == 0), "bruno"}
 		d.group.step("edit reload", "alice", d.machines()...)
 		d.walk(*settingsSteps/7, basicUserSteps)
@@ -227,7 +227,7 @@ func TestUsersFollowTheRule(t *testing.T) {
 // An edit of rights at one machine stays in force through an upgrade, and on the way back.
 func TestUpgradeKeepsEditedRights(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	g := startUserGroup(t, released, true)
 	master := g.leader()

@@ -15,7 +15,7 @@ import (
 // After a failover the admin page and `status` show who is master now, who was, and why.
 func TestWhatAnOperatorSees(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--restart-after 100ms")
 	c.AwaitHealthy()
 	old := c.Master()

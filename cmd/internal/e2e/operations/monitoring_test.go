@@ -35,7 +35,7 @@ func promtool(t *testing.T, in io.Reader, args ...string) {
 
 func TestAlertRules(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	promtool(t, nil, "check", "config", "prometheus.yml")
 	promtool(t, nil, "test", "rules", "alerts_test.yml")
 }
@@ -47,7 +47,7 @@ var metricName = regexp.MustCompile(`\b(holdfast|process|go)_[a-z0-9_]+`)
 // Prometheus recommends. docs/reference/metrics.md lists all of them.
 func TestMetricsThatAreUsedExist(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--backup-url file://"+t.TempDir()+
 		fmt.Sprintf(" --proxy.tls-port %d --tls-cert-file %s --tls-key-file %[2]s --tls-auth-clients no", freeport.Port(t), selfsigned.File(t, "proxy")))
 	c.AwaitHealthy()
@@ -109,7 +109,7 @@ func withoutReleased(metrics string) string {
 // The dashboard is JSON, and Prometheus understands each of its queries.
 func TestDashboardQueries(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	raw, err := os.ReadFile(filepath.Join(monitoringDir, "dashboard.json"))
 	if err != nil {
 		t.Fatal(err)

@@ -69,7 +69,7 @@ func awaitBothHolders(t *testing.T, sentinel, password string) {
 
 func TestTooManyNodesLost(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()
 	awaitBothHolders(t, c.Leader().Addr, "")
@@ -112,7 +112,7 @@ func TestTooManyNodesLost(t *testing.T) {
 
 func TestNodeLostInAPowerCut(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast)
 	c.AwaitHealthy()
 	awaitBothHolders(t, c.Leader().Addr, "")
@@ -140,7 +140,7 @@ func TestNodeLostInAPowerCut(t *testing.T) {
 
 func TestTooManySentinelsLost(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--hold-timeout 2s --restart-after 0")
 	c.AwaitHealthy()
 	state, master := c.State(), c.Master()

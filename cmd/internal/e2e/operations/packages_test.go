@@ -17,7 +17,7 @@ import (
 // packages' own files name.
 func TestPackagesHoldWhatTheirUnitsNeed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	root, tree := harness.Repository(t), t.TempDir()
 	if out, stderr, status := harness.ExecuteProgram(t, time.Minute, filepath.Join(root, "conf/packages/tree.sh"), harness.Program(), tree); status != 0 {
 		t.Fatalf("tree.sh: status %d: %s%s", status, out, stderr)

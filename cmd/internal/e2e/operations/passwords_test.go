@@ -16,7 +16,7 @@ import (
 // which user was rejected.
 func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, fmt.Sprintf("control-port %d", freeport.Port(t)))
 	sentinel := harness.NewService(t, "sentinel", dir, freeport.Port(t), "sentinel raft-id s1", "sentinel raft-single yes", "user default off",
@@ -59,7 +59,7 @@ func TestAskingAsAUserOfTheSentinels(t *testing.T) {
 // mistake them for plain Redis.
 func TestSentinelWithoutThePassword(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, port := t.TempDir(), freeport.Port(t)
 	node := harness.NewService(t, "node", dir, port, "requirepass secret", fmt.Sprintf("control-port %d", freeport.Port(t)))
 	sentinel := harness.NewService(t, "sentinel", dir, freeport.Port(t), "sentinel raft-id s1", "sentinel raft-single yes",

@@ -16,7 +16,7 @@ import (
 // A component that cannot listen exits immediately, names the address and says what to do.
 func TestAddressesThatCannotBeUsed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 // A proxy that is gone is named until it returns, its machine is removed, or an operator resets the list.
 func TestGoneProxiesAreNamed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := &scene{t: t}
 	s.serve(3)
 	own, lost := s.master(), s.replicas()[0]
@@ -85,7 +85,7 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 // A machine that gets the group's TLS takes plain connections for as long as a proxy needs them.
 func TestSwitchToTLSWaitsForProxies(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s, ca := &scene{t: t}, filepath.Join(t.TempDir(), "ca.pem")
 	harness.Execute(t, time.Minute, "ca", "create", ca)
 	s.serve(1)

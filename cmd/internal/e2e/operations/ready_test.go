@@ -82,7 +82,7 @@ func (p probed) await(t *testing.T, path, want string) {
 // and the group needs no operator.
 func TestRollingUpdateWithoutVolumes(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startProbedGroup(t, "sentinel write-acks-policy g strict") // so that a busy machine cannot lower write-acks just before a kill
 	for i, p := range g.all() {
 		harness.MustDo(t, harness.Local(g.proxy.Port), "SET", "before-"+p.Name, fmt.Sprint(i))
@@ -101,7 +101,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 // With forget-nodes-after, a node that is gone leaves the group, and joins it again when it returns.
 func TestAbsentNodesAreForgotten(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startProbedGroup(t, "sentinel forget-nodes-after 1h")
 	for _, s := range g.sentinels { // a reload applies it without a new election
 		if err := conf.Rewrite(s.File, conf.Sentinel, conf.Change{Key: "forget-nodes-after", Text: "1s"}); err != nil {

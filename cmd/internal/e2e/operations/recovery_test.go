@@ -71,7 +71,7 @@ func wants(t *testing.T, said string, words ...string) {
 // A night with a group of separate units: the commands of recovery.md are typed in the situations that they are for.
 func TestManualForTheNight(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := newSite(t)
 	s.begin(harness.Program())
 	s.set(1, "abc", "hahahahah")
@@ -138,7 +138,7 @@ var servesWithOneCopy = docpage.Commands(`(holdfast status || echo failed) | tr 
 // Most of what can be lost is lost: two nodes, two sentinels with their disks, then two machines.
 func TestManualForDisasters(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := newSite(t)
 	s.begin(harness.Program())
 	s.set(1, "abc", "hahahahah")

@@ -20,7 +20,7 @@ import (
 // its own file and its includes.
 func TestRelativeNamesOfARedisConf(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, port := t.TempDir(), freeport.Port(t)
 	start, certificate := filepath.Split(selfsigned.File(t, "node"))
 	text := fmt.Sprintf("include more.conf\nport %d\ncontrol-port %d\nbind 127.0.0.1\ndir %s\nsave \"\"\nlogfile redis.log\npidfile redis.pid\nunixsocket redis.sock\n"+
@@ -45,7 +45,7 @@ func TestRelativeNamesOfARedisConf(t *testing.T) {
 // Many scripts and units start a sentinel by passing this flag to redis-server.
 func TestNodeStartsAsASentinel(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	if _, stderr, status := harness.Execute(t, time.Minute, "node", "--sentinel"); status == 0 || !strings.Contains(stderr, "a sentinel needs raft.members") {
 		t.Errorf("status %d: %s", status, stderr)
 	}

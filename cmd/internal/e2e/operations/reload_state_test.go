@@ -29,7 +29,7 @@ var clientStates = []struct{ name, setup, trigger, request, want string }{
 // Clients in every state move from the previous release to this build, and back, twice.
 func TestClientsKeepTheirStateBetweenReleases(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	p := startLinkedProxy(t, released, "DIR/holdfast", master)

@@ -71,7 +71,7 @@ func (p *linkedProxy) pointAtScript(script string) {
 
 func TestReloadRunsTheProgramAtThePath(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	var p *linkedProxy
 	for _, name := range []string{"DIR/holdfast", "./holdfast", "holdfast"} {
@@ -104,7 +104,7 @@ func TestReloadRunsTheProgramAtThePath(t *testing.T) {
 // its parent.
 func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	for _, reloads := range []int{1, 3} {
 		p := startLinkedProxy(t, harness.Program(), "DIR/holdfast", master)
@@ -140,7 +140,7 @@ func TestReloadedProxyDrainsWhenEveryProcessIsStopped(t *testing.T) {
 // A stop may hit the new process of a reload before that can handle the signal. The proxy has not failed.
 func TestStopDuringAReload(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	p := startLinkedProxy(t, harness.Program(), "DIR/holdfast", master)
 	p.pointAtScript(`trap 'sleep 0.3; exit 143' TERM; touch "$0.started"; while :; do sleep 0.05; done`) // outlasts the old one
@@ -156,7 +156,7 @@ func TestStopDuringAReload(t *testing.T) {
 // same, and the release can take over again.
 func TestReloadUnderAReleasedParent(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	installed := filepath.Join(t.TempDir(), "holdfast")

@@ -24,7 +24,7 @@ import (
 // effect once, also when the master dies just before a replacement.
 func TestProxyIsReplacedUnderItsClients(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	// With the strict policy, a busy machine cannot lower write-acks just before a kill.
 	c := harness.StartCluster(t, harness.Fast+"--proxy.event-loops 2 --write-acks-policy strict")
 	c.AwaitHealthy()
@@ -101,7 +101,7 @@ func dialFor(ctx context.Context, t *testing.T, addr string) func(request, want 
 // keeps serving.
 func TestProxyIsReplacedWithAnotherFile(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, port := t.TempDir(), freeport.Port(t)
 	master := harness.StartServer(t, exec.Command(harness.Program(), "node", "--save", "", "--managed", "no"))
 	file, log := filepath.Join(dir, "proxy.toml"), filepath.Join(dir, "log")

@@ -19,13 +19,13 @@ import (
 // and an invalid file changes nothing.
 func TestFilesAreReadAgain(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for part, x := range map[string]struct{ lines, fixed string }{
 		"node":     {"save = \"\"\nmanaged = \"no\"\ndatabases = %d\n", "databases"},
 		"sentinel": {"unixsocketperm = \"%d\"\n[raft]\nsingle = true\nlisten = \"RAFT\"\n", "unixsocketperm"},
 	} {
 		t.Run(part, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			dir, port := t.TempDir(), freeport.Port(t)
 			file, lines := filepath.Join(dir, "part.toml"), strings.ReplaceAll(x.lines, "RAFT", freeport.Addr(t))
 			write := func(password string, number int) {

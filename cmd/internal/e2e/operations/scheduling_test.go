@@ -21,7 +21,7 @@ import (
 // All threads of a proxy have the policy of cpu-scheduling, even if a reload inherits another.
 func TestProxyIsScheduledAsConfigured(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	master := harness.NewService(t, "node", t.TempDir(), freeport.Port(t))
 	master.Start(t)
 	const batch = "cpu-scheduling batch\n"
@@ -65,7 +65,7 @@ const enteredBatch, leftBatch = "scheduling policy batch=true", "scheduling poli
 // A node has the batch policy only while many commands arrive at a time, and its cores have time to spare.
 func TestNodeIsScheduledByItsLoad(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	start := func(t *testing.T, adaptive string) (node *harness.Service, loadUntil func(what string, done func() bool)) {
 		node = harness.NewService(t, "node", t.TempDir(), freeport.Port(t), "loglevel debug", "adaptive-scheduling "+adaptive)
 		node.Start(t)
@@ -114,7 +114,7 @@ func TestNodeIsScheduledByItsLoad(t *testing.T) {
 // By default a proxy has the batch policy only while many clients send at a time.
 func TestProxyIsScheduledByItsLoad(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), `admin ""`, "master "+freeport.Addr(t), "loglevel debug", "event-loops 1")
 	proxy.Start(t)
 	proxy.AwaitLog(t, "proxy ready")

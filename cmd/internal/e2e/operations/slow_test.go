@@ -20,7 +20,7 @@ import (
 // A single slow request shows in its stage, also from another proxy. Only lower bounds are checked.
 func TestOneSlowRequestShows(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--proxies 2 --node.enable-debug-command yes --node.appendonly yes --node.appendfsync always")
 	c.AwaitHealthy()
 	proxies, master := c.State().Proxies, c.Master()
@@ -67,7 +67,7 @@ func TestOneSlowRequestShows(t *testing.T) {
 // real work on a connection that claims to be a check.
 func TestOwnChecksAreNotCounted(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--slowlog-log-slower-than 0 --slowlog-max-len 10000")
 	c.AwaitHealthy()
 	counts := func() string {

@@ -18,7 +18,7 @@ func awaitPage(c *harness.Cluster, path, words string) {
 // Both sides of a pair show their state through a planned switch, the loss of a site, and its return.
 func TestPairIsVisible(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const flags, passes, refuses = harness.Fast + "--nodes 1 --sentinels 1", "ok\n", "503 Service Unavailable: this group is "
 	says := func(c *harness.Cluster, status int, words string, args ...string) {
 		t.Helper()

@@ -13,7 +13,7 @@ import (
 // The status page follows a group through a reload of the proxy, a failover and the loss of two sentinels.
 func TestStatusPage(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--restart-after 0")
 	shows := func(document, pattern string) (match string) {
 		t.Helper()

@@ -19,14 +19,14 @@ import (
 // when systemd hears READY=1, and says STOPPING=1 when it ends.
 func TestSystemdHearsOfEachPart(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for part, flags := range map[string]string{
 		"node":     "--daemonize yes --supervised systemd",
 		"sentinel": "--raft.single yes --raft.listen ADDR --supervised auto",
 		"proxy":    "--master ADDR --supervised auto",
 	} {
 		t.Run(part, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			socket, hear := listenAsSystemd(t, part)
 			port := freeport.Port(t)
 			cmd := exec.Command(harness.Program(), append([]string{part, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir()},

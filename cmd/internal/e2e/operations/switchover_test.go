@@ -19,7 +19,7 @@ var switchovers = flag.Int("switchovers", 4, "how many switchovers TestSwitchove
 
 func TestSwitchoversReachTheNamedNode(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--down-after-milliseconds 20000")
 	s := harness.NewScenario(c, load.VerifiedOptions{Clients: 8, Interval: harness.LoadInterval()})
 	switchTo := func(addr string, status int, says string) string {
@@ -54,7 +54,7 @@ func TestSwitchoversReachTheNamedNode(t *testing.T) {
 
 func TestOnlyACleanStopIsShownAsStopped(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := &scene{t: t}
 	s.serve(3)
 	own, other := s.master(), s.replicas()[0]

@@ -27,7 +27,7 @@ import (
 // the call has its effect.
 func TestComponentsRunUnderFilters(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	numbers := callNumbers(t)
 	for name, filter := range map[string]callFilter{
 		"Debian":             debianFilter(t, killAtCall),
@@ -36,7 +36,7 @@ func TestComponentsRunUnderFilters(t *testing.T) {
 		"Holdfast":           ownFilter(t),
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			f := filtered{t, filter, filter.program(t, numbers), t.TempDir()}
 			f.run("ca", "create", f.dir+"/ca.pem")
 			f.checkComponents()
@@ -230,7 +230,7 @@ var knownCalls = []string{
 // wrapper or its number, and netlink sockets by the functions of package net that need them.
 func TestForbiddenCallsAreKnown(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	plain := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 	forbidden, debian := map[string]bool{"interfaces": true, "interfaceaddrs": true, "interfacebyname": true}, debianFilter(t, killAtCall)
 	for name := range callNumbers(t) {

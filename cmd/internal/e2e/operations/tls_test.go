@@ -20,7 +20,7 @@ import (
 // Only the proxy has a plaintext port.
 func TestAGroupByTLSAlone(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	file := selfsigned.File(t, "group")
 	dir := t.TempDir()
 	opts, err := up.Parse(strings.Fields(harness.ClusterPorts(t)))

@@ -18,7 +18,7 @@ import (
 // A group moves to a cluster by the commands of cluster.md, while one client connection stays open.
 func TestManualToCluster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-cli")
 	nodes, s := clustertest.Start(t, 3, 0, "--requirepass", "SECRET"), newSite(t)
 	for m := 1; m <= 3; m++ {

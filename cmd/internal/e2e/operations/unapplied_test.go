@@ -48,10 +48,10 @@ func changedValue(t *testing.T, d *conf.Directive) string {
 // A reload never passes over a changed directive: it applies it, or prints its name until the change is undone.
 func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, part := range []conf.Part{conf.Node, conf.Sentinel, conf.Proxy} {
 		t.Run(part.String(), func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			dir, master, raft := t.TempDir(), freeport.Port(t), freeport.Addr(t)
 			file := func(name, text string) string {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
@@ -140,7 +140,7 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 // What an operator's edits and mistakes lead to on one machine of `holdfast serve`.
 func TestEditsOfAMachine(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := &scene{t: t}
 	m := &servedMachine{scene: s, host: nextNetwork() + "1", dir: t.TempDir(), process: harness.NewDaemon(t, "the machine")}
 	m.args = []string{"serve", "holdfast.toml", "--peers", m.host, "--address", m.host, "--port-offset", strconv.Itoa(sceneOffset), "--password-file", "password",

@@ -21,7 +21,7 @@ import (
 // that a replica served, and nothing left behind.
 func TestUpServesAtOnceAndLeavesNothing(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	start := time.Now()
 	c := harness.StartCluster(t, "")
 	if took := time.Since(start); took > time.Duration(10**harness.DrillSlack)*time.Second {
@@ -58,7 +58,7 @@ func TestUpServesAtOnceAndLeavesNothing(t *testing.T) {
 
 func TestDataIsTiedToItsPorts(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--nodes 1 --sentinels 1")
 	c.Stop()
 	out, err := exec.Command(harness.Program(), append([]string{"up", "--dir", c.Opts.Dir, "--nodes", "1", "--sentinels", "1"},
@@ -70,7 +70,7 @@ func TestDataIsTiedToItsPorts(t *testing.T) {
 
 func TestBadInputIsNamed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	busy := harness.StartCluster(t, "--nodes 1 --sentinels 1")
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -116,7 +116,7 @@ func TestBadInputIsNamed(t *testing.T) {
 
 func TestPasswordOfAURLIsNotQuoted(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, line := range []string{"health", "health --ready", "health --alive", "status", "status --sentinel", "status --proxy",
 		"check-server", "proxy --master", "proxy --sentinels", "proxy --cluster", "serve --peers", "remove", "node --replicaof", "cli -h"} {
 		args := append(strings.Fields(line), "redis://:hidden@127.0.0.1:1")
@@ -133,7 +133,7 @@ func TestPasswordOfAURLIsNotQuoted(t *testing.T) {
 // others, and status and drill log in with it.
 func TestUpWithAPassword(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "--requirepass secret")
 	if _, err := harness.Do(t, time.Minute, c.Proxy(), "GET", "k"); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
 		t.Errorf("a client without a password: %v", err)

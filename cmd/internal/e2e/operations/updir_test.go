@@ -15,7 +15,7 @@ import (
 // The directory of holdfast up gives every tool the ports, the password and the CA.
 func TestToolsTakeTheDirectoryOfUp(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	harness.MustRun(t, harness.Program(), "ca", "create", ca)
 	for _, flags := range []string{"--requirepass secret", "--password secret --tls-group-ca " + ca} {

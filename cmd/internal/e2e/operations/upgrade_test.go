@@ -43,11 +43,11 @@ var upgradeOrders = []struct {
 // step. No write is lost, and no client sees an error.
 func TestUpgradeInEveryOrder(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	for _, order := range upgradeOrders {
 		t.Run(order.name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			u := newUpgrade(t, released, order.args)
 			u.awaitUpgrade("incomplete (no component is known to run " + conf.Version + "; " + harness.PreviousVersion + ": nodes ")
 			u.moveTo(harness.Program(), order.steps)

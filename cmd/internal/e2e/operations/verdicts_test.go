@@ -12,7 +12,7 @@ import (
 // "Serving" is true exactly while a write through the proxy succeeds, in `holdfast status` and in the metrics.
 func TestServingMeansThatAWriteSucceeds(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--down-after-milliseconds 10000") // the test talks to the master, so a stall must not replace it
 	awaitMetric := func(value string) {
 		t.Helper()

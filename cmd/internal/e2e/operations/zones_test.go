@@ -24,7 +24,7 @@ var allZones = flag.Bool("zones.all", false, "kill every zone of 2+2+1 and 2+2+2
 // Under load, the loss of a zone and a rolling update lose nothing and need no operator.
 func TestLossOfAZone(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	runs := []string{"aabbc --write-acks 1"}
 	if *allZones {
 		runs = append(runs, "aabbc", "aabbcc --write-acks 1", "aabbcc")
@@ -167,7 +167,7 @@ func (s *scene) checkNearest(zone string, delayed, want *servedMachine, crossing
 // The components report their zones, and the sentinels follow a zone that changes.
 func TestZonesInStatus(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	s := &scene{t: t, zones: "aab"}
 	s.serve(3)
 	master, spare, outside := s.machines[0], s.machines[1], s.machines[2]

@@ -93,7 +93,7 @@ func clientScript(t *testing.T, ports []int, between func()) (results []string) 
 
 func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	port := freeport.Port(t)
 	redis := exec.Command(testkit.RequireProgram(t, "redis-server"), "--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--dir", t.TempDir(), "--requirepass", secret)
 	if err := redis.Start(); err != nil {
@@ -139,7 +139,7 @@ func TestClientCommandsEqualThoseOfOneRedis(t *testing.T) {
 // The node knows a blocked client by a connection that the proxy opens for it, which takes some round trips.
 func TestUnblockWhileTheClientBeginsToBlock(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	operator, far := endpointAdmin.dial(t, g.proxyWithUser("near").Port), g.proxyWithToken("far")
 	for range 40 {
@@ -163,7 +163,7 @@ func TestUnblockWhileTheClientBeginsToBlock(t *testing.T) {
 
 func TestKillNeverHidesAProxy(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	near, far, frozen := g.proxyWithUser("near"), g.proxyWithUser("far"), g.proxyWithToken("frozen")
 	operator, victim := endpointAdmin.dial(t, near.Port), app.dial(t, far.Port).want("CLIENT SETNAME victim", "OK")
@@ -234,7 +234,7 @@ func TestKillNeverHidesAProxy(t *testing.T) {
 
 func TestAllPortsParseConnectionCommandsAlike(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	ports := map[string]conn{"node": g.admin.dial(t, g.nodes[0].Port), "sentinel": g.admin.dial(t, g.sentinel.Port),
 		"proxy": endpointAdmin.dial(t, g.proxyWithUser("proxy").Port)}

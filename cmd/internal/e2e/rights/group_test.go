@@ -200,10 +200,10 @@ func (p proxy) hasToken() bool { return p.atNodes.user == protocol.TokenUser }
 
 // withBoth runs a test in a new group for each kind of credentials.
 func withBoth(t *testing.T, test func(t *testing.T, g *group, start func(name string) proxy)) {
-	t.Parallel()
+	harness.Parallel(t)
 	for kind, start := range map[string]func(*group, string) proxy{"user": (*group).proxyWithUser, "token": (*group).proxyWithToken} {
 		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			g := startGroup(t)
 			test(t, g, func(name string) proxy { return start(g, name) })
 		})

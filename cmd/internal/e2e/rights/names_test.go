@@ -99,7 +99,7 @@ func wantShownOnce(t *testing.T, lines []string, clients ...named) {
 
 func TestLogsAndMonitorNameTheClient(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	ports := []int{g.proxyWithToken("token").Port, g.proxyWithUser("user").Port}
 	strict := g.start("proxy", "group mymaster", "sentinels "+harness.Local(g.sentinel.Port), "password "+secret, "requirepass "+secret, "read-policy master", "event-loops 1")
@@ -232,7 +232,7 @@ func TestLogsAndMonitorNameTheClient(t *testing.T) {
 
 func TestMonitorMovesTheReadsOfAllProxies(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	own, other := g.proxyWithToken("own"), g.proxyWithToken("other")
 	reader := app.dial(t, other.Port)

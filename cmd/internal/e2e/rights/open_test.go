@@ -15,7 +15,7 @@ import (
 
 func TestTokenOfAGroupWithoutPasswordWarns(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := &group{t: t, dir: t.TempDir(), ca: filepath.Join(t.TempDir(), "ca.pem")}
 	harness.MustRun(t, harness.Program(), "ca", "create", g.ca)
 	sentinel := g.start("sentinel", harness.MonitorDirectives([]int{g.start("node", fmt.Sprint("control-port ", freeport.Port(t))).Port}, freeport.Port(t))...)

@@ -15,7 +15,7 @@ import (
 // no longer ask about.
 func TestReloadToALimitedUser(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir, admin := t.TempDir(), login{user: "default", password: secret}
 	node := harness.NewService(t, "node", dir, freeport.Port(t), "password "+secret)
 	node.Start(t)

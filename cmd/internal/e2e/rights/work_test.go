@@ -74,7 +74,7 @@ func TestLongRequestEndsOneMaster(t *testing.T) {
 
 func TestNarrowingAProxysUser(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	p := g.proxyWithRules("proxy", "+@holdfast +role +info +ping +select +client|id +acl|getuser")
 	c := app.dial(t, p.Port).want("GET app:key", secret)
@@ -104,7 +104,7 @@ func TestNarrowingAProxysUser(t *testing.T) {
 
 func TestNodesFollowRevocation(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := startGroup(t)
 	revoked, kept := g.proxyWithToken("revoked"), g.proxyWithToken("kept")
 	var links []conn

@@ -29,11 +29,11 @@ func overfill(t *testing.T, addr string) {
 
 func TestFullCacheSwitchesSites(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	policies := strings.Fields("noeviction volatile-lru allkeys-lru volatile-lfu volatile-ttl volatile-random allkeys-lfu allkeys-random")
 	for _, policy := range sized(policies[:3], policies) {
 		t.Run(policy, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			a, b := startBarePair(t, 1, 1)
 			server := redistest.Start(t, "--repl-diskless-sync-delay", "0")
 			for _, addr := range []string{a.addrs[0], b.addrs[0], server.Addr} {

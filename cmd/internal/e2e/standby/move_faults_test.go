@@ -19,7 +19,7 @@ import (
 // A switch meets a fault before each request that changes the server, and is then repeated. At every such step both
 // sides are offered a write.
 func TestMoveMeetsFaults(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	for _, fault := range sized([]string{"kill"}, []string{"kill", "second", "failover", "restart", "kill,failover", "kill,restart"}) {
 		t.Run(fault, func(t *testing.T) {
 			m := &steppedMove{move: startMove(t, "appendonly yes"), steps: make(chan chan bool)}

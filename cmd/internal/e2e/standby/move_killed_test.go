@@ -27,7 +27,7 @@ var moveSeed = flag.Uint64("move.seed", 1, "chooses the steps at which the short
 // Each command is killed after each change that it makes at either side, and then one side restarts. An operator who
 // does what holdfast status says gets a healthy pair with every acknowledged write.
 func TestKilledSwitch(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	for i, restart := range sized([]string{"server", "group"}, []string{"server", "group", "nothing", "snapshot"}) {
 		t.Run(restart, func(t *testing.T) {
 			config := "appendonly yes\nappendfsync no"
@@ -73,7 +73,7 @@ const oneMachine = harness.Fast + "--nodes 1 --sentinels 1 "
 
 func startWatchedMove(t *testing.T, config string, flags ...string) *watchedMove {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	server := startOldServer(t, "masteruser copier\nmasterauth former\nloglevel warning\n"+config)
 	m := &watchedMove{move: &move{t, server, harness.StartCluster(t, oneMachine+strings.Join(flags, " "))}}
 	m.node, m.relay = m.group.Master().Addr, m.startRelay(m.forward)

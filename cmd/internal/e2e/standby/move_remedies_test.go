@@ -181,7 +181,7 @@ func TestRemedyForAFencedServerThatRestartsEmpty(t *testing.T) {
 
 // The server has the only copy. Neither its link nor a command may replace that.
 func TestRemedyForAGroupThatRestartsEmpty(t *testing.T) {
-	t.Parallel()
+	harness.Parallel(t)
 	for name, step := range sized(map[string]int{"fenced": 1}, map[string]int{"primary": 0, "fenced": 1, "both fenced": fenceSaved}) {
 		t.Run(name, func(t *testing.T) {
 			users := filepath.Join(t.TempDir(), "users.acl")

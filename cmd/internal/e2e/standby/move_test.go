@@ -36,7 +36,7 @@ type move struct {
 
 func startMove(t *testing.T, serverConfig string) *move {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	server := startOldServer(t, "repl-diskless-sync-delay 0\nenable-debug-command yes\n"+serverConfig)
 	return &move{t, server, harness.StartCluster(t, harness.Fast+"--enable-debug-command yes")}
 }

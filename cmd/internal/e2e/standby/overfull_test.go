@@ -16,14 +16,14 @@ func TestEqualLimitsDoNotExcuseEveryExcess(t *testing.T) {
 	if !*full {
 		t.Skip("needs -standby.full")
 	}
-	t.Parallel()
+	harness.Parallel(t)
 	for _, c := range []struct {
 		policy          string
 		sourcePercent   int64
 		compressedBytes int
 	}{{"allkeys-lru", 60, 20 << 20}, {"noeviction", 96, 1 << 20}, {"noeviction", 101, 20 << 20}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			_, b := startBarePair(t, 1, 1)
 			server := redistest.Start(t, "--repl-diskless-sync-delay", "0", "--list-compress-depth", "1").Addr
 			harness.MustDo(t, server, "SETRANGE", "text", "8000000", "v")

@@ -21,7 +21,7 @@ import (
 
 func TestPairSwitchesAfterFailovers(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 2, 2)
 	for _, want := range []string{"1x", "1xx"} {
 		if _, err := a.do("APPEND", "k", "x"); err != nil {
@@ -49,7 +49,7 @@ func TestPairSwitchesAfterFailovers(t *testing.T) {
 
 func TestPairFenceEndsWaitingWriters(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 1)
 	proxy := harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t), "sentinels "+harness.Local(a.sentinel.Port), "group mymaster")
 	proxy.Start(t)
@@ -82,7 +82,7 @@ func TestPairFenceEndsWaitingWriters(t *testing.T) {
 
 func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 2)
 	master, replica := b.roles()
 	replica.Freeze(t)
@@ -99,7 +99,7 @@ func TestPairTellsOnlyWhatIsConfirmed(t *testing.T) {
 
 func TestPairOutlastsASilentSource(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 2)
 	before := time.Now().Truncate(time.Second)
 	a.awaitReply("OK", "SET", "k", "last")
@@ -123,7 +123,7 @@ func TestPairOutlastsASilentSource(t *testing.T) {
 
 func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	began := time.Now().Truncate(time.Second)
 	a, b := startBarePair(t, 1, 1)
 	for _, g := range []*bareGroup{a, b} {
@@ -151,7 +151,7 @@ func TestPairRestartsAroundAForcedPromotion(t *testing.T) {
 
 func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 1)
 	const size = 20 << 20
 	a.awaitReply(strconv.Itoa(size), "SETRANGE", "k", strconv.Itoa(size-1), "x")
@@ -174,7 +174,7 @@ func TestPairRefusesASwitchBeyondMaxMemory(t *testing.T) {
 
 func TestPairHoldsWritesAfterARestartWhilePollsFail(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 1)
 	a.reload("appendonly yes")
 	a.awaitReply("aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0", "INFO", "persistence")
@@ -190,7 +190,7 @@ func TestPairHoldsWritesAfterARestartWhilePollsFail(t *testing.T) {
 
 func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	a, b := startBarePair(t, 1, 1)
 	b.takeOverFrom(a) // now each master has reached the other
 	for real, cloned := range map[*bareGroup]*bareGroup{a: b, b: a} {
@@ -226,7 +226,7 @@ func TestPairIgnoresCopiesOfItsGroups(t *testing.T) {
 
 func TestPairRefusesBadRequests(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newBareGroup(t, 1).start()
 	follow := func(addrs ...string) string {
 		return siteCommand(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: addrs}})[2]
@@ -268,7 +268,7 @@ func secretFile(t *testing.T, text string) string {
 
 func TestPairWithTLS(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	newCA := func() string {
 		file := filepath.Join(t.TempDir(), "ca.pem")
 		harness.MustRun(t, harness.Program(), "ca", "create", file)
@@ -300,7 +300,7 @@ func TestPairWithTLS(t *testing.T) {
 
 func TestPairLogsInAtAServer(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	server := redistest.Start(t, strings.Fields("--repl-diskless-sync-delay 0 --requirepass other --user copier on >secret +@all")...)
 	g := newBareGroup(t, 1, "source-user copier", "source-password-file "+secretFile(t, "secret"), "source-psync-command xsync",
 		"source-tls no", "source-ca unused.pem").start()
@@ -312,7 +312,7 @@ func TestPairLogsInAtAServer(t *testing.T) {
 
 func TestPairKeepsTheWayBack(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	server, g := redistest.Start(t, "--repl-diskless-sync-delay", "0"), newBareGroup(t, 2).start()
 	g.send(protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}})
 	g.awaitReady(protocol.SiteFollowing)
@@ -336,7 +336,7 @@ func TestPairKeepsTheWayBack(t *testing.T) {
 
 func TestPairFollowsRedisSentinel(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	first := redistest.Start(t, "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600")
 	second := redistest.Start(t, "--replicaof", first.Host, first.Port)
 	harness.MustDo(t, first.Addr, "SET", "k", "1")

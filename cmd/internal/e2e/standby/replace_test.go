@@ -51,7 +51,7 @@ func TestRemediesForAnEmptiedSuccessor(t *testing.T) {
 // No command checks the source here, as if it had changed after the check.
 func TestMasterKeepsItsDataUntilACopyCanReplaceIt(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	server, g := redistest.Start(t, "--repl-diskless-sync-delay", "0"), newBareGroup(t, 1).start()
 	follow := protocol.SiteRequest{Action: protocol.SiteFollow, Peer: protocol.SitePeer{Addrs: []string{server.Addr}}, Replace: true}
 	g.awaitReply("OK", "SET", "k", "own")

@@ -33,7 +33,7 @@ type site struct {
 // betweenSites runs a test with two connected sites, which have no machines yet.
 func betweenSites(t *testing.T, play func(t *testing.T, a, b *site, line *wan)) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		network := harness.NewNetwork(t)
 		a, b := newSite(t, network, 0), newSite(t, network, 1)

@@ -15,7 +15,7 @@ import (
 // other cuts and appends to. The torn batch announces an end before, or far beyond, that of the appended data.
 func TestReleasesShareFilesWithChecksums(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	for preamble, tornSize := range map[string]int{"yes": 40, "no": 100_000} {
 		k := newKillable(t, "--appendonly yes --appendfsync always --aof-use-rdb-preamble "+preamble)

@@ -67,7 +67,7 @@ func nodeNumber(t *testing.T, addr, field string) int64 {
 // data plus 50 MB in a minute.
 func TestMemoryComesBack(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	shapes, perSize := shapes, *memoryMB<<20/4
 	if !*memoryFull {
 		shapes, perSize = shapes[:1], 20<<20
@@ -124,7 +124,7 @@ func awaitCompact(t *testing.T, nodes []string) {
 // lower limit, and while the append-only file fills the group's page cache.
 func TestCacheEvictsBeforeItRefuses(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, maxmemory := range []string{"0", "48mb"} {
 		t.Run("maxmemory "+maxmemory, func(t *testing.T) {
 			addr := startConfined(t, 112<<20, "--save", "", "--appendonly", "yes", "--maxmemory", maxmemory, "--maxmemory-policy", "allkeys-random").addr
@@ -151,7 +151,7 @@ func TestCacheEvictsBeforeItRefuses(t *testing.T) {
 // refusal nor take the node past its limit, even in a script, during which no periodic task runs.
 func TestScatteredFreePagesAreReturnedOnDemand(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const pairs, size = 150, 400_000
 	for name, script := range map[string]string{
 		"a large value follows": `for i = 1, %d do call('del', 'b' .. i) end call('setrange', 'large', 30e6, 'x')`,
@@ -171,7 +171,7 @@ func TestScatteredFreePagesAreReturnedOnDemand(t *testing.T) {
 // Under an address-space limit a node serves or rejects requests, but does not crash.
 func TestAddressSpaceLimit(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, limit := range []string{"-v 4194304", "-v 6200000", "-d 1000000"} {
 		t.Run(limit, func(t *testing.T) {
 			addr := startAfter(t, "ulimit "+limit, "--save", "", "--enable-debug-command", "yes").addr

@@ -21,7 +21,7 @@ import (
 // before the copy was asked.
 func TestCopiedDiskIsAnotherHolder(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	// The master must not be considered down during the burst of writes.
 	patience := []string{"sentinel down-after-milliseconds mymaster 10000"}
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes"}, patience)
@@ -75,7 +75,7 @@ func TestCopiedDiskIsAnotherHolder(t *testing.T) {
 // fails with an error that names the first process and says what to do.
 func TestSecondProcessOnADirectory(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	dir := t.TempDir()
 	first := harness.NewService(t, "node", dir, freeport.Port(t), "managed yes")
 	first.Start(t)

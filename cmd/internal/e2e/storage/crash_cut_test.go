@@ -17,7 +17,7 @@ import (
 // offset of the damage. check-aof agrees, and both can repair the last file.
 func TestCutsAreFoundAndMended(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync always "+slowSnapshots)
 	ws := newWriters(t, rnd, 3)

@@ -24,7 +24,7 @@ const slowSnapshots = "--rdb-key-save-delay 200"
 // and in order.
 func TestKilledNodesKeepWhatTheyAcknowledged(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync always "+slowSnapshots)
 	ws := newWriters(t, rnd, 6)
@@ -57,7 +57,7 @@ var closedChannel = func() <-chan struct{} { c := make(chan struct{}); close(c);
 // with everysec in the first second after a start, nothing is lost by a kill.
 func TestKilledNodesHaveWrittenWhatTheyAcknowledged(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, args := range []string{"--appendfsync no", "--appendfsync no --event-loops 3", "--appendfsync everysec"} {
 		t.Run(args, func(t *testing.T) {
 			rnd := crashRandom(t)
@@ -88,7 +88,7 @@ func TestKilledNodesHaveWrittenWhatTheyAcknowledged(t *testing.T) {
 // unwritten. Every other round rewrites the file continuously.
 func TestKilledNodesLoseAtMostASecond(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	rnd := crashRandom(t)
 	k := newKillable(t, "--appendonly yes --appendfsync everysec "+slowSnapshots)
 	ws := newWriters(t, rnd, 4)
@@ -139,7 +139,7 @@ func TestKilledNodesLoseAtMostASecond(t *testing.T) {
 // snapshot or a newer one.
 func TestKilledNodesLoadTheirSnapshot(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	rnd := crashRandom(t)
 	k := newKillable(t, slowSnapshots)
 	ws := newWriters(t, rnd, 6)

@@ -18,7 +18,7 @@ func (k *killable) follow(master *killable) {
 // data that it had not yet written, and then the replica needs one.
 func TestReplicasGoOnBehindARestartedMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	rnd := crashRandom(t)
 	// With replication PINGs off, the whole stream is in the file once the writers have their
 	// replies.
@@ -60,7 +60,7 @@ func TestReplicasGoOnBehindARestartedMaster(t *testing.T) {
 // acknowledged, whether or not anything is on disk.
 func TestFailoverByHandLosesNothing(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, args := range map[string]string{"in memory": "", "with files": "--appendonly yes"} {
 		t.Run(name, func(t *testing.T) {
 			rnd := crashRandom(t)

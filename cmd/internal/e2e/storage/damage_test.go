@@ -14,7 +14,7 @@ import (
 // The master's file loses its end, so the failover seems safe. Only the replica that returns last knows of the loss.
 func TestLossThatOnlyAReplicaKnowsIsAnnounced(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes"}, nil)
 	master := g.whole()
 	replicas := slices.DeleteFunc(slices.Clone(g.nodes), func(n *harness.Service) bool { return n == master })

@@ -59,7 +59,7 @@ func sendUnread(t *testing.T, addr string, secure *tls.Config, first, repeated s
 
 func TestClientsOverALimitDoNotHarmOthers(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--node.maxclients 8")
 	c.AwaitHealthy()
 	served := startBystander(t, c.Proxy())
@@ -115,7 +115,7 @@ func startConfinedProxy(t *testing.T, bytes int64, master string) (plain, secure
 // Each load asks for more memory than the proxy has.
 func TestProxyClosesTheClientsThatTakeItsMemory(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	plain, secure := startConfinedProxy(t, 48<<20, startAfter(t, "true", "--save", "").addr)
 	served := startBystander(t, plain)
 	mb := strings.Repeat("x", 1<<20)

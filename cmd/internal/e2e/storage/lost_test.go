@@ -117,7 +117,7 @@ func (k *killable) unanswered(writes []string) {
 // does a partial resync.
 func TestReturningMasterKeepsWhatItLost(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	writes := []string{"SET only old", "RPUSH list x y", "INCR counter", "SETEX later 1000 z", "DEL both"}
 	for name, kill := range map[string]bool{"frozen": false, "killed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -225,7 +225,7 @@ func (k *killable) reply(command string) string {
 // saved in readable files.
 func TestGroupLosesNoAnsweredWrite(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--nodes 3 --node.appendonly yes --node.appendfsync always")
 	for _, o := range c.Drill("kill-master", fmt.Sprintf("--runs %d", *harness.DrillRuns)) {
 		if o.Lost != 0 || o.Doubled != 0 {

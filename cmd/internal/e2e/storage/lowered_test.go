@@ -14,10 +14,10 @@ import (
 // lacks a write that the other has confirmed. Otherwise it could be the last holder, which need not wait for the other.
 func TestALoweredGroupWaitsForItsMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for name, keepsFiles := range map[string]bool{"it returns with its files": true, "it returns without them": false} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			g := newNomads(t, client.Options{}, []string{"appendonly yes"}, nil)
 			master := g.whole()
 			replicas := slices.DeleteFunc(slices.Clone(g.nodes), func(n *harness.Service) bool { return n == master })

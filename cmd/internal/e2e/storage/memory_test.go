@@ -41,7 +41,7 @@ func startAfter(t *testing.T, command string, flags ...string) *confined {
 // replica that far, or change their data.
 func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	const limit = 160 << 20
 	m := startConfined(t, limit)
 	r := startConfined(t, limit, "--replicaof", strings.Replace(m.addr, ":", " ", 1))
@@ -74,7 +74,7 @@ func TestNoRequestTakesMoreMemoryThanThereIs(t *testing.T) {
 // The memory of unread replies is released within seconds after their clients disconnect.
 func TestMemoryOfUnreadRepliesIsGivenBack(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	n := startConfined(t, 500<<20, "--save", "")
 	resident := func() int64 { return nodeNumber(t, n.addr, "used_memory_rss") }
 	harness.MustDo(t, n.addr, "SETRANGE", "key", strconv.Itoa(20<<20), "x")

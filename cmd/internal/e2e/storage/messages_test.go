@@ -13,7 +13,7 @@ import (
 // loads its files, also without a snapshot that gives it the position.
 func TestMessagesStayOffTheDisk(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	const args, message = "--nodes 2 --sentinels 1", "a-message-that-no-file-has"
 	c := harness.StartCluster(t, args)

@@ -152,7 +152,7 @@ func (g *nomads) reads(key, want string) {
 // data.
 func TestGroupAtNewAddresses(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	file := selfsigned.File(t, "group")
 	cfg, err := netio.ClientTLS(&conf.TLS{CertFile: file, KeyFile: file, CACertFile: file})
 	if err != nil {
@@ -174,7 +174,7 @@ func TestGroupAtNewAddresses(t *testing.T) {
 		"shut down, by TLS":                     {options: client.Options{TLS: cfg}, node: secret, sentinel: secret},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			g := newNomads(t, c.options, c.node, c.sentinel)
 			g.write(g.whole(), "abc", "hahahahah")
 			g.reads("abc", "hahahahah")
@@ -208,7 +208,7 @@ func TestGroupAtNewAddresses(t *testing.T) {
 // node is added the way the systemd unit starts it.
 func TestNodesFindTheirGroup(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newNomads(t, client.Options{Password: "secret"}, []string{"requirepass secret", "masterauth secret"},
 		[]string{"requirepass secret", "sentinel auth-pass mymaster secret"})
 	old := g.whole()

@@ -25,7 +25,7 @@ func wantIncrement(c *harness.Cluster, want int) {
 
 func TestDefaultGroupSurvivesAKillOfEverything(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, "")
 	c.AwaitHealthy() // while write-acks is lowered, the next failover need not wait for the master
 	wantIncrement(c, 1)
@@ -48,13 +48,13 @@ func TestDefaultGroupSurvivesAKillOfEverything(t *testing.T) {
 // The nodes have only snapshots, which they save slowly, and the next up starts at once.
 func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	if signal.Ignored(syscall.SIGHUP) { // under nohup; up would inherit that, but inherits no handler
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGKILL} {
 		t.Run(sig.String(), func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			const args = "--nodes 2 --sentinels 1 --appendonly no"
 			c := harness.StartCluster(t, args)
 			wantIncrement(c, 1)
@@ -75,7 +75,7 @@ func TestComponentsStopCleanlyWhenUpEnds(t *testing.T) {
 // The up of the previous release continues the append-only files of the current one.
 func TestWritesDuringADowngradeSurviveTheNextUpgrade(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	released := harness.PreviousRelease(t)
 	const args = "--nodes 2 --sentinels 1"
 	c := harness.StartReleased(t, released, args)

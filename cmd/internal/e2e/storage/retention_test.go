@@ -85,10 +85,10 @@ func (g *nomads) fullResyncs() (count int) {
 // A replica restarts, and then the master. Each misses more than repl-backlog-size and maxmemory.
 func TestCleanRestartsNeedNoFullResync(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, files := range []string{"appendonly yes", "save 3600 1"} {
 		t.Run(files, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			g := newNomads(t, client.Options{}, []string{files, "maxmemory 10mb", "maxmemory-policy allkeys-lru"}, nil)
 			g.write(g.whole(), "never evicted", "1")
 			before := g.fullResyncs()
@@ -115,10 +115,10 @@ func TestCleanRestartsNeedNoFullResync(t *testing.T) {
 // has kept what that replica lacks; if it may not, it serves without the replica and says so.
 func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, bound := range []string{"1gb", "0"} {
 		t.Run("repl-backlog-max-size "+bound, func(t *testing.T) {
-			t.Parallel()
+			harness.Parallel(t)
 			g := newNomads(t, client.Options{}, []string{`save ""`, "repl-backlog-max-size " + bound}, nil)
 			master := g.whole()
 			ahead, behind := g.besides(master)[0], g.besides(master)[1]
@@ -149,7 +149,7 @@ func TestFailoverDoesNotWaitForAResync(t *testing.T) {
 // A master that takes minutes to save is replaced meanwhile, long before down-after.
 func TestMasterIsReplacedWhileItSaves(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newNomads(t, client.Options{}, []string{"save 3600 1", "repl-timeout 3600"}, nil)
 	master := g.whole()
 	for i := range 20 {
@@ -165,7 +165,7 @@ func TestMasterIsReplacedWhileItSaves(t *testing.T) {
 // Everything loses power, and one replica never returns. The old master's disk has every acknowledged write.
 func TestPowerCutWithOneReplicaMissing(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes"}, nil)
 	master := g.whole()
 	g.write(master, "answered", "1")
@@ -188,7 +188,7 @@ func TestPowerCutWithOneReplicaMissing(t *testing.T) {
 // lacks.
 func TestHolderWaitsForTheDiskOfADurableMaster(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	patience := []string{"sentinel down-after-milliseconds mymaster 10000"} // the master and the holders must stay the same
 	g := newNomads(t, client.Options{}, []string{"appendonly yes", "appendfsync always", "write-acks-durable yes", "enable-debug-command yes"}, patience)
 	master := g.whole()

@@ -52,7 +52,7 @@ func (k *killable) onlyFile(pattern string) string {
 
 func TestTurningAppendOnlyOnLoadsTheLatestData(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	for _, preamble := range []string{"yes", "no"} {
 		k := newKillable(t, "--appendfsync always --aof-use-rdb-preamble "+preamble)
 		k.start("")
@@ -80,7 +80,7 @@ func TestTurningAppendOnlyOnLoadsTheLatestData(t *testing.T) {
 // The master does not repeat SELECT for a replica that continues from its snapshot.
 func TestFirstAppendOnlyFileOfAReplicaKeepsTheDatabase(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	c := harness.StartCluster(t, harness.Fast+"--sentinels 1 --restart-after 100ms")
 	c.AwaitHealthy()
 	inDB3 := func(addr string, args ...string) (string, error) {
@@ -118,7 +118,7 @@ func TestFirstAppendOnlyFileOfAReplicaKeepsTheDatabase(t *testing.T) {
 
 func TestCutAppendOnlyFileWinsOverTheSnapshot(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	k := newKillable(t, "--appendfsync always")
 	k.startWith("k", "")
 	harness.MustDo(t, k.addr(), "SET", "k", "good")

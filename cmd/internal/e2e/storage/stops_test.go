@@ -38,7 +38,7 @@ func (g *nomads) awaitReason(text string) {
 
 func TestStoppingMasterHandsOver(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	g := newNomads(t, client.Options{}, nil, nil)
 	for range 5 { // on an overloaded machine the master's deadline can pass first
 		master := g.whole()
@@ -59,7 +59,7 @@ func TestStoppingMasterHandsOver(t *testing.T) {
 // list the nodes by when they stopped.
 func TestStaggeredStops(t *testing.T) {
 	testkit.Long(t)
-	t.Parallel()
+	harness.Parallel(t)
 	if !*allStops {
 		staggeredStops(t, []int{1, 0, 2}, true)
 		return
@@ -67,7 +67,7 @@ func TestStaggeredStops(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		for _, unobserved := range []bool{false, true} {
 			t.Run(fmt.Sprint(order, unobserved), func(t *testing.T) {
-				t.Parallel()
+				harness.Parallel(t)
 				staggeredStops(t, order, unobserved)
 			})
 		}
