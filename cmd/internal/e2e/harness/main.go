@@ -36,7 +36,7 @@ func init() {
 	flag.StringVar(&program, "program", os.Getenv(ProgramEnv), "absolute path of the holdfast executable to test; default: a new build")
 }
 
-// Main is the TestMain of every end-to-end package. It builds the program and
+// Main is the TestMain of an end-to-end package. It builds the program and
 // runs the tests, except under -short.
 func Main(m *testing.M) { MainWithParallelism(m, 6) }
 

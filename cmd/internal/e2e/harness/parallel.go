@@ -19,6 +19,7 @@ const maxQueue = 4
 // Even an idle group uses processor time. On a slow machine, a fixed number of groups can use all of it, so that
 // their heartbeats and handshakes time out and no test makes progress.
 func Parallel(t *testing.T) {
+	parallelTests.leaveParents(t.Name()) // before t.Parallel, which can wait behind tests that wait for the parents
 	t.Parallel()
 	parallelTests.admit(t.Name())
 	t.Cleanup(func() { parallelTests.leave(t.Name()) })
@@ -30,16 +31,15 @@ var parallelTests = &admission{hasRoom: machineHasRoom, running: map[string]bool
 type admission struct {
 	hasRoom func() bool // takes a while, so that it sees the load of the test that began last
 
-	door    sync.Mutex // held by the test that is next
+	turn    sync.Mutex // held by the test that is next
 	mu      sync.Mutex
 	running map[string]bool
 }
 
 // admit waits until there is room. It lets one test run in any case, so the wait ends when the other tests do.
 func (a *admission) admit(name string) {
-	a.leaveParents(name)
-	a.door.Lock()
-	defer a.door.Unlock()
+	a.turn.Lock()
+	defer a.turn.Unlock()
 	for !a.isEmpty() && !a.hasRoom() {
 	}
 	a.mu.Lock()
@@ -47,7 +47,7 @@ func (a *admission) admit(name string) {
 	a.running[name] = true
 }
 
-// leaveParents stops counting the parents of a subtest, which now only wait for it.
+// leaveParents stops counting the parents of a subtest, which will only wait for it.
 func (a *admission) leaveParents(name string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

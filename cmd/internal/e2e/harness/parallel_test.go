@@ -28,6 +28,7 @@ func TestAdmission(t *testing.T) {
 				return samples > test.fullFor
 			}
 			a.admit(test.running)
+			a.leaveParents(test.next)
 			a.admit(test.next)
 			if samples != test.want {
 				t.Errorf("the test began after %d samples, want %d", samples, test.want)

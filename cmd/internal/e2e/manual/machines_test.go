@@ -19,7 +19,7 @@ import (
 	"holdfast/cmd/internal/testonly/docpage"
 )
 
-// A story takes seconds to boot its machines, so harness.Parallel would let too many begin before it sees their load.
+// Few stories run at once, because each takes seconds to boot its machines, and harness.Parallel sees its load only then.
 func TestMain(m *testing.M) { harness.MainWithParallelism(m, 3) }
 
 // gateway is the address of the test's own process.
