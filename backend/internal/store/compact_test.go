@@ -172,7 +172,7 @@ func compactWhole(s *Store) (steps int) {
 // Two stores get the same changes. One is compacted and walked in between.
 func TestCompactionChangesNothing(t *testing.T) {
 	testkit.Long(t)
-	for seed := range *compactSeeds {
+	for seed := range testkit.Histories(*compactSeeds) {
 		s, twin := newTestStore(t), newTestStore(t)
 		both := []*churn{{Rand: rand.New(rand.NewPCG(seed, 1)), s: s}, {Rand: rand.New(rand.NewPCG(seed, 1)), s: twin}}
 		want := digests{}

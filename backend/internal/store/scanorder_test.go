@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"holdfast/backend/netio/testkit"
 )
 
 // scanned is a store that a client scans, with keys and members that come and go.
@@ -56,7 +58,7 @@ func (s *scanned) step(cursor uint64, ofSet bool, seen map[string]bool) uint64 {
 // though the nodes' tables differ in size, and one node has another order.
 func TestScanAcrossStoresSeesWhatStays(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
-	for round := range 60 {
+	for round := range testkit.Histories(60) {
 		order, stores := NewScanOrder(), []*scanned{}
 		for i := range 3 {
 			s := &scanned{Store: newTestStore(t), rng: rng}

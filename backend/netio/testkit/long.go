@@ -16,10 +16,11 @@ func Long(t testing.TB) {
 	}
 }
 
-// Histories returns how many random histories a model plays. That is all of them if -histories is given or the long
-// tests run, and otherwise a tenth.
+// Histories returns how many random histories a model plays. That is all of them if -histories is given, or if the
+// long tests run without -short, and otherwise a tenth. The race detector, for which CI uses -short, finds nothing in a
+// model's single goroutine however many histories it plays.
 func Histories[N int | uint64](all N) N {
-	full := RunsLong()
+	full := RunsLong() && !testing.Short()
 	flag.Visit(func(f *flag.Flag) { full = full || f.Name == "histories" })
 	if full {
 		return all

@@ -196,7 +196,7 @@ func TestModelCatchesBrokenFiles(t *testing.T) {
 			return ""
 		}
 		caught := false
-		for seed := catchingSeeds[f]; seed < 1000 && !caught; seed++ {
+		for seed := catchingSeeds[f]; seed < catchingSeeds[f]+1000 && !caught; seed++ {
 			caught = strings.Contains(string(breaks(seed)), "lacks the answered write")
 		}
 		if !caught {

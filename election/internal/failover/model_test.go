@@ -649,14 +649,8 @@ func (w *world) anything() {
 	w.settle()
 }
 
-// few is how many histories are played: in one thread the race detector, for which
-// -short is, finds nothing however many they are.
-func few() int {
-	if testing.Short() {
-		return *histories / 10
-	}
-	return testkit.Histories(*histories)
-}
+// few is how many histories are played.
+func few() int { return testkit.Histories(*histories) }
 
 // Whatever happens: every master keeps the promise, no write is answered before the holders of that moment confirmed
 // it, no replaced master answers what the next ones lack, and the group comes back.
@@ -670,8 +664,9 @@ func TestModelAnything(t *testing.T) {
 
 // catchingSeeds are those at which TestModelCatchesBrokenRules begins, for faults that only one
 // history in dozens shows. After a change of the model it may have to continue from there.
-var catchingSeeds = map[fault]uint64{readyAtOnce: 1097, saysWithoutTaking: 58, countsCopies: 358, forgetsCopies: 311, excusesLoading: 43,
-	recordsWithoutSync: 52, feedsPastCutoff: 2, omitsOffset: 270, omitsReceivers: 8, hidesLaterRoles: 9, trustsCopiedDirs: 25}
+var catchingSeeds = map[fault]uint64{readyAtOnce: 1097, saysWithoutTaking: 58, countsCopies: 500, forgetsCopies: 470, excusesLoading: 43,
+	recordsWithoutSync: 779, feedsPastCutoff: 2, omitsOffset: 270, omitsReceivers: 8, hidesLaterRoles: 9, trustsCopiedDirs: 25,
+	verifiesNothing: 39}
 
 // The model is worth something: each rule that is broken on purpose is caught.
 func TestModelCatchesBrokenRules(t *testing.T) {
