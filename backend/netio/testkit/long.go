@@ -17,8 +17,8 @@ func Long(t testing.TB) {
 }
 
 // Histories returns how many random histories a model plays. That is all of them if -histories is given, or if the
-// long tests run without -short, and otherwise a tenth. The race detector, for which CI uses -short, finds nothing in a
-// model's single goroutine however many histories it plays.
+// long tests run without -short, and otherwise a tenth. CI's stage "race" uses -short, because a model's single
+// goroutine has no data races however many histories it plays.
 func Histories[N int | uint64](all N) N {
 	full := RunsLong() && !testing.Short()
 	flag.Visit(func(f *flag.Flag) { full = full || f.Name == "histories" })
