@@ -97,10 +97,13 @@ func aclDelUser(s *session, x *commands.Ctx) {
 	x.Int(int64(deleted))
 }
 
-// killUser closes all connections of a deleted user.
-func (n *Node) killUser(caller *session, user *acl.User) {
-	n.Feeds.DropUser(user.Name())
-	n.clients.kill(caller, func(c *session) bool { return c.user == user || c.proxy.limited && c.proxy.user == user })
+// killUser closes all connections of deleted users.
+func (n *Node) killUser(caller *session, users ...*acl.User) {
+	for _, user := range users {
+		n.Feeds.DropUser(user.Name())
+	}
+	deleted := setOfUsers(users)
+	n.clients.kill(caller, func(c *session) bool { return deleted[c.user] || c.proxy.limited && deleted[c.proxy.user] })
 }
 
 // nativeUser implements HOLDFAST USER, by which a proxy tells a user from a deleted one of the same name.
@@ -135,9 +138,7 @@ func aclLoad(s *session, x *commands.Ctx) {
 		x.Err("ERR " + err.Error())
 		return
 	}
-	for _, user := range gone {
-		n.killUser(s, user)
-	}
+	n.killUser(s, gone...)
 	n.rulesChanged(n.users.Default())
 	n.clients.kill(s, (*session).hasForbiddenSubscription)
 	n.Settings.NoteACLFile(nil)

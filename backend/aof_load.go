@@ -65,12 +65,21 @@ func (n *Node) loadLog() (head []byte, err error) {
 	if err := n.readLog(n.Tasks.Context(), s); err != nil {
 		return nil, err
 	}
+	torn := s.inHeader()
+	if torn { // supply the Place that a crash has cut off; the head repeats it in the file
+		if err := s.Place(aof.Place{ID: s.header.ID, Offset: s.header.Offset, Epoch: s.header.Epoch, For: aof.CurrentReleases}); err != nil {
+			return nil, err
+		}
+	}
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
 	keys := n.Store.Len()
 	n.saves.NoteLoaded(keys)
 	n.saves.MarkClean()
 	n.aof.MarkLoaded(s.drift())
+	if s.copied {
+		n.identity.NoteCopy()
+	}
 	n.Log.Info(fmt.Sprintf("DB loaded from append only file: %.3f seconds", time.Since(began).Seconds()), "keys", keys)
 	defer n.gate.hideLoadedData()
 	if s.placed {
@@ -78,7 +87,7 @@ func (n *Node) loadLog() (head []byte, err error) {
 			n.Stream.Reset(repl.NewHistory(repl.NewID(), at.Epoch, at.Offset), at.Offset, n.Stream.ResumePoint().DB)
 		}
 		n.continueHistory()
-		if n.Role.Kind != role.Master && !s.edited {
+		if n.Role.Kind != role.Master && !s.edited && !torn {
 			return nil, nil
 		}
 	} else {
@@ -113,13 +122,21 @@ type logSink struct {
 	resume bool // restore the replication ID and offset from the files
 	placed bool // a replication position has been read from the files
 	edited bool // a file was edited by hand
+	copied bool // a file was copied while it was being written
 
 	counted uint64 // the offset as earlier releases count it, which ignore omitted messages
 
 	header repl.Cut // the stream at the last Place, while only SELECT has followed it
 	told   string   // the repl.CommitInfo of a base without a preamble, until the Place at its end
 	stamps string   // the same for its repl.Stamps
+
+	selected bool // the last unit was a SELECT, as at the end of a base without a preamble
+	db       int  // the database after the last unit
 }
+
+// inHeader reports whether a SELECT, and nothing else, has followed the last Place. In the header of a replica's file
+// that is no part of the stream, so the offset is too high until the next Place.
+func (s *logSink) inHeader() bool { return s.header.ID != "" && s.n.Stream.Offset() > s.header.Offset }
 
 // drift returns by how many bytes earlier releases fall short of the offset that has been replayed.
 func (s *logSink) drift() uint64 {
@@ -201,6 +218,8 @@ func (s *logSink) Unit(u *aof.Unit) error {
 		return err
 	}
 	n.tick()
+	s.copied = s.copied || u.Belated
+	s.selected, s.db = u.Selects && len(u.Commands) == 0, u.DB
 	if u.Stamp != 0 {
 		n.aof.MarkStamped()
 	}
@@ -304,7 +323,11 @@ func (s *logSink) Place(p aof.Place) error {
 	case s.placed && p.Offset == at && h.DataEpoch() == p.Epoch:
 		n.Stream.Continue(p.ID)
 	default:
-		n.Stream.Reset(repl.NewHistory(p.ID, p.Epoch, p.Offset), p.Offset, n.Stream.ResumePoint().DB)
+		db := n.Stream.ResumePoint().DB
+		if s.selected {
+			db = s.db
+		}
+		n.Stream.Reset(repl.NewHistory(p.ID, p.Epoch, p.Offset), p.Offset, db)
 		if p.ID == s.header.ID && p.Offset == s.header.Offset { // only takes back the SELECT with which a replica begins a file
 			n.Stream.RestoreCommitInfo(s.header.CommitInfo, false)
 			n.Stream.Stamps().Restore(s.header.Backup)

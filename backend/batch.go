@@ -74,9 +74,7 @@ func (n *Node) runBatch(s *session, in []byte) (took int, more bool) {
 	}
 	n.endBatch(s, x, start)
 	n.tracker.broadcast()
-	if n.links.replies.Evicted() {
-		n.assureWaiting()
-	}
+	n.assureWaiting()
 	n.current.loop = nil
 	return took, more
 }
@@ -144,6 +142,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		}
 		if !s.batch.usesData && len(args) > 0 && stallsForLease(s, args) {
 			s.batch.mayAwaitLease = true
+			s.holdup.note()
 			break
 		}
 		if n.PausedUntil != 0 && len(args) > 0 && !n.Mu.Yielded() && !s.skipsRequest(args) && n.stallsFor(s, args, in[took:]) {
@@ -168,6 +167,7 @@ func (n *Node) runRequests(s *session, x *commands.Ctx, in []byte) (took int, mo
 		default:
 			n.serve(s, x, args)
 		}
+		s.holdup.end()
 	}
 	return took, false
 }

@@ -57,7 +57,7 @@ func (b *blocking) block(s *session, h *handler, args [][]byte, wait *commands.W
 	w.queued = b.Add(s, w.keys, w.onNoKey)
 	w.countMemory(s, 1)
 	if wait.Until > 0 {
-		w.timer = s.conn.Loop().After(untilMilli(wait.Until, b.DataNow), func() { b.timedOut(s, w) })
+		w.timer = s.conn.Loop().After(s.holdup.remaining(untilMilli(wait.Until, b.DataNow)), func() { b.timedOut(s, w) })
 	}
 }
 

@@ -149,7 +149,7 @@ func (n *Node) tryChange(next *conf.NodeConfig, changed []string) error {
 			return &conf.SetError{Name: "dir", Err: err}
 		}
 	}
-	if err := n.dirs.Change(next, changed, &n.Role); err != nil {
+	if err := n.dirs.Change(next, changed, &n.Role, &n.Files); err != nil {
 		return err
 	}
 	if err := n.ports.fitMoreClients(next.MaxClients); err != nil {

@@ -101,9 +101,10 @@ func (n *Node) everySecond() {
 	n.readLease.forgetOldUses()
 	n.leaseConsent.review()
 	n.observer.ready.noteHolder(n.Stream)
-	if write := n.setup.Capture(false); write != nil {
+	if write := captureSetup(n, false); write != nil {
 		n.Tasks.Go(write)
 	}
+	n.watcher.Tick()
 	n.saves.SaveIfDue()
 	n.aof.RewriteIfDue()
 	n.copy.Tick()

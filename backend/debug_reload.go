@@ -67,6 +67,7 @@ func (n *Node) reload(how reloading) error {
 		return err
 	}
 	if how.noSave {
+		n.Files.Adopt(name, nil)
 		n.backup.NoteUnrecorded()
 		n.watchProof.NoteUnrecorded()
 	}
@@ -97,7 +98,7 @@ func (n *Node) saveAtOnce(name string) error {
 	if err := os.WriteFile(temp, enc.Seal(enc.Take(rdb.Piece{}), true), 0o640); err != nil {
 		return err
 	}
-	return os.Rename(temp, name)
+	return n.Files.Update(name, func() error { return os.Rename(temp, name) })
 }
 
 var errConflict = errors.New("the snapshot contains a key that already exists in memory; add MERGE to DEBUG RELOAD to overwrite such keys")

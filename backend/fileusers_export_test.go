@@ -23,5 +23,12 @@ func (n *Node) LacksListings() bool {
 	return slices.Contains(n.UserNotices(), "users-unknown")
 }
 
+// IsListed reports whether the master has replicated what this node's files say now.
+func (n *Node) IsListed() bool {
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	return n.setup.IsListed()
+}
+
 // ControlPortNumber returns the node's control port.
 func (n *Node) ControlPortNumber() int { return n.ports.control.Port() }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/backend"
 	"holdfast/backend/netio/testkit"
@@ -20,11 +21,12 @@ type filedGroup struct {
 	nodes []*savingNode
 	down  map[*savingNode]bool
 	epoch int
+	saved map[*savingNode]map[string][]byte // the files at the last step "snapshot"
 	lead  *savingNode
 }
 
 func newFiledGroup(t *testing.T, file string) *filedGroup {
-	g := &filedGroup{t: t, file: file, down: map[*savingNode]bool{}}
+	g := &filedGroup{t: t, file: file, down: map[*savingNode]bool{}, saved: map[*savingNode]map[string][]byte{}}
 	for range 3 {
 		g.add("a:1")
 	}
@@ -42,11 +44,11 @@ func (g *filedGroup) add(users ...string) {
 
 // write replaces a node's users, each of which is given as name:password, and further rules after commas.
 func (g *filedGroup) write(n *savingNode, users []string) {
-	var text string
+	var text strings.Builder
 	for _, u := range users {
-		text += "user " + strings.ReplaceAll(strings.Replace(u, ":", " on +@all >", 1), ",", " ") + "\n"
+		text.WriteString("user " + strings.ReplaceAll(strings.Replace(u, ":", " on +@all >", 1), ",", " ") + "\n")
 	}
-	n.edit(g.file, text)
+	n.edit(g.file, text.String())
 }
 
 func (g *filedGroup) running() []*savingNode {
@@ -55,6 +57,10 @@ func (g *filedGroup) running() []*savingNode {
 
 func (g *filedGroup) start(n *savingNode) {
 	n.start()
+	g.follow(n)
+}
+
+func (g *filedGroup) follow(n *savingNode) {
 	if delete(g.down, n); g.lead != nil && g.lead != n {
 		n.group("", fmt.Sprintf("FOLLOW g %d 127.0.0.1 %d", g.epoch, g.lead.port))
 		n.awaitCopyOf(g.lead.process)
@@ -149,9 +155,36 @@ func (g *filedGroup) act(n *savingNode, action string, users []string) {
 	case "edit":
 		g.write(n, users)
 	case "reload":
-		if g.write(n, users); backend.Reload(n.node) != nil {
-			g.t.Fatal("the reload has failed")
+		g.reload(n, users)
+	case "applied", "ignored": // a reload, and its outcome
+		g.act(n, "reload", users)
+		if said := backend.Overridden(n.node); strings.Contains(said, "the group ignores") != (action == "ignored") || strings.Contains(said, "only at this node") {
+			g.t.Fatalf("the reload says %q", said)
 		}
+	case "unconfirmed":
+		g.act(n, "reload", users)
+		if said := backend.Overridden(n.node); !strings.Contains(said, "only at this node") {
+			g.t.Fatalf("the reload says %q", said)
+		}
+	case "start-alone":
+		n.start()
+	case "follow":
+		g.follow(n)
+	case "refuses":
+		if _, err := ask(g.t, n.data, users...); err == nil || !strings.Contains(err.Error(), "the group ignores") {
+			g.t.Fatalf("%v answers %v", users, err)
+		}
+	case "snapshot":
+		g.saved[n] = n.files()
+	case "roll-back":
+		n.putFiles(g.saved[n])
+	case "restore": // from a copy, which has another node ID
+		n.home = g.t.TempDir()
+		n.putFiles(g.saved[n])
+	case "empty":
+		n.home = g.t.TempDir()
+		n.edit("redis.conf", "aclfile users.acl\n")
+		g.write(n, users)
 	case "lose-file":
 		if os.Remove(filepath.Join(n.home, g.file)) != nil || backend.Reload(n.node) == nil {
 			g.t.Fatal("the reload must fail without the file")
@@ -176,6 +209,27 @@ func (g *filedGroup) act(n *savingNode, action string, users []string) {
 	default:
 		g.t.Fatal("unknown action ", action)
 	}
+}
+
+// reload edits the file, and returns when the master has replicated the node's listing. The node itself waits only a
+// second for that.
+func (g *filedGroup) reload(n *savingNode, users []string) {
+	connected := !g.down[n] && !g.down[g.lead]
+	if connected { // a listing that is still on its way could arrive after the reload
+		testkit.Eventually(g.t, "the master has the earlier listing", n.node.IsListed)
+	}
+	g.write(n, users)
+	began := time.Now()
+	if backend.Reload(n.node) != nil {
+		g.t.Fatal("the reload has failed")
+	}
+	if !connected {
+		return
+	}
+	if !n.node.IsListed() && time.Since(began) < time.Second {
+		g.t.Error("the reload has not waited for the master")
+	}
+	testkit.Eventually(g.t, "the master has the listing", n.node.IsListed)
 }
 
 // At first, all files have the user a with the password 1. SAVE stands for ACL SAVE or CONFIG REWRITE.

@@ -84,7 +84,7 @@ func (f *follower) ResumePoint() repl.ResumePoint {
 	f.lockEngine()
 	defer f.Mu.Unlock()
 	from := f.Stream.ResumePoint()
-	from.Unfit = !f.Fitness.Fit() || f.copy.WantsResync()
+	from.Unfit = !f.Fitness.Fit() || f.copy.WantsResync() || f.identity.NeedsFullResync()
 	return from
 }
 

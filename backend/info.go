@@ -225,6 +225,9 @@ func (s infoSource) Replication() info.Replication {
 		Site: s.f.site, Refusal: s.f.refusal, DiskError: n.disk.Report(n.disk.Needs(), time.Now()).Fault,
 		Conditions: n.observer.conditions().InfoLines(), Holder: st.Managed && n.observer.ready.holderIn.Load() == st.Epoch,
 	}
+	if known := n.joiner.Sentinels(); known != nil && known.Group == st.Group {
+		f.Whereabouts = protocol.Whereabouts{Group: known.Name, GroupID: known.Group, Sentinels: known.Addrs, TLS: cfg.TLS.Outgoing || cfg.TLS.GroupCA != ""}
+	}
 	own := n.copy.Status()
 	f.Copies = info.Copies{LastEqual: max(0, own.LastEqual.Unix()), Differ: own.Differ, Overdue: own.Overdue, Withheld: own.Withheld}
 	if stamps := n.Stream.Stamps(); !n.Loading.Load() { // the loader changes them without the lock

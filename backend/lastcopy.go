@@ -24,7 +24,7 @@ import (
 //     writes fit into the file of discarded writes or were never confirmed; outside, after REPLICAOF.
 //  4. Outside a group, a master may start a new history at every restart, as a cache does, and its replicas
 //     must follow it unattended. So a replica saves what it has received from that master only until it has
-//     maxUnused directories, and a replica without data files follows even if it cannot save.
+//     maxUnused such copies, and a replica without data files follows even if it cannot save.
 //
 // Whatever the histories say, a replica that cannot apply its master's stream keeps its data too (persist.Unapplied).
 type lastCopy struct {

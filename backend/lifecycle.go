@@ -180,7 +180,7 @@ func (n *Node) Close() (err error) {
 	}
 	n.targets.Sweep(time.Now())
 	n.Mu.Lock()
-	if write := n.setup.Capture(true); write != nil {
+	if write := captureSetup(n, true); write != nil {
 		defer write() // runs after the unlock
 	}
 	defer n.Mu.Unlock()

@@ -19,7 +19,7 @@ import (
 func (n *Node) findData(cfg *conf.NodeConfig) (load func() error) {
 	name := filepath.Join(cfg.Dir, cfg.DBFilename)
 	_, missing := os.Stat(name)
-	n.keeper.NoteSnapshot(name)
+	n.Files.Adopt(name, nil)
 	n.keeper.Look()
 	err := n.aof.OpenDir(cfg)
 	if err == nil && !cfg.AppendOnly && n.aof.Dir().Exists() {

@@ -169,7 +169,11 @@ func TestScriptOfSlowCommandsBecomesBusy(t *testing.T) {
 	p := begin(t, t.TempDir(), "--busy-reply-threshold", "20")
 	p.addLongKey()
 	other := p.dial(p.port)
-	script := p.answer("EVAL", "for i = 1, 500 do redis.call('KEYS', ARGV[1]) end return 'done'", "0", "*"+strings.Repeat("a", 16)+"b")
+	pattern := "*" + strings.Repeat("a", 16) + "b"
+	if testing.Short() { // under -race, each command would take seconds
+		pattern = "*aab"
+	}
+	script := p.answer("EVAL", "for i = 1, 500 do redis.call('KEYS', ARGV[1]) end return 'done'", "0", pattern)
 	testkit.Eventually(t, "the script ends", func() bool {
 		_, err := ask(t, other, "SCRIPT", "KILL")
 		return err == nil || len(script) > 0

@@ -78,6 +78,7 @@ type Node struct {
 	loading   persist.Loader
 	discarded persist.Discarded
 	keeper    persist.Keeper
+	watcher   persist.Watcher
 	replaced  standbyfeed.Replaced
 	feeder    standbyfeed.Feeder
 	lastCopy  lastCopy
@@ -209,6 +210,7 @@ func assemble(settings *conf.Settings[conf.NodeConfig], log *slog.Logger, users 
 	if err := n.repair.checkStateFiles(cfg); err != nil {
 		return nil, err
 	}
+	n.Files.AdoptStateFiles(cfg.Dir)
 	if err := n.identity.Claim(cfg); err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ func (o *observer) conditions() (cs protocol.Conditions) {
 	n.upstream.Report(&cs)
 	o.reportRejoin(&cs)
 	n.repair.report(&cs)
+	n.watcher.Report(&cs)
 	n.keeper.Report(&cs)
 	cs = append(cs, n.copy.Status().Conditions...)
 	n.clock.report(&cs)

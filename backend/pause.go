@@ -160,6 +160,9 @@ func (n *Node) stallsFor(s *session, args [][]byte, pipeline []byte) bool {
 	if !p.asked.All && !n.mayWrite(s, h, args) || n.commands.endsPause(args) || p.spares(s, h.cmd, pipeline) {
 		return false
 	}
+	if p.asked.Until == 0 {
+		s.holdup.note()
+	}
 	p.stalled.Add(s)
 	return true
 }

@@ -39,7 +39,6 @@ type proxyLinks struct {
 	address  addressFence
 	sessions sessionFence
 	replies  replycache.Cache
-	assured  protocol.Position // position at which proxies were last told that their unanswered requests had not run (assureWaiting)
 
 	notice    protocol.Pipelines // reused for parsing
 	allowance replycache.Allowance
@@ -180,7 +179,7 @@ func sendHeartbeat(s *session, done func()) {
 			s.conn.Unbundle() // the evidence is the state of the link's own socket
 			s.sendHere(heartbeat, 0, 0)
 		}
-		done()
+		s.conn.Loop().Post(done) // after the loop has flushed its output
 	})
 }
 
@@ -268,19 +267,16 @@ func (s *session) endProxyLink() {
 
 // assureWaiting tells proxies that their unanswered requests have not run as of the current replication
 // offset, so that they can still retry them safely. Normally, a request's absence from the reply cache
-// shows that it did not run. That no longer holds once the cache has evicted entries, which is when
-// assureWaiting is called. It sends nothing if the evicted entries are older than its previous
-// message. The engine lock is held.
+// shows that it did not run. That no longer holds once this node or the next master has evicted later
+// writes, so the cache asks for an assurance in time. The engine lock is held.
 func (n *Node) assureWaiting() {
-	missing := n.links.replies.AckEviction()
-	if !n.Stream.Active() || missing.Before(n.links.assured) {
-		return
+	if n.links.replies.NeedsAssurance(n.links.conns.Len()) && n.Stream.Active() {
+		n.links.assure(n.Stream.Position())
 	}
-	n.links.assure(n.Stream.Position())
 }
 
 func (l *proxyLinks) assure(now protocol.Position) {
-	l.assured = now
+	l.replies.NoteAssurance(now)
 	frame := protocol.AppendStillBlocked(nil, now)
 	for s := range l.conns.Values {
 		switch {

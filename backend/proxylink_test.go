@@ -183,7 +183,7 @@ func TestLinkHasOneConnection(t *testing.T) {
 	})
 }
 
-// If there are too many links, the node forgets the oldest replies. Before that it tells waiting
+// If there are too many links, the node forgets the oldest replies. Long before that it tells waiting
 // links, so that it stays known that they were not served.
 func TestWaitingLinksAreTold(t *testing.T) {
 	testkit.Slow(t)
@@ -195,10 +195,12 @@ func TestWaitingLinksAreTold(t *testing.T) {
 	m.blocked(1)
 	begun := waits.at
 	for i := range 4096 + 1 {
+		_ = busy.SetDeadline(time.Now().Add(patience)) // on a busy machine, all round trips together take longer
 		busy.send(fmt.Sprintf("HOLDFAST LINK l%d\r\nINCR n\r\n", i))
 		busy.next()
 		busy.next()
 	}
+	_ = waits.SetDeadline(time.Now().Add(patience))
 	told := waits.Through(">3\r\n+hfw\r\n:") + waits.Through("\n") + waits.Through("\n")
 	var at [2]uint64
 	if _, err := fmt.Sscanf(told[strings.Index(told, ">3\r\n+hfw"):], ">3\r\n+hfw\r\n:%d\r\n:%d\r\n", &at[0], &at[1]); err != nil {
@@ -208,11 +210,10 @@ func TestWaitingLinksAreTold(t *testing.T) {
 		t.Errorf("it was told %d, and stood at %d", at, begun)
 	}
 	other := m.counted("other", 2)
-	if _, got, known := other.position("waits", 0, at, m.runID()); !known || len(got) != 0 {
-		t.Errorf("%v %v", known, got)
-	}
-	if _, _, known := other.position("waits", 0, begun, m.runID()); known {
-		t.Error("known at a place that is forgotten")
+	for _, since := range [][2]uint64{at, begun} { // the frame may be lost with the master
+		if _, got, known := other.position("waits", 0, since, m.runID()); !known || len(got) != 0 {
+			t.Errorf("since %d: %v %v", since, known, got)
+		}
 	}
 }
 

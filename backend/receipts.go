@@ -65,7 +65,7 @@ func (l *proxyLinks) sweep(node *engine.State) {
 		l.announce(node, abandoned)
 		node.Publish()
 	}
-	if now := node.Stream.Position(); now != l.assured && !node.Feeds.KnowReceipts() { // such a replica evicts links that this node keeps
+	if now := node.Stream.Position(); now != l.replies.Assured() && !node.Feeds.KnowReceipts() { // such a replica evicts links that this node keeps
 		l.assure(now)
 	}
 }

@@ -24,10 +24,14 @@ func Reload(n *Node) error {
 		if err := n.ports.group.Refresh(); err != nil && !slices.Contains(others, "tls-group-ca") {
 			return err
 		}
-		defer n.ports.group.Refresh() // ends plain links if tls-group-optional was turned off
+		defer n.ports.group.Refresh()                // ends plain links if tls-group-optional was turned off
+		users := readUsers(n, read, changes, others) // takes long for many users
 		n.Mu.Lock()
 		defer n.Mu.Unlock()
-		changed, fixed, err = n.applyReload(read, changes, others)
+		if users.config != n.Config() || users.fileText != n.users.FileText() { // a command has come between
+			users = readUsers(n, read, changes, others)
+		}
+		changed, fixed, err = n.applyReload(read, changes, users)
 		return err
 	})
 	if err != nil {
@@ -52,8 +56,8 @@ func Unapplied(n *Node) (restart, notes []string) {
 	return restart, notes
 }
 
-// Overridden names the edits of users that the last Reload has read, but that a command overrides, each with the command
-// that applies it. The text may have hashes of passwords. It is "" if there are no such edits.
+// Overridden names the edits of users that the last Reload has read, but that a command overrides or the group ignores,
+// each with its remedy. The text may have hashes of passwords. It is "" if there are no such edits.
 func Overridden(n *Node) string {
 	n.Mu.Lock()
 	defer n.Mu.Unlock()
@@ -64,35 +68,53 @@ func Overridden(n *Node) string {
 // can change them, but CONFIG SET cannot.
 var userSources = []string{"user", "aclfile", "password", "password-file", "password-optional"}
 
-// applyReload atomically applies a reloaded configuration. It returns the directives that it changed and
-// those that need a restart. The engine lock is held.
-func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []string) (changed, fixed []string, err error) {
-	if n.Tasks.Canceled() { // Close may already have closed the append-only file and freed the store
-		return nil, nil, errors.New("the node is stopping")
-	}
-	next := *n.Config()
+// reloadedUsers is what a reload has found in the files that define users.
+type reloadedUsers struct {
+	userconf.Changes
+	err    error
+	file   string   // the ACL file, or ""
+	others []string // the changed directives that CONFIG SET cannot change
+
+	config   *conf.NodeConfig // that the files were compared with
+	fileText string           // of the ACL file that they were compared with
+}
+
+// readUsers compares the users in the files with those that the node last read or wrote. It needs no lock.
+func readUsers(n *Node, read *conf.NodeConfig, changes []conf.Pair, others []string) reloadedUsers {
+	r := reloadedUsers{others: others, config: n.Config(), fileText: n.users.FileText()}
+	next := *r.config
 	next.MasterUser = read.MasterUser
 	if slices.ContainsFunc(changes, func(p conf.Pair) bool { return p.Name == "requirepass" }) {
 		next.RequirePass = read.RequirePass
 	}
-	if n.Role.Managed && !slices.Equal(read.Users, next.Users) && !slices.Contains(others, "user") { // an edit has undone a CONFIG REWRITE
-		others = append(others, "user")
+	if n.SharedRole.Load().Managed && !slices.Equal(read.Users, next.Users) && !slices.Contains(others, "user") { // an edit has undone a CONFIG REWRITE
+		r.others = append(slices.Clone(others), "user")
 	}
-	if slices.Contains(others, "user") {
+	if slices.Contains(r.others, "user") {
 		next.Users = read.Users
 	}
-	if slices.Contains(others, "aclfile") {
+	if slices.Contains(r.others, "aclfile") {
 		next.ACLFile = read.ACLFile
 	}
-	from, to := groupsetup.UsersIn(n.Config()), groupsetup.UsersIn(&next)
+	from, to := groupsetup.UsersIn(r.config), groupsetup.UsersIn(&next)
 	defined, err := to.All()
-	if err != nil {
-		return nil, nil, err
+	if err == nil {
+		r.Changes, err = userconf.ChangesOf(n.users, from, to, defined)
 	}
-	users, err := userconf.ChangesOf(n.users, from, to, defined)
-	if err != nil {
-		return nil, nil, err
+	r.file, r.err = to.File, err
+	return r
+}
+
+// applyReload atomically applies a reloaded configuration. It returns the directives that it changed and
+// those that need a restart. The engine lock is held.
+func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, users reloadedUsers) (changed, fixed []string, err error) {
+	if n.Tasks.Canceled() { // Close may already have closed the append-only file and freed the store
+		return nil, nil, errors.New("the node is stopping")
 	}
+	if users.err != nil {
+		return nil, nil, users.err
+	}
+	others := users.others
 	// Apply the group's shared password first, because it may replace requirepass. The checks below
 	// need the resulting password to refuse changes that would lock out the group's own nodes,
 	// sentinels and proxies.
@@ -134,8 +156,8 @@ func (n *Node) applyReload(read *conf.NodeConfig, changes []conf.Pair, others []
 	if err := n.Settings.Put(sources...); err != nil {
 		return nil, nil, err
 	}
-	if len(users.Names()) > 0 && to.File != "" && !slices.Contains(changed, "aclfile") {
+	if len(users.Names()) > 0 && users.file != "" && !slices.Contains(changed, "aclfile") {
 		changed = append(changed, "aclfile")
 	}
-	return changed, fixed, n.setup.Reloaded(users, read.RequirePass)
+	return changed, fixed, n.setup.Reloaded(users.Changes, read.RequirePass)
 }

@@ -138,7 +138,7 @@ func (r *repair) keepFiles() error {
 
 // removeFiles is the second half of rule 3. Afterwards the directory is that of a node that has started empty.
 func (r *repair) removeFiles() error {
-	err := r.files.Remove()
+	err := r.files.Remove(&r.n.Files)
 	if err == nil && r.hasLog {
 		err = r.n.aof.ReopenDir()
 	}

@@ -184,7 +184,7 @@ func (n *Node) newFeeds() *repl.Feeds {
 		Stream: n.Stream, Confirm: n.Confirm, Source: (*source)(n), Names: n.identity.Names, Dir: n.Config().Dir, Log: n.Log,
 		Timeout:    func() time.Duration { return n.Config().ReplTimeout },
 		SyncDelay:  func() (time.Duration, int) { c := n.Config(); return c.ReplSyncDelay, c.ReplSyncMaxReplicas },
-		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home()},
+		CutoffFile: &rolechange.CutoffFile{Dir: n.dirs.Home(), Files: &n.Files},
 		Standby:    &n.feeder,
 		Accesses:   n.accesses.own.Log,
 		Now:        n.clock.followedTime,

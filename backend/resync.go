@@ -277,6 +277,7 @@ func (r *resync) install(fresh *store.Store, about rdb.Info) (old *store.Store, 
 	n.gate.hideLoadedData()
 	n.Fitness.Restore()
 	n.copy.Resynced()
+	n.identity.Resynced()
 	n.Feeds.DropAll("the data was replaced by a full resync")
 	return old, nil
 }

@@ -144,6 +144,27 @@ func TestRewatchNeedsAProof(t *testing.T) {
 	refused("a change outside the stream", c, mark, "0", "key:0")
 }
 
+// The first watchers of a crowd run their transactions while the others are still reconnecting.
+func TestRewatchOutlastsTheBacklog(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	m := found(t, 1, 0, "--repl-backlog-size", "64kb")[0]
+	m.group("", "PROBE g 1 1 1 "+m.fact("g 1 1 1", "nonce")+" 3600000")
+	c := m.counted("aa", 2)
+	c.ask("SET", "k", "v")
+	mark := c.mark("WATCH", "k", "changed")
+	c.ask("SET", "changed", "v")
+	for i := range 40 {
+		if !c.rewatches(mark, "0", "k") {
+			t.Fatalf("the mark is refused after %d writes", i)
+		}
+		c.ask("SET", "other", strings.Repeat("x", 16<<10))
+	}
+	if c.rewatches(mark, "0", "changed") {
+		t.Error("a change that has left the backlog is forgotten")
+	}
+}
+
 // A proxy that has not learned of the failover would otherwise be told that its keys have changed.
 func TestFullResyncClosesAWatchingLink(t *testing.T) {
 	t.Parallel()

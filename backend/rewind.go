@@ -331,7 +331,8 @@ func (s *rewind) spansCut(u *aof.Unit) bool {
 // Place applies an annotation of the append-only file that records a replication ID and offset, unless
 // it lies in the part of the file that is being removed.
 func (s *rewind) Place(p aof.Place) error {
-	if s.pastCut() {
+	endsHeader := !s.reached && s.inHeader() && p.Offset <= s.header.Offset // its SELECT may only seem to reach the cut
+	if !endsHeader && s.pastCut() {
 		return nil
 	}
 	return s.logSink.Place(p)

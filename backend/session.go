@@ -102,6 +102,7 @@ type session struct {
 	replyMode replyMode
 	batch     batch
 	reach     reachWait
+	holdup    holdup
 
 	pending         ackgate.PendingReplies
 	closeWhenSent   bool         // close the connection once the replies in s.pending have been sent

@@ -206,6 +206,7 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	}
 	fit := n.Fitness.Fit() // false if this replica's data is inconsistent, in which case it must not overwrite the data files
 	first := n.aof.LacksBase() && fit
+	mayRestore := n.life.started.Load() && !n.scripts.dead
 	n.Mu.Unlock()
 	if first && !m.closeFirst && !m.force {
 		n.Log.Error("Writing initial AOF, can't exit.")
@@ -213,6 +214,9 @@ func (n *Node) attempt(m shutdownOptions) (ended bool, err error) {
 	}
 	if m.closeFirst {
 		err = n.disconnect()
+	}
+	if mayRestore {
+		n.watcher.RestoreAtExit()
 	}
 	switch {
 	case first && m.force && !m.closeFirst:

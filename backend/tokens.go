@@ -53,7 +53,7 @@ func isRevoked(n *Node, token string) bool { return token != "" && !n.tokens.Has
 func learnTokens(n *Node, list datadir.TokenList) {
 	changed := n.tokens.Learn(list, time.Now())
 	n.Tasks.Go(func() {
-		if err := n.tokens.Save(n.Config().Dir); err != nil && changed { // each repetition of the list tries again
+		if err := n.tokens.Save(&n.Files, n.Config().Dir); err != nil && changed { // each repetition of the list tries again
 			n.Log.Warn("Cannot store the proxies' tokens: after a restart, the node uses the former ones until it hears from the sentinels", "err", err)
 		}
 	})

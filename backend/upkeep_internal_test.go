@@ -9,7 +9,7 @@ import (
 	"holdfast/backend/internal/store"
 )
 
-// Each job has work for many short turns. Between commands that take seconds, it must need only a few.
+// Each job has work for many short turns. Between commands that take seconds, it must get long ones instead.
 func TestJobsFinishBetweenLongCommands(t *testing.T) {
 	const keys, mostTurns = 1<<17 + 1, 8 // the last key makes the table grow
 	fill := func(n *Node, expire int64) {
@@ -66,39 +66,42 @@ func TestJobsFinishBetweenLongCommands(t *testing.T) {
 			n.Tasks.Go(n.cron)
 			n.Tasks.Go(n.upkeep.Run)
 			n.Tasks.Go(n.memory.Compactor.Run)
-			if turns := turnsUntil(t, n, job.done); turns > mostTurns {
-				t.Errorf("the job took %d turns, want at most %d", turns, mostTurns)
+			if turns := shortTurnsUntil(t, n, job.done); turns > mostTurns {
+				t.Errorf("the job took %d short turns, want at most %d", turns, mostTurns)
 			}
 		})
 	}
 }
 
-// turnsUntil imitates long commands that run back to back until done returns true. It returns how often background work
-// made progress between two of them.
-func turnsUntil(t *testing.T, n *Node, done func(*Node) bool) (turns int) {
+// shortTurnsUntil imitates long commands that run back to back until done returns true. It returns how often a job had a
+// short turn between two of them. Long turns and cron ticks do not count, because a slower machine needs more of both.
+func shortTurnsUntil(t *testing.T, n *Node, done func(*Node) bool) (turns int) {
 	type progress struct {
 		upkeep  int64
 		compact store.CompactStats
 	}
 	var last progress
+	var ticks int64
+	released := time.Now()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
 		n.Mu.Lock()
 		now, finished := progress{compact: n.Store.Stats.Compact}, done(n)
 		if n.upkeep.Busy() {
 			now.upkeep = n.timing.turns.Cron
 		}
-		if now != last {
+		if now != last && n.timing.turns.Count == ticks && time.Since(released) < pacing.MaxTurn/2 {
 			turns++
 		}
-		last = now
+		last, ticks = now, n.timing.turns.Count
 		time.Sleep(2 * time.Millisecond) // long enough for the mutex to pass to a job that waits
 		n.CommandTime += 4 * pacing.MaxTurn
+		released = time.Now()
 		n.Mu.Unlock()
 		if finished {
 			return turns
 		}
 	}
-	t.Fatalf("the job has not finished after %d turns", turns)
+	t.Fatalf("the job has not finished after %d short turns", turns)
 	return turns
 }
 

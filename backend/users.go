@@ -92,18 +92,27 @@ func (n *Node) forbidsQueued(s *session, q queued) string {
 		"This command is no longer allowed for the following reason: " + why
 }
 
-// rulesChanged applies a user's new ACL rules to existing connections. It closes the user's
+// rulesChanged applies users' new ACL rules to existing connections. It closes the users'
 // connections that subscribe to channels that are now forbidden. If the default user no longer needs a
 // password, the request size limits for unauthenticated clients are lifted.
-func (n *Node) rulesChanged(user *acl.User) {
+func (n *Node) rulesChanged(users ...*acl.User) {
 	for c := range n.clients.all.Values {
 		c.parser.Unauthenticated = !c.authed && !n.users.Open()
 		c.proxy.narrow()
 	}
-	n.clients.kill(nil, func(c *session) bool { return c.user == user && c.hasForbiddenSubscription() })
-	if user == n.users.Default() {
+	changed := setOfUsers(users)
+	n.clients.kill(nil, func(c *session) bool { return c.subs != nil && changed[c.user] && c.hasForbiddenSubscription() })
+	if changed[n.users.Default()] {
 		reportSettings(n)
 	}
+}
+
+func setOfUsers(users []*acl.User) map[*acl.User]bool {
+	set := make(map[*acl.User]bool, len(users))
+	for _, user := range users {
+		set[user] = true
+	}
+	return set
 }
 
 // hasForbiddenSubscription reports whether the session is subscribed to a channel that its user may not access.

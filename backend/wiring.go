@@ -95,7 +95,8 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.keeper.Deps, n.keeper.AOF, n.lastCopy.n = deps, &n.aof, n
 	n.lastCopy.unapplied = persist.Unapplied{Keeper: &n.keeper, Salvage: n.snapshots.With(salvageEngine{(*snapshotEngine)(n)})}
 	n.repair.n, n.repair.found = n, map[string]time.Time{}
-	n.saves.Keeper = &n.keeper
+	n.watcher = persist.Watcher{State: state, Dirs: &n.dirs, AOF: &n.aof, Saves: &n.saves, Keeper: &n.keeper, Note: n.journal.Note}
+	n.Files.Vacate = n.watcher.Vacate
 	n.saves.Init(deps)
 	n.backup.Deps = backup.Deps{
 		State: state, Snapshots: n.snapshots, Describe: n.snapshotHeader, Confirmed: n.gate.committedOffset,
@@ -103,7 +104,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	}
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Durable: aof.NewDurableOffset(),
-		Released: n.gate.onAckProgress, Synced: n.synced, Failed: n.gate.failUnsynced,
+		Released: n.gate.onAckProgress, Synced: n.synced, Failed: n.gate.failUnsynced, Vacate: n.watcher.Vacate,
 	}
 }
 
@@ -121,7 +122,7 @@ func (n *Node) wireGroup(state *engine.State) {
 		State: state, Users: n.users, Scripts: n.scripts.Engine,
 		UserChanged: n.rulesChanged, MasterTime: n.clock.masterTime,
 		HoldReply: n.current.holdReply, Home: n.dirs.Home(), ReplaceFunctions: n.replaceFunctions,
-		UserDeleted:     func(user *acl.User) { n.killUser(nil, user) },
+		UserDeleted:     func(users ...*acl.User) { n.killUser(nil, users...) },
 		NextSiteVersion: n.standby.Recorder.NextVersion,
 		NodeID:          n.identity.NodeID, Addrs: n.joiner.NodeAddrs, Logins: n.componentUsers, IsPeer: n.isPeer,
 		LocksOut: func(change func(*acl.Users) error) error { return n.locksOut(false, change) },

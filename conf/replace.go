@@ -67,6 +67,9 @@ type FileMark struct {
 	Volume string
 }
 
+// BornIn1970 reports whether the creation time is the one that gVisor and some file systems give for every file.
+func (m FileMark) BornIn1970() bool { return m.Born.Equal(time.Unix(0, 0)) }
+
 // MarkOf returns the mark of a file, or the zero FileMark and an error.
 func MarkOf(file string) (FileMark, error) {
 	var s unix.Statx_t

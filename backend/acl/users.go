@@ -127,6 +127,16 @@ func (u *Users) Set(name string, words []string) (*User, error) {
 	return user, nil
 }
 
+// Copy gives the user of the same name the rules of a user from another set, and creates it if necessary.
+func (u *Users) Copy(from *User) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.byName[from.name] == nil {
+		u.byName[from.name] = &User{name: from.name}
+	}
+	u.assign(u.byName[from.name], from.now.Load())
+}
+
 // editor returns a rule editor that starts with the rights of a new user, who has no permissions.
 func (u *Users) editor() *editor {
 	return &editor{rights: newRights(u.openChannels), named: u.named, openChannels: u.openChannels, warn: u.Warn}

@@ -158,11 +158,12 @@ func (c *Conn) Send(args ...string) {
 // answered with push messages only.
 func (c *Conn) Tell(args ...string) { c.unsent = resp.AppendCommand(c.unsent, args...) }
 
-// Interject writes a request while another goroutine only calls Receive, whose deadline applies. That goroutine gets
-// the reply, or an error if the write fails.
+// Interject writes a request while another goroutine only calls Receive. That goroutine gets the reply, or an error
+// if the write fails.
 func (c *Conn) Interject(args ...string) {
 	c.interjecting.Lock()
 	defer c.interjecting.Unlock()
+	c.nc.SetWriteDeadline(time.Now().Add(c.timeout())) // that of the last Receive may have passed
 	if _, err := c.nc.Write(resp.AppendCommand(nil, args...)); err != nil {
 		c.nc.Close()
 	}

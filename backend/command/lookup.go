@@ -70,10 +70,12 @@ func (c *Command) Sub(name []byte) *Command {
 
 // Each visits all commands and subcommands, including the sentinel-only ones.
 func Each(visit func(*Command)) {
-	for _, c := range slices.Concat(All, sentinelCommands) {
-		visit(c)
-		for _, sub := range c.Subs {
-			visit(sub)
+	for _, table := range [...][]*Command{All, sentinelCommands} {
+		for _, c := range table {
+			visit(c)
+			for _, sub := range c.Subs {
+				visit(sub)
+			}
 		}
 	}
 }

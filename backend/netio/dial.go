@@ -58,6 +58,9 @@ func (l *Loop) Dial(addr string, opts DialOptions, done func(*Conn, error) Sessi
 	}()
 }
 
+// SetSession passes the connection to another session of its loop. The previous one is not told.
+func (c *Conn) SetSession(s Session) { c.session = s }
+
 // startDialled gives an outgoing connection its session. limit is DialOptions.Unacknowledged.
 func (c *Conn) startDialled(limit time.Duration, done func(*Conn, error) Session) {
 	c.watchPeer(limit)

@@ -53,6 +53,9 @@ const KindRaftDiskFull = "raft-disk-full"
 // KindLeaderDeaf marks a leading sentinel that lacks the reports of a majority, and so starts no failover.
 const KindLeaderDeaf = "leader-deaf"
 
+// KindLeaderStalled marks a leading sentinel that cannot commit to the raft log.
+const KindLeaderStalled = "leader-stalled"
+
 // KindAddressUnserved says that clients are not served at the floating address. As a notice, it comes from a sentinel
 // that cannot be sure.
 const KindAddressUnserved = "address-unserved"

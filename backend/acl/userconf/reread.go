@@ -1,7 +1,6 @@
 package userconf
 
 import (
-	"fmt"
 	"slices"
 
 	"holdfast/backend/acl"
@@ -66,9 +65,7 @@ func (c *Changes) Apply(users *acl.Users) (deleted []*acl.User, err error) {
 		}
 	}
 	for _, u := range c.Users {
-		if _, err := users.Set(u.Name(), append([]string{"reset"}, acl.SplitRules(u.Rules())...)); err != nil {
-			return deleted, fmt.Errorf("user %s: %w", u.Name(), err)
-		}
+		users.Copy(u)
 	}
 	users.SetFileText(c.fileText)
 	users.SetPeerUser(c.peerUser)

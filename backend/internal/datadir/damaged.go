@@ -2,25 +2,38 @@ package datadir
 
 import (
 	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
+	"slices"
 
 	"holdfast/conf"
 )
 
 // The names of the state files whose content other packages define.
 const (
-	AloneFile      = "alone"
-	ComparisonFile = "comparison"
-	CutoffFile     = "cutoff"
-	siteFile       = "site"
+	AloneFile        = "alone"
+	ComparisonFile   = "comparison"
+	CutoffFile       = "cutoff"
+	SetupFile        = "setup"
+	UserVersionsFile = "user-versions"
+	siteFile         = "site"
 )
+
+// checkedFiles is the state files that hold JSON with a checksum.
+var checkedFiles = []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, siteFile, savesFile, ComparisonFile, UserVersionsFile}
+
+// evidenceFiles is the state files that tell the sentinels which writes the node has.
+var evidenceFiles = []string{ProofFile, AloneFile, CutoffFile}
+
+// IsStateFile reports whether path has the name of a state file.
+func IsStateFile(path string) bool {
+	name := filepath.Base(path)
+	return name == SetupFile || slices.Contains(checkedFiles, name)
+}
 
 // DamagedFiles returns the paths of the damaged state files in dir. The reader of each does without it, except that
 // ReadPromise needs ReplaceLostPromise first.
 func DamagedFiles(dir string) (paths []string) {
-	for _, name := range []string{PromiseFile, IDFile, ProofFile, AloneFile, CutoffFile, SentinelsFile, TokensFile, siteFile, savesFile, ComparisonFile} {
+	for _, name := range checkedFiles {
 		if path := filepath.Join(dir, name); errors.Is(conf.ReadCheckedJSON(path, new(struct{})), conf.ErrDamaged) {
 			paths = append(paths, path)
 		}
@@ -29,13 +42,13 @@ func DamagedFiles(dir string) (paths []string) {
 }
 
 // RemoveEvidence durably removes the files that tell the sentinels which writes the node has.
-func RemoveEvidence(dir string) error {
-	for _, name := range []string{ProofFile, AloneFile, CutoffFile} {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (l *Ledger) RemoveEvidence(dir string) error {
+	for _, name := range evidenceFiles {
+		if err := l.Remove(filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}
-	return conf.SyncDir(dir)
+	return nil
 }
 
 // ReplaceLostPromise writes a Promise without an epoch if a member's file is damaged, or is required but missing. The node
@@ -47,7 +60,7 @@ func ReplaceLostPromise(dir string, required bool) (replaced bool, err error) {
 	if lost := errors.Is(err, conf.ErrDamaged) || required && !found; !lost || known.Group == "" {
 		return false, err
 	}
-	if err := RemoveEvidence(dir); err != nil {
+	if err := new(Ledger).RemoveEvidence(dir); err != nil {
 		return false, err
 	}
 	return true, Promise{Group: known.Group}.Write(dir)

@@ -4,6 +4,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"holdfast/conf"
 )
 
@@ -26,7 +28,28 @@ func markOf(file string) (Mark, error) {
 
 // Proves reports whether m has enough metadata to tell the original file from a copy. That requires
 // the file's creation time, because another file system may give a copy the same inode number.
-func (m Mark) Proves() bool { return m.Born != "" }
+func (m Mark) Proves() bool { return m.Born != "" && !m.bornIn1970() }
+
+// ShowsCopy reports whether a file that has stored the mark m, and now has the mark own, is not the original. If the file
+// system cannot tell, it is neither shown to be a copy nor proved to be the original.
+func (m Mark) ShowsCopy(own Mark) bool { return m.showsCopy(own, RenumbersInodes()) }
+
+func (m Mark) showsCopy(own Mark, renumbered bool) bool {
+	cannotTell := renumbered && m.bornIn1970() && own.bornIn1970()
+	return m != own && !cannotTell
+}
+
+// RenumbersInodes reports whether the kernel is gVisor, which numbers the inodes anew at each start. The creation time
+// 1970 does not show that, because file systems with lasting numbers report it too. Every gVisor has the same build date.
+func RenumbersInodes() bool {
+	var u unix.Utsname
+	return unix.Uname(&u) == nil && unix.ByteSliceToString(u.Version[:]) == "#1 SMP Sun Jan 10 15:06:54 PST 2016"
+}
+
+func (m Mark) bornIn1970() bool {
+	born, err := time.Parse(time.RFC3339Nano, m.Born)
+	return err == nil && conf.FileMark{Born: born}.BornIn1970()
+}
 
 // Read decodes a JSON file into v and returns the file's current Mark (inode, creation time and file
 // system ID). To detect a copied file, the caller compares the result with the Mark stored in the

@@ -47,7 +47,8 @@ func TestFilesInDir(t *testing.T) {
 	}
 	is("sentinels", `{"group":"g1","name":"mymaster","sentinels":["a:26379","b:26379"]}`+"\n")
 
-	id, err := NewID(dir)
+	id := NewID()
+	err := WriteID(dir, id, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestDamagedFiles(t *testing.T) {
 	if _, err := ReadProof(dir); err == nil {
 		t.Error("a damaged proof counts")
 	}
-	if err := RemoveProof(dir); err != nil {
+	if err := new(Ledger).RemoveProof(dir); err != nil {
 		t.Error(err)
 	}
 	if _, err := ReadProof(dir); !errors.Is(err, fs.ErrNotExist) {

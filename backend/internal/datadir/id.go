@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+
+	"holdfast/conf"
 )
 
 // IDFile is the name of the file in a node's dir that holds its persistent ID.
@@ -21,8 +23,25 @@ var (
 )
 
 type idFile struct {
-	ID string `json:"id"`
+	ID    string `json:"id"`
+	Doubt *Doubt `json:"doubt,omitempty"` // earlier releases ignore it
 	Mark
+}
+
+// Doubt is the replication position of data that was copied from a running node.
+type Doubt struct {
+	Unloaded bool   `json:"unloaded,omitempty"` // the position is not known yet
+	Epoch    uint64 `json:"epoch"`
+	Offset   uint64 `json:"offset"`
+}
+
+// ReadDoubt returns the Doubt that is stored with the node ID in dir, or nil.
+func ReadDoubt(dir string) *Doubt {
+	var f idFile
+	if conf.ReadCheckedJSON(filepath.Join(dir, IDFile), &f) != nil {
+		return nil
+	}
+	return f.Doubt
 }
 
 // ReadID returns the persistent ID of the node that dir belongs to. The error is ErrNoID if there is
@@ -38,21 +57,23 @@ func ReadID(dir string) (string, error) {
 		return "", err
 	case len(f.ID) != 2*idBytes:
 		return "", fmt.Errorf("%s does not contain an ID of %d hexadecimal digits", filepath.Join(dir, IDFile), 2*idBytes)
-	case f.Mark != own:
+	case f.ShowsCopy(own):
 		return "", ErrCopied
 	}
 	return f.ID, nil
 }
 
-// NewID gives dir a new persistent node ID. If the id cannot be stored, NewID returns it with the
-// error. The node may use it nevertheless, but only until the process ends.
-func NewID(dir string) (string, error) {
+// NewID returns a random node ID.
+func NewID() string {
 	b := make([]byte, idBytes)
 	_, _ = rand.Read(b) // never fails (crypto/rand)
-	id := hex.EncodeToString(b)
-	err := Write(filepath.Join(dir, IDFile), func(m Mark) any { return idFile{id, m} })
-	if err != nil {
-		err = fmt.Errorf("cannot write the node-id file: %w", err)
+	return hex.EncodeToString(b)
+}
+
+// WriteID durably stores the node ID in dir. doubt may be nil.
+func WriteID(dir, id string, doubt *Doubt) error {
+	if err := Write(filepath.Join(dir, IDFile), func(m Mark) any { return idFile{id, doubt, m} }); err != nil {
+		return fmt.Errorf("cannot write the node-id file: %w", err)
 	}
-	return id, err
+	return nil
 }

@@ -17,7 +17,8 @@ func inDir(t *testing.T) (dir, id string) {
 	if _, err := ReadID(dir); !errors.Is(err, ErrNoID) {
 		t.Fatalf("an empty directory: %v", err)
 	}
-	id, err := NewID(dir)
+	id = NewID()
+	err := WriteID(dir, id, nil)
 	if err != nil || len(id) != 40 {
 		t.Fatalf("new id %q, %v", id, err)
 	}
@@ -56,7 +57,8 @@ func TestCopiesHaveNoID(t *testing.T) {
 	if _, err := ReadID(dir); !errors.Is(err, ErrCopied) {
 		t.Errorf("another node's file over the own: %v", err)
 	}
-	if next, err := NewID(copied); err != nil || next == id {
+	next := NewID()
+	if err := WriteID(copied, next, nil); err != nil || next == id {
 		t.Errorf("the copy's new id %q, %v", next, err)
 	}
 	if _, err := ReadID(copied); err != nil {

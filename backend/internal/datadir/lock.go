@@ -107,6 +107,25 @@ func (l *Lock) Exclude() error {
 	return used
 }
 
+// shared reports whether another process has the lock too.
+func (l *Lock) shared() bool {
+	if l.exclusive {
+		return false
+	}
+	err := l.try(true)
+	_ = l.try(false) // fails only if another node has just locked the directory for its group
+	return errors.Is(err, unix.EWOULDBLOCK)
+}
+
+// removeEvidence removes the files that tell which writes the node has, wherever the locked directory is now. It ignores
+// errors, because the directory may be gone. On a network file system, where a file is locked instead, it has no effect.
+func (l *Lock) removeEvidence() {
+	for _, name := range evidenceFiles {
+		_ = unix.Unlinkat(int(l.file.Fd()), name, 0)
+	}
+	_ = l.file.Sync()
+}
+
 // IsOn reports whether the lock is on dir, by file identity rather than by path.
 func (l *Lock) IsOn(dir string) bool {
 	at, err := os.Stat(dir)

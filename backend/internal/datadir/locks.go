@@ -34,6 +34,7 @@ func (s *Locks) Lock(dir string, exclusive bool, patience time.Duration) error {
 	var err error
 	if i := slices.IndexFunc(s.held, func(l *Lock) bool { return l.IsOn(dir) }); i < 0 {
 		if l, err = LockDir(dir, exclusive, patience); err == nil {
+			s.releaseMoved(dir)
 			s.held = append(s.held, l)
 		}
 	} else if exclusive {
@@ -45,6 +46,26 @@ func (s *Locks) Lock(dir string, exclusive bool, patience time.Duration) error {
 	}
 	s.Log.Warn("Cannot lock the directory; a second process could use it at the same time", "dir", dir, "err", err)
 	return nil
+}
+
+// releaseMoved releases the directory that used to be at this path. The node's later writes will be missing there, so it
+// removes the evidence that they are not, in case somebody moves that directory back.
+func (s *Locks) releaseMoved(dir string) {
+	s.held = slices.DeleteFunc(s.held, func(l *Lock) bool {
+		if l.dir != dir {
+			return false
+		}
+		l.removeEvidence()
+		l.Close()
+		return true
+	})
+}
+
+// Shared reports whether another node has a shared lock on dir, as rule 2 allows.
+func (s *Locks) Shared(dir string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.held, func(l *Lock) bool { return l.IsOn(dir) && l.shared() })
 }
 
 // UnlockExcept unlocks all directories that are not listed in dirs.

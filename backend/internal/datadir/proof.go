@@ -3,7 +3,6 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -79,12 +78,22 @@ func ReadProof(dir string) (*Proof, error) {
 		return nil, id
 	case p.Mark == Mark{} && errors.Is(id, ErrNoID):
 		return p, nil
-	case p.Mark != own:
+	case p.ShowsCopy(own):
 		return nil, errors.New("the file was copied here, or another build wrote it, so it does not show that the data in this directory is complete")
 	case !own.Proves():
 		return nil, errors.New("the file system does not record file creation times, so a copied directory cannot be detected and this node's data is not assumed to be complete")
 	}
 	return p, nil
+}
+
+// ReadCleanEnd returns the Proof in dir if a clean shutdown wrote it, or else nil. It also accepts a copy, which says
+// where the data ended, but not that the original has acknowledged nothing since.
+func ReadCleanEnd(dir string) *Proof {
+	p := new(Proof)
+	if conf.ReadCheckedJSON(filepath.Join(dir, ProofFile), p) != nil || p.By != ByEnd {
+		return nil
+	}
+	return p
 }
 
 // Write durably stores p in the file dir/incarnation, which tells the node at its next start that its
@@ -103,12 +112,8 @@ func (p *Proof) Write(dir string) error {
 
 // RemoveProof durably removes the file dir/incarnation, so that the node's data on disk no longer
 // counts as complete at the next start.
-func RemoveProof(dir string) error {
-	err := os.Remove(filepath.Join(dir, ProofFile))
-	if err == nil {
-		err = conf.SyncDir(dir)
-	}
-	if err != nil {
+func (l *Ledger) RemoveProof(dir string) error {
+	if err := l.Remove(filepath.Join(dir, ProofFile)); err != nil {
 		return fmt.Errorf("cannot remove the incarnation file, which marks this node's data as complete: %w", err)
 	}
 	return nil

@@ -72,14 +72,14 @@ func (t *Tokens) Learn(l TokenList, now time.Time) (changed bool) {
 
 // Save brings the file in dir up to date. If another call is doing that, it returns at once, so that a disk that hangs
 // holds only one goroutine.
-func (t *Tokens) Save(dir string) (err error) {
+func (t *Tokens) Save(files *Ledger, dir string) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for t.unsaved && !t.saving && err == nil {
 		b := conf.CheckedJSON(t.list)
 		t.unsaved, t.saving = false, true
 		t.mu.Unlock()
-		err = conf.WriteAtomic(filepath.Join(dir, TokensFile), b, 0o600)
+		err = files.WriteContent(filepath.Join(dir, TokensFile), b)
 		t.mu.Lock()
 		t.unsaved, t.saving = t.unsaved || err != nil, false
 	}

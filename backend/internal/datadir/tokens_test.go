@@ -32,7 +32,7 @@ func TestTokensOnABadDisk(t *testing.T) {
 	var tokens, restarted, damaged Tokens
 	dir := t.TempDir()
 	tokens.Learn(TokenList{IDs: []string{"a"}}, time.Now())
-	if tokens.Save(os.DevNull) == nil || tokens.Save(dir) != nil || restarted.Load(dir) != nil || !restarted.Has("a") {
+	if tokens.Save(new(Ledger), os.DevNull) == nil || tokens.Save(new(Ledger), dir) != nil || restarted.Load(dir) != nil || !restarted.Has("a") {
 		t.Error("a failed write is not repeated")
 	}
 	if err := os.WriteFile(filepath.Join(dir, TokensFile), []byte(`{"ids":["a"],"version":"x"}`), 0o600); err != nil {

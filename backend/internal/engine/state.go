@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/enginelock"
 	"holdfast/backend/internal/fitness"
 	"holdfast/backend/internal/info"
@@ -40,7 +41,8 @@ type State struct {
 	// Any goroutine may read these fields.
 	SharedRole role.Snapshot // a copy of Role
 	Fitness    fitness.State
-	Loading    atomic.Bool // a file is being loaded, so there is no data to serve; written with Mu held
+	Files      datadir.Ledger // all writes of the snapshot and the state files go through it
+	Loading    atomic.Bool    // a file is being loaded, so there is no data to serve; written with Mu held
 
 	Mu enginelock.Lock // the engine lock; guards all fields below, except ClientMemory
 

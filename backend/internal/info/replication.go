@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/internal/repl"
 	"holdfast/backend/internal/repl/ackgate"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
 )
 
@@ -28,6 +29,8 @@ type Replication struct {
 	Backlog  Backlog
 
 	WriteEnd, FlushEnd, Uploaded uint64 // see repl.Stamps; a restore compares its source with them
+
+	Whereabouts protocol.Whereabouts
 
 	Group, Lineage                 string
 	PromisedEpoch                  uint64
@@ -96,6 +99,7 @@ func (r *Replication) print(b *text) {
 	b.field("holdfast_role", r.Role)
 	b.flag("holdfast_serving", r.Serving)
 	b.field("holdfast_group", r.Group)
+	b.WriteString(r.Whereabouts.InfoLine())
 	b.field("holdfast_feature_level", r.FeatureLevel)
 	b.field("holdfast_feature_level_usable", r.UsableLevel)
 	b.field("holdfast_promised_epoch", r.PromisedEpoch)

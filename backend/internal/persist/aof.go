@@ -29,9 +29,10 @@ type AOFDeps struct {
 	Saves   *Saver
 	Durable *aof.DurableOffset // replication offset up to which the AOF is on disk; may be read without a lock
 
-	Released func()      // called with the engine lock held when the AOF is turned off, so that replies to clients stop waiting for an fsync
-	Failed   func(error) // called with the engine lock held when the file cannot be written
-	Synced   func()      // called by the file's writer, without the engine lock, when Durable has advanced
+	Released func()                  // called with the engine lock held when the AOF is turned off, so that replies to clients stop waiting for an fsync
+	Failed   func(error)             // called with the engine lock held when the file cannot be written
+	Vacate   func(path string) error // see datadir.Ledger
+	Synced   func()                  // called by the file's writer, without the engine lock, when Durable has advanced
 }
 
 // AOF manages the append-only file. The engine lock guards it.
@@ -49,6 +50,7 @@ type AOF struct {
 	drift   uint64          // aof.Messages.Drift of the loaded files
 	stamped bool            // the loaded files have timestamps
 	rewrite rewriteState
+	lost    lostState
 	exiting atomic.Bool // a shutdown waits for the base file
 
 	failingSince time.Time // when the current write error began
@@ -178,6 +180,9 @@ func (a *AOF) writerChanged() {
 	if a.log != nil {
 		err = a.log.Err()
 	}
+	if a.leaveOverwritten(err) {
+		return
+	}
 	if err == nil && a.failed != nil {
 		a.rewrite.forgetFailures()
 		a.Durable.AwaitWrites(a.awaited)
@@ -250,6 +255,10 @@ func (a *AOF) ConfigChanged(next *conf.NodeConfig, changed []string) {
 // were turned off and on. The existing files stay until a rewrite has replaced them. The engine lock is held.
 func (a *AOF) StartOver() {
 	a.Log.Warn("The append-only file cannot be written and is too far behind: it will be rewritten when the disk works again", "err", a.failed)
+	a.restart()
+}
+
+func (a *AOF) restart() {
 	a.Stop()
 	a.start(a.Config(), nil, 0, nil)
 	a.rewriteWhenPossible()

@@ -1,9 +1,11 @@
 package persist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"holdfast/backend/internal/format/aof"
@@ -14,7 +16,8 @@ import (
 // OpenDir reads the manifest of the append-only directory. It removes obsolete files, unless the others
 // are about to be loaded: Continue then does that, because a failed load must change nothing.
 func (a *AOF) OpenDir(cfg *conf.NodeConfig) error {
-	dir, err := aof.OpenDir(aof.DirConfig{Disk: a.Disk.FS, Root: cfg.Dir, Dir: cfg.AppendDirname, Name: cfg.AppendFilename, Log: a.Log})
+	guard := guardDisk(cmp.Or(a.Disk.FS, aof.OS), filepath.Join(cfg.Dir, cfg.AppendDirname), cfg.AppendFilename, a.Vacate)
+	dir, err := aof.OpenDir(aof.DirConfig{Disk: guard, Root: cfg.Dir, Dir: cfg.AppendDirname, Name: cfg.AppendFilename, Log: a.Log})
 	if err != nil {
 		return err
 	}
@@ -24,7 +27,7 @@ func (a *AOF) OpenDir(cfg *conf.NodeConfig) error {
 	}
 	a.Mu.Lock()
 	defer a.Mu.Unlock()
-	a.dir = dir
+	a.dir, a.lost.guard = dir, guard
 	return nil
 }
 
@@ -68,9 +71,7 @@ func (a *AOF) ReopenDir() error {
 
 // Create writes the loaded data as a new AOF base file, which replaces all append-only files. It
 // returns a header for the incremental file, which the caller passes to Continue. The header records
-// the replication offset and the selected database. It is needed in two cases, and is nil otherwise:
-// the selected database is not 0, or the offset is not 0 and the base file is not in RDB format, so it
-// cannot record the offset.
+// the replication offset. It is nil unless that is not 0 and the base file is not in RDB format.
 func (a *AOF) Create() (head []byte, err error) {
 	a.Log.Info("Creating AOF base file on server start")
 	a.Mu.Lock()
@@ -78,8 +79,8 @@ func (a *AOF) Create() (head []byte, err error) {
 	if a.Role.Kind != role.Master {
 		a.Stream.Follow() // put the stream in replica mode; otherwise taking the snapshot would make it forget which database the master has selected
 	}
-	if at := a.Stream.Here(); at.DB > 0 || at.Offset > 0 && !a.Config().AOFUseRDBPreamble {
-		head = a.fileHeader(at)
+	if at := a.Stream.Here(); at.Offset > 0 && !a.Config().AOFUseRDBPreamble {
+		head = aof.AppendPlace(nil, a.Place())
 	}
 	a.Mu.Unlock()
 	if err := a.writeBase(a.Tasks.Context()); err != nil {
@@ -88,15 +89,20 @@ func (a *AOF) Create() (head []byte, err error) {
 	return head, nil
 }
 
-// Continue reopens the last incremental file and resumes appending, starting with head.
+// Continue reopens the last incremental file and resumes appending, starting with head. Each file is read from
+// database 0, so Continue adds a header if the stream has selected another one before the file.
 func (a *AOF) Continue(head []byte) error {
 	file, size, err := a.dir.Continue()
 	if err != nil {
 		return err
 	}
 	a.dir.Purge()
+	blank := size == 0 || !a.dir.LastHasUnits()
 	a.Mu.Lock()
 	defer a.Mu.Unlock()
+	if at := a.Stream.Here(); blank && at.DB > 0 { // the file is new, or a crash has taken the SELECT of its header
+		head = append(head, a.fileHeader(at)...)
+	}
 	a.start(a.Config(), file, size, head)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/internal/datadir"
 	"holdfast/conf"
 )
 
@@ -62,13 +63,9 @@ func (f DamagedFiles) Keep() (dir string, err error) {
 }
 
 // Remove durably removes the files.
-func (f DamagedFiles) Remove() error {
+func (f DamagedFiles) Remove(files *datadir.Ledger) error {
 	for _, path := range f.paths {
-		err := os.Remove(path)
-		if err == nil {
-			err = conf.SyncDir(filepath.Dir(path))
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("cannot remove a damaged file: %w", err)
 		}
 	}

@@ -57,21 +57,64 @@ func (d *Dirs) lockLogDir(cfg *conf.NodeConfig, timeout time.Duration) error {
 // LockForGroup locks the node's data directory exclusively. It is called before sentinels begin to
 // manage the node.
 func (d *Dirs) LockForGroup() error {
+	if err := makeDurably(d.home); err != nil {
+		return err
+	}
 	if err := d.locks.Lock(d.home, true, 0); err != nil {
 		return fmt.Errorf("a node of a group needs a directory of its own: %w", err)
 	}
 	return nil
 }
 
+// Reclaim creates and locks the node's directories again, if somebody has deleted, moved or replaced them.
+func (d *Dirs) Reclaim(cfg *conf.NodeConfig, managed bool) error {
+	for _, dir := range []string{d.home, cfg.Dir} {
+		if err := makeDurably(dir); err != nil {
+			return err
+		}
+		if err := d.locks.Lock(dir, managed, 0); err != nil {
+			return err
+		}
+	}
+	if !cfg.AppendOnly {
+		return nil
+	}
+	return d.lockLogDir(cfg, 0)
+}
+
+// makeDurably creates dir and its parents, as far as they are missing.
+func makeDurably(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	parent := filepath.Dir(dir)
+	if parent == dir {
+		return fmt.Errorf("%s does not exist", dir)
+	}
+	if err := makeDurably(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return conf.SyncDir(parent)
+}
+
+// Shared reports whether another node uses dir too.
+func (d *Dirs) Shared(dir string) bool { return d.locks.Shared(dir) }
+
 // Change locks the directories that the new configuration needs. The directories used so far stay
 // locked. The engine lock is held.
-func (d *Dirs) Change(next *conf.NodeConfig, changed []string, st *role.State) error {
+func (d *Dirs) Change(next *conf.NodeConfig, changed []string, st *role.State, files *datadir.Ledger) error {
 	if slices.Contains(changed, "dir") {
 		if err := d.locks.Lock(next.Dir, st.Managed, 0); err != nil {
 			return &conf.SetError{Name: "dir", Err: err}
 		}
-		if st.Managed { // store the group membership in the new directory too, in case the node restarts there
-			if err := st.Promise.Write(next.Dir); err != nil {
+		if os.SameFile(statOrNil(next.Dir), statOrNil(d.home)) {
+			files.Alias(next.Dir, d.home)
+		}
+		if promise := st.Promise; st.Managed { // store the group membership in the new directory too, in case the node restarts there
+			if err := files.Write(filepath.Join(next.Dir, datadir.PromiseFile), func() error { return promise.Write(next.Dir) }); err != nil {
 				return &conf.SetError{Name: "dir", Err: err}
 			}
 		}

@@ -3,11 +3,9 @@ package persist
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,7 +21,7 @@ import (
 
 // Keeper preserves data that the node is about to replace and that may be the last copy, in directories
 // named unused-…, and reports them until an operator removes them. It is safe for concurrent use, and
-// only Report may be called with the engine lock held.
+// only Report and Look may be called with the engine lock held.
 type Keeper struct {
 	Deps
 	AOF *AOF
@@ -31,9 +29,7 @@ type Keeper struct {
 	found atomic.Pointer[[]string] // the directories, as of the last look
 
 	mu       sync.Mutex
-	watching bool        // a goroutine waits for the directories to be removed
-	path     string      // of the snapshot file at the start or at the last save
-	file     fs.FileInfo // the file that was there; nil if there was none
+	watching bool // a goroutine waits for the directories to be removed
 }
 
 // lookInterval is how often a Keeper checks whether its directories were removed.
@@ -107,32 +103,6 @@ func (k *Keeper) Detach(log *aof.Dir) {
 	}
 }
 
-// NoteSnapshot records that the snapshot file, as it is now, is known: the node is starting with it, or
-// has just written it.
-func (k *Keeper) NoteSnapshot(path string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.path, k.file = path, statOrNil(path)
-}
-
-// keepBrought preserves a snapshot file that someone has put at path while the node was running. The
-// save that is about to replace it may be that of a restart which was meant to load it.
-func (k *Keeper) keepBrought(path string) error {
-	k.mu.Lock()
-	samePath, was := k.path == path, k.file
-	k.mu.Unlock()
-	is := statOrNil(path)
-	if !samePath || is == nil || !is.Mode().IsRegular() || was != nil && is.Size() == was.Size() && is.ModTime().Equal(was.ModTime()) {
-		return nil
-	}
-	defer k.Look()
-	dir, err := preserveSnapshot(path, is.ModTime())
-	if err == nil {
-		k.Log.Warn(fmt.Sprintf("This node did not write %s, and is about to save over it. Keeping it in %s", path, dir))
-	}
-	return err
-}
-
 // Look searches the node's dir for preserved files. While there are any, it is repeated in the
 // background: Report must not wait for a disk.
 func (k *Keeper) Look() {
@@ -155,8 +125,8 @@ func (k *Keeper) Look() {
 	})
 }
 
-// Count returns the number of directories with preserved files, except those of Unapplied, which has its own limit.
-func (k *Keeper) Count() int { return len(slices.DeleteFunc(unusedDirs(k.Config().Dir), isUnapplied)) }
+// Count returns the number of directories that ReplacedDir has named. Foreign files must not use up their limit.
+func (k *Keeper) Count() int { return countReplaced(k.Config().Dir) }
 
 // Report adds a notice that names the preserved files, if there are any.
 func (k *Keeper) Report(cs *protocol.Conditions) {

@@ -7,6 +7,7 @@
 //   - Loader reads files and reports the progress.
 //   - Discarded saves the writes that a failover rolls back.
 //   - Keeper preserves data that may be the last copy.
+//   - Watcher replaces the files that somebody has deleted or replaced.
 //   - Dirs locks the directories, and Disk checks that they are writable.
 //
 // The package executes no commands. The node replays the append-only file itself.

@@ -20,7 +20,6 @@ import (
 // lock guards it.
 type Saver struct {
 	Deps
-	Keeper *Keeper
 
 	dirty   int64              // changes since startup
 	busy    bool               // a snapshot is being written
@@ -94,7 +93,7 @@ func (s *Saver) SaveIfDue() {
 	if s.Hashing || s.failed && now.Sub(s.began) < saveRetry {
 		return
 	}
-	if s.noRoom && now.Sub(s.began) >= 10*s.took {
+	if s.noRoom && now.Sub(s.began) >= 10*s.took || s.lostSnapshot() {
 		s.SaveInBackground()
 		return
 	}
@@ -106,6 +105,14 @@ func (s *Saver) SaveIfDue() {
 		}
 	}
 }
+
+// lostSnapshot reports whether somebody has deleted or replaced the only file with the node's data.
+func (s *Saver) lostSnapshot() bool {
+	cfg := s.Config()
+	return savesOnlySnapshots(cfg) && s.Files.Lacks(snapshotPath(cfg))
+}
+
+func savesOnlySnapshots(cfg *conf.NodeConfig) bool { return !cfg.AppendOnly && len(cfg.Save) > 0 }
 
 // SaveInBackground writes the snapshot file on a goroutine. The engine lock is held.
 func (s *Saver) SaveInBackground() {
@@ -181,16 +188,12 @@ func (s *Saver) write(ctx context.Context) (dirty int64, err error) {
 		s.began = time.Now()
 		return s.Header()
 	})
-	if err == nil && s.SharedRole.Load().Managed {
-		err = s.Keeper.keepBrought(name)
-	}
 	if err == nil {
-		err = os.Rename(temp, name)
+		err = s.Files.Update(name, func() error { return os.Rename(temp, name) })
 	}
 	if err != nil {
 		return 0, err
 	}
-	s.Keeper.NoteSnapshot(name)
 	return dirty, conf.SyncDir(cfg.Dir)
 }
 

@@ -26,6 +26,8 @@ func (u *upstream) handshake() error {
 	u.from = c.Follower.ResumePoint()
 	steps := []step{{"PING", pingReply, []string{"PING"}}}
 	switch user, password := c.login(); {
+	case user == protocol.GroupUser && u.expectsLogin():
+		steps = append(steps, step{"Unable to AUTH to MASTER", u.acceptExpected, []string{"AUTH", user, password}})
 	case user == protocol.GroupUser: // sent alone: the reply decides on another AUTH, and a full master refuses PING without REPLCONF
 		err := u.exchange([]step{{"Unable to AUTH to MASTER", mustAccept, []string{"AUTH", user, password}}})
 		if err == nil {
@@ -74,6 +76,16 @@ func (u *upstream) handshake() error {
 		return u.exchange([]step{{"REPLCONF version", ignore, []string{"REPLCONF", "version", valkeyVersion}}})
 	}
 	return u.rewind()
+}
+
+// expectsLogin reports whether the handshake can save a round trip by not waiting for the reply to AUTH. A master that
+// the sentinels have named nearly always knows protocol.GroupUser, and a failover is waiting.
+func (u *upstream) expectsLogin() bool { return u.l.cfg.Epoch > 0 && !u.l.retries.loginRefused }
+
+func (u *upstream) acceptExpected(reply string) error {
+	err := mustAccept(reply)
+	u.l.retries.loginRefused = err != nil
+	return err
 }
 
 func (u *upstream) introduction() step {

@@ -9,11 +9,13 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 )
 
@@ -489,6 +491,31 @@ func TestAuthentication(t *testing.T) {
 		t.Errorf("authenticated by %q", args)
 	}
 	testkit.Eventually(t, "the status says why", func() bool { return strings.Contains(l.Status().LastError, "WRONGPASS") })
+}
+
+// A replica does not wait for the reply to AUTH from a master that the sentinels have named. If that master refuses the
+// group's user after all, the next attempt waits, and tries the default user.
+func TestExpectedLoginIsRefused(t *testing.T) {
+	got := make(chan string, 1)
+	var attempts atomic.Int32
+	addr := silentMaster(t, func(conn net.Conn) {
+		var in asker
+		attempt := attempts.Add(1)
+		if attempt == 1 {
+			answer(conn, &in, "-NOAUTH Authentication required.\r\n")
+		}
+		answer(conn, &in, "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
+		if attempt == 2 {
+			answer(conn, &in, "-NOAUTH Authentication required.\r\n")
+			got <- strings.Join(answer(conn, &in, "+OK\r\n"), " ")
+		}
+		_, _ = io.Copy(io.Discard, conn) // closing with unread input would discard the replies
+	})
+	l := StartLink(LinkConfig{Addr: addr, Epoch: 2, Follower: newNode(t), Login: func() (string, string) { return protocol.GroupUser, "p" }, RetryMin: time.Millisecond, Log: quiet()})
+	defer stop(t, l)
+	if args := <-got; args != "AUTH default p" {
+		t.Errorf("authenticated by %q", args)
+	}
 }
 
 func TestASilentMasterIsGivenUp(t *testing.T) {

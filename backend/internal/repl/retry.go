@@ -57,6 +57,7 @@ type retries struct {
 	lostPause    time.Duration // the last pause after a lost connection
 	refusalPause time.Duration // the last pause after the replica rejected the master's data
 	copyPause    time.Duration // the pause after the next failed copy of a standby
+	loginRefused bool          // the next attempts wait for the reply to AUTH
 	full         bool          // the next attempt asks for a full resync
 }
 

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -172,7 +173,8 @@ func (r *Recorder) learn(s storedRecord) {
 
 // save writes the file. After a failure, which the node's own check of its disk reports, the next probe tries again.
 func (r *Recorder) save(s storedRecord) {
-	err := s.write(r.Config().Dir)
+	dir := r.Config().Dir
+	err := r.Files.Write(filepath.Join(dir, siteFile), func() error { return s.write(dir) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.saving = false; err == nil {

@@ -16,6 +16,13 @@ type tcpState struct {
 // answers reports whether the link has been heard since about the previous heartbeat.
 func (s tcpState) answers() bool { return s.silence < interval*3/2 }
 
+// acknowledges is like answers. It also accepts a link that has been heard since a heartbeat of the given age, because
+// its silence is then the master's own.
+func (s tcpState) acknowledges(age time.Duration) bool {
+	const tick = 10 * time.Millisecond // of the kernel's clock, at most
+	return s.answers() || s.silence <= age+tick
+}
+
 func readState(fd int) tcpState {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {

@@ -6,9 +6,10 @@
 // proxy does not take part, whatever its release. The rules:
 //
 //  1. One link of each proxy, its witness, gets a heartbeat at every interval. While these are acknowledged, the
-//     other links cost nothing.
+//     other links cost nothing. That holds however late the master is with the next one.
 //  2. When the witness falls silent or ends, every silent link of that proxy gets a heartbeat. A machine that has
-//     rebooted answers them with resets, which end the links.
+//     rebooted answers them with resets, which end the links. At most maxBeats leave per interval: thousands at once
+//     would keep the master so busy that the witness fell silent again.
 //  3. A proxy is dead if nothing has arrived on any of its links for the limit, and a packet has gone unanswered
 //     repeatedly. Silence alone proves nothing: the master may have been too busy to send a heartbeat.
 //
@@ -35,6 +36,9 @@ const (
 	leastLimit   = time.Second            // leaves time for several retransmissions
 	defaultLimit = 5 * time.Second        // until a sentinel names one; as long as a proxy waits for a node's machine
 )
+
+// maxBeats is how many of a proxy's silent links get a heartbeat in one interval.
+const maxBeats = 512
 
 // Conn is the connection of a link. Its descriptor must stay open until Watcher.Remove has returned.
 type Conn interface {
@@ -63,13 +67,16 @@ type proxyName struct{ ip, id string }
 
 type proxy[L comparable] struct {
 	links   dense.Map[L, *link[L]]
-	witness *link[L] // nil if it has ended, or no link is known to work
+	witness *link[L]   // nil if it has ended, or no link is known to work
+	due     []*link[L] // were silent at the last survey, and have had no heartbeat since
+	last    *link[L]   // the latest of those to get one; may be nil
 }
 
 type link[L comparable] struct {
 	id      L
 	fd      int
 	serial  uint64      // lower for older links
+	askedAt time.Time   // when the last heartbeat was due
 	sending atomic.Bool // Watcher.Heartbeat has not called done yet
 }
 
@@ -130,7 +137,7 @@ func (w *Watcher[L]) Run(ctx context.Context) {
 			return
 		case <-time.After(pace.Until(pause)):
 		}
-		dead, watched := w.look(readState)
+		dead, watched := w.look(readState, time.Now)
 		for name, links := range dead {
 			w.Close(name.ip, links)
 		}
@@ -141,47 +148,68 @@ func (w *Watcher[L]) Run(ctx context.Context) {
 }
 
 // look sends the heartbeats that are due. It returns the links of dead proxies, and the number of all proxies.
-func (w *Watcher[L]) look(read func(fd int) tcpState) (dead map[proxyName][]L, watched int) {
+func (w *Watcher[L]) look(read func(fd int) tcpState, now func() time.Time) (dead map[proxyName][]L, watched int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	dead = map[proxyName][]L{}
 	for name, p := range w.proxies {
-		if l := p.witness; l != nil && (l.sending.Load() || read(l.fd).answers()) {
-			w.beat(l)
-		} else if silence, unanswered := w.survey(p, read); silence >= w.Limit() && unanswered {
+		if l := p.witness; l != nil && (l.sending.Load() || read(l.fd).acknowledges(now().Sub(l.askedAt))) {
+			w.beat(l, now())
+		} else if silence, unanswered := w.survey(p, read, now); silence >= w.Limit() && unanswered {
 			for id := range p.links.Keys {
 				dead[name] = append(dead[name], id)
 			}
 		}
+		w.beatDue(p, now())
 	}
 	return dead, len(w.proxies)
 }
 
-// survey reads the state of all links of p, and sends heartbeats on the silent ones. The oldest link that works becomes
-// the witness, because it is the least likely to end, and the first to predate a reboot. survey returns for how long all
-// links have been silent, and whether any has a packet that went unanswered repeatedly.
-func (w *Watcher[L]) survey(p *proxy[L], read func(fd int) tcpState) (silence time.Duration, unanswered bool) {
-	p.witness, silence = nil, 1<<63-1
+// survey reads the state of all links of p, and makes the silent ones due for a heartbeat. The oldest link that works
+// becomes the witness, because it is the least likely to end, and the first to predate a reboot. survey returns for how
+// long all links have been silent, and whether any has a packet that went unanswered repeatedly.
+func (w *Watcher[L]) survey(p *proxy[L], read func(fd int) tcpState, now func() time.Time) (silence time.Duration, unanswered bool) {
+	p.witness, p.due, silence = nil, nil, 1<<63-1
 	for l := range p.links.Values {
 		s := read(l.fd)
 		silence, unanswered = min(silence, s.silence), unanswered || s.unanswered
 		switch {
 		case s.backlog:
 		case !s.answers():
-			w.beat(l)
+			p.due = append(p.due, l)
 		case p.witness == nil || l.serial < p.witness.serial:
 			p.witness = l
 		}
 	}
 	if p.witness != nil {
-		w.beat(p.witness)
+		w.beat(p.witness, now())
 	}
 	return silence, unanswered
 }
 
+// beatDue sends the next heartbeats of rule 2, once the previous ones have left.
+func (w *Watcher[L]) beatDue(p *proxy[L], now time.Time) {
+	if p.last != nil && p.last.sending.Load() {
+		return
+	}
+	n := min(len(p.due), maxBeats)
+	p.last = nil
+	for _, l := range p.due[:n] {
+		if p.links.Get(l.id) == l {
+			w.beat(l, now)
+			p.last = l
+		}
+	}
+	p.due = p.due[n:]
+	if len(p.due) == 0 {
+		p.due = nil
+	}
+}
+
 // beat sends a heartbeat, unless the link's event loop has yet to send the previous one.
-func (w *Watcher[L]) beat(l *link[L]) {
+func (w *Watcher[L]) beat(l *link[L], now time.Time) {
 	if !l.sending.Swap(true) {
+		l.askedAt = now
 		w.Heartbeat(l.id, func() { l.sending.Store(false) })
 	}
 }

@@ -40,6 +40,7 @@ type network struct {
 	reads   int
 	stalled bool // the event loops send nothing
 	closed  []int
+	now     time.Time
 }
 
 func newNetwork(limit time.Duration) *network {
@@ -84,7 +85,8 @@ func (n *network) pass(d time.Duration) {
 				p.transmit()
 			}
 		}
-		dead, _ := n.look(n.read)
+		n.now = n.now.Add(interval)
+		dead, _ := n.look(n.read, func() time.Time { return n.now })
 		for _, links := range dead {
 			for _, id := range links {
 				n.Remove(id)
@@ -188,5 +190,45 @@ func TestUnanswered(t *testing.T) {
 		if got := stateOf(&c.info).unanswered; got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
+	}
+}
+
+// A master that is late finds every link silent. Reading the states of a crowd would make it late again.
+func TestLateMasterReadsOnlyTheWitness(t *testing.T) {
+	n := newNetwork(time.Second)
+	crowd := n.connect("192.0.2.2", "a", 100)
+	n.pass(time.Minute)
+	for _, p := range crowd {
+		p.silence += time.Second
+	}
+	n.now, n.reads = n.now.Add(time.Second), 0
+	if n.pass(interval); n.reads != 1 {
+		t.Errorf("read the states of %d links", n.reads)
+	}
+}
+
+// When the witness misses a heartbeat, all links of an idle crowd are silent.
+func TestCrowdGetsItsHeartbeatsInTurns(t *testing.T) {
+	const turns = 10
+	n := newNetwork(time.Second)
+	crowd := n.connect("192.0.2.2", "a", turns*maxBeats)
+	n.pass(time.Minute)
+	for _, p := range crowd {
+		p.silence, p.heartbeats = p.silence+time.Second, 0
+	}
+	for range turns {
+		before := n.heartbeats()
+		if n.pass(interval); n.heartbeats()-before > maxBeats+1 {
+			t.Fatalf("%d heartbeats in one interval", n.heartbeats()-before)
+		}
+	}
+	if i := slices.IndexFunc(crowd, func(p *peer) bool { return p.heartbeats == 0 }); i >= 0 || n.closed != nil {
+		t.Errorf("link %d has had no heartbeat, and %d links were closed", i, len(n.closed))
+	}
+
+	n.pass(time.Minute)
+	lose(crowd)
+	if n.pass(time.Second); len(n.closed) != len(crowd) {
+		t.Errorf("%d of %d links of a dead proxy were closed at the limit", len(n.closed), len(crowd))
 	}
 }

@@ -8,3 +8,11 @@ func (d *Dir) Paths() (paths []string) {
 	}
 	return paths
 }
+
+// Appended returns the path of the last incremental file, or "" if the manifest lists none.
+func (d *Dir) Appended() string {
+	if m := d.Manifest(); len(m.Incr) > 0 {
+		return d.file(m.Incr[len(m.Incr)-1].Name)
+	}
+	return ""
+}

@@ -37,7 +37,7 @@
 //
 // #HF+ gives the length of omitted messages (see omitter). While only messages arrive, the Log updates
 // that number in place (see tally). Earlier releases do not count it, so they get a position that makes
-// them resync fully (see decoy), and #HF= has the true one.
+// them resync fully (see decoy), and #HF= has the true one. #HF^ corrects a copy that has read the number too early.
 //
 // A DiscardedFile saves the writes that a node discards because its new master does not have them.
 // Dir.CutAt truncates the files when the node must continue from an earlier replication offset.

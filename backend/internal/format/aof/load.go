@@ -229,6 +229,21 @@ func (d *Dir) loadPart(files *Sequence, p Input, sink Sink, wrap func(io.Reader)
 	return size, err
 }
 
+// LastHasUnits reports whether a unit can be read from the last incremental file. A SELECT is a unit too.
+func (d *Dir) LastHasUnits() (found bool) {
+	incr := d.Manifest().Incr
+	if len(incr) == 0 {
+		return false
+	}
+	f, _, err := d.disk.Open(d.file(incr[len(incr)-1].Name))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_ = Units(f, 0, func(*Unit) error { found = true; return io.EOF }) // the error ends the reading
+	return found
+}
+
 // Unselected is the database of the commands that precede the first SELECT in the input of ReadStream.
 const Unselected = -1
 
@@ -270,8 +285,15 @@ func Units(in io.Reader, db int, each func(*Unit) error) error {
 }
 
 func (r *unitReader) each(unit func(*Unit) error, place func(Place) error) error {
+	var last batchLength
 	for {
 		u, note, err := r.next()
+		if u != nil {
+			last.add(&r.batch, u)
+		} else if r.unit.Omitted = last.shortfall(&r.batch, note); r.unit.Omitted > 0 {
+			u = r.build()
+			u.Belated = true
+		}
 		switch {
 		case err == io.EOF:
 			return nil

@@ -95,28 +95,30 @@ type Log struct {
 	stop   atomic.Uint64 // replication offset beyond which nothing is written, set by StopAt
 	fileID atomic.Int64
 
-	fileMu     sync.Mutex  // guards the following fields; locked before mu
-	exclusive  atomic.Bool // true while the Log's goroutine has reserved the file, so that it can wait for the disk without holding fileMu; event loops must not write then
-	file       File
-	size       int64
-	torn       bool // a failed write may have left partial data in the file, beyond the length in the size field
-	unsynced   bool
-	onDisk     uint64 // replication offset up to which the file is synced
-	lastSync   time.Time
-	background *backgroundSync // the running sync, or nil
-	lastPut    time.Time
-	head       []byte // annotations or file header not yet written
-	rotated    bool   // head is the header that Rotate has given
-	stamp      int64  // the timestamp that holds at the end of the file, 0 or staleStamp
-	pieces     [][]byte
-	stream     [][]byte // the part of the stream that is being written
-	omitter    omitter
-	tally      tally
-	decoy      decoy
-	framed     [][]byte                      // the pieces of a batch
-	frames     [maxHeader + trailerSize]byte // room for its header and trailer
-	line       [128]byte                     // room for the text of a tally
-	loose      bool                          // an annotation of omitted messages has not been synced, and no reply needs that
+	fileMu      sync.Mutex  // guards the following fields; locked before mu
+	exclusive   atomic.Bool // true while the Log's goroutine has reserved the file, so that it can wait for the disk without holding fileMu; event loops must not write then
+	file        File
+	size        int64
+	torn        bool // a failed write may have left partial data in the file, beyond the length in the size field
+	overwritten bool // see ErrOverwritten
+	unsynced    bool
+	onDisk      uint64 // replication offset up to which the file is synced
+	lastSync    time.Time
+	background  *backgroundSync // the running sync, or nil
+	lastPut     time.Time
+	head        []byte // annotations or file header not yet written
+	rotated     bool   // head is the header that Rotate has given
+	stamp       int64  // the timestamp that holds at the end of the file, 0 or staleStamp
+	pieces      [][]byte
+	stream      [][]byte // the part of the stream that is being written
+	omitter     omitter
+	tally       tally
+	decoy       decoy
+	framed      [][]byte                                 // the pieces of a batch
+	frames      [maxHeader + maxFinal + trailerSize]byte // room for its beginning and its trailer
+	final       [maxFinal]byte                           // room for the annotation that ends a tally
+	line        [128]byte                                // room for the text of a tally
+	loose       bool                                     // an annotation of omitted messages has not been synced, and no reply needs that
 
 	mu      sync.Mutex
 	tasks   []task

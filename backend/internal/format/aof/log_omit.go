@@ -7,6 +7,9 @@ func (l *Log) writeOmitting(stream [][]byte) (int, error) {
 	defer o.release()
 	kept := o.pass(stream, l.tally.length > 0)
 	if len(kept) == 0 && !l.torn {
+		if err := l.checkEnd(); err != nil {
+			return 0, err
+		}
 		before := l.tally.omitted()
 		raised, err := l.tally.raise(l.file, l.size, o.pending, l.line[:])
 		if err != nil {
@@ -14,6 +17,7 @@ func (l *Log) writeOmitting(stream [][]byte) (int, error) {
 		}
 		if raised {
 			l.decoy.drift += l.tally.omitted() - before
+			l.tally.covers, l.tally.raised = l.tally.covers+uint64(o.read), true
 			l.wrote(false)
 			return o.read, nil
 		}
@@ -42,7 +46,7 @@ func (l *Log) appendOmitting(kept [][]byte, end lull, omitted uint64) error {
 		return err
 	}
 	decoy.drift += omitted
-	next.sum = l.tally.sum
+	next.sum, next.covers = l.tally.sum, uint64(l.omitter.read)
 	l.decoy, l.tally = decoy, next
 	return nil
 }

@@ -37,6 +37,9 @@ func (l *Log) write(stop uint64) error {
 // write fails, put truncates the partial data. content is false if the pieces stand only for messages.
 func (l *Log) put(pieces [][]byte, content bool) error {
 	defer l.cfg.Waited(time.Now())
+	if err := l.checkEnd(); err != nil {
+		return err
+	}
 	if l.torn {
 		if err := l.file.Truncate(l.size); err != nil {
 			return fmt.Errorf("Could not remove short write from the append-only file: %w", err)
@@ -67,11 +70,15 @@ func (l *Log) put(pieces [][]byte, content bool) error {
 
 // frame sets l.framed to the batch of pieces. It returns the checksum before the last piece, which may be a tally.
 func (l *Log) frame(pieces [][]byte) (beforeLast checksum) {
-	sum, length := seed(l.size), 0
+	var final []byte
+	if l.tally.raised {
+		final = appendFinal(l.final[:0], l.tally.covers)
+	}
+	sum, length := seed(l.size).with(final), len(final)
 	for _, p := range pieces {
 		beforeLast, sum, length = sum, sum.with(p), length+len(p)
 	}
-	head := appendHeader(l.frames[:0], l.size, int64(length), 1)
+	head := append(appendHeader(l.frames[:0], l.size, int64(length), 1), final...)
 	l.framed = append(append(append(l.framed[:0], head), pieces...), appendTrailer(head[len(head):], trailerMark, sum))
 	return beforeLast
 }
@@ -165,7 +172,7 @@ func (l *Log) publish() {
 // rotate begins a new file. It syncs the old one first, because only the last file may be truncated by
 // a crash.
 func (l *Log) rotate(head []byte) error {
-	if err := l.begin(); err != nil {
+	if err := errors.Join(l.begin(), l.checkEnd()); err != nil {
 		return err
 	}
 	_ = l.sync() // the error can be ignored: it sets l.fresh, so the next file stays out of the manifest until a rewrite has written a new base file

@@ -84,6 +84,9 @@ type tally struct {
 	length int      // of the text and the trailer after it, in bytes
 	sum    checksum // of the batch before the text
 
+	covers uint64 // length in the stream of the whole batch
+	raised bool   // the text has changed since it was appended
+
 	torn bool // a write in place has failed, so the file may have any part of its text
 }
 

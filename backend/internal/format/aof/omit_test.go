@@ -28,6 +28,7 @@ type recount struct {
 	offset    uint64
 	earlier   uint64
 	earlierID string
+	belated   bool
 	report    string // the last hf:confirmed record
 }
 
@@ -35,6 +36,7 @@ func (r *recount) Snapshot(*bufio.Reader) error { return nil }
 
 func (r *recount) Unit(u *aof.Unit) error {
 	r.offset += u.Size()
+	r.belated = r.belated || u.Belated
 	r.earlier += uint64(len(u.Raw))
 	for _, c := range u.Commands {
 		if string(c.Args[0]) != "PING" {
@@ -217,6 +219,46 @@ func TestFilesWithoutMessagesKeepTheirPosition(t *testing.T) {
 				t.Errorf("seed %d: an earlier release is at %s:%d instead of %d", seed, r.earlierID, r.earlier, r.offset)
 			}
 		})
+	}
+}
+
+// A program that copies a growing file reads each byte once, so it misses the later updates in place.
+func TestStreamedCopyHasTheTruePosition(t *testing.T) {
+	corrected := 0
+	for seed := range uint64(*omitSeeds) {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPublisher(t, seed, false)
+			name := p.dir.Appended()
+			var streamed []byte
+			for range 40 {
+				p.randomUnit()
+				for range p.luck.IntN(4) {
+					p.flush()
+					if p.luck.IntN(2) == 0 {
+						streamed = append(streamed, p.disk.Read(name)[len(streamed):]...)
+					}
+					p.stream.Append(0, bytes.Fields([]byte("PUBLISH channel message")))
+					p.confirm(p.luck.IntN(2))
+				}
+			}
+			p.stream.Append(0, bytes.Fields([]byte("SET last 1")))
+			p.flush()
+			original := p.disk.Read(name)
+			streamed = append(streamed, original[len(streamed):]...)
+			for _, content := range [][]byte{original, streamed} {
+				p.disk.Put(name, content)
+				var r recount
+				if err := open(t, p.disk).Load(&r, false, nil); err != nil || r.offset != p.stream.Offset() || r.belated == bytes.Equal(content, original) {
+					t.Fatalf("seed %d: offset %d of %d, taken for a copy: %v; %v", seed, r.offset, p.stream.Offset(), r.belated, err)
+				}
+				if r.belated {
+					corrected++
+				}
+			}
+		})
+	}
+	if corrected == 0 {
+		t.Error("no copy has missed an update")
 	}
 }
 

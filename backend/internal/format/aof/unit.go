@@ -24,6 +24,7 @@ type Unit struct {
 	Start    int64  // file offset at which the unit begins
 	End      int64  // file offset just after these commands
 	Omitted  uint64 // bytes of messages that the unit has in the replication stream, but not in Raw
+	Belated  bool   // the unit stands for messages that the tally before it lacks, so the file is a copy (see finalPrefix)
 	Stamp    int64  // Unix time in seconds at which the unit was written; 0 if unknown. It is valid only for writes.
 }
 
@@ -344,7 +345,7 @@ func (r *unitReader) fault(err error, at int64) error {
 // build returns the commands just read as a Unit, reusing the memory of the previous Unit.
 func (r *unitReader) build() *Unit {
 	u := &r.unit
-	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, File: u.File, Start: u.Start, End: r.at, Omitted: u.Omitted, Stamp: u.Stamp}
+	*u = Unit{Raw: r.raw, Commands: u.Commands[:0], DB: r.db, Selects: u.Selects, File: u.File, Start: u.Start, End: r.at, Omitted: u.Omitted, Stamp: u.Stamp}
 	r.words = r.words[:0]
 	for _, p := range r.args {
 		r.words = append(r.words, r.raw[p.from:p.to:p.to])

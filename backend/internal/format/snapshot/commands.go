@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"strconv"
 	"time"
 
 	"holdfast/backend/internal/format/aof"
@@ -16,6 +17,7 @@ type CommandWriter struct {
 	*aof.Writer
 	timestamp bool
 	place     aof.Place
+	db        int // that the stream has selected at place
 }
 
 // NewCommandWriter returns a CommandWriter. If timestamp is true, the output begins with the current
@@ -28,6 +30,7 @@ func NewCommandWriter(timestamp bool) *CommandWriter {
 // settings, the holders, and the state of the backup.
 func (w *CommandWriter) Header(info rdb.Info) {
 	w.place = aof.Place{ID: info.StreamID, Offset: info.StreamOffset, Epoch: info.DataEpoch}
+	w.db = max(info.StreamDB, 0)
 	var head []byte
 	if w.timestamp {
 		head = aof.AppendTime(head, time.Now().Unix())
@@ -56,10 +59,11 @@ func (w *CommandWriter) Take(spare rdb.Piece) rdb.Piece {
 }
 
 // Seal returns the bytes to write for a chunk of the snapshot. After the last chunk it appends aof.BaseEnd and the
-// snapshot's replication position.
+// snapshot's replication position, with its database: a crash or a rewind may take the header of the next file.
 func (w *CommandWriter) Seal(piece rdb.Piece, last bool) []byte {
 	if last && w.placed() {
-		return aof.AppendPlace(resp.AppendCommand(piece.Bytes, "PING", aof.BaseEnd), w.place)
+		end := resp.AppendCommand(piece.Bytes, "PING", aof.BaseEnd)
+		return aof.AppendPlace(resp.AppendCommand(end, "SELECT", strconv.Itoa(w.db)), w.place)
 	}
 	return piece.Bytes
 }

@@ -203,7 +203,7 @@ func (c *Copy) save() {
 	content := conf.CheckedJSON(c.stored)
 	c.unsaved, c.saving = false, true
 	c.Tasks.Go(func() {
-		err := conf.WriteAtomic(c.path(), content, 0o600)
+		err := c.Files.WriteContent(c.path(), content)
 		c.Mu.LockDuringScript()
 		defer c.Mu.Unlock()
 		if c.saving = false; err != nil {

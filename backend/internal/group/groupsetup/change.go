@@ -32,11 +32,11 @@ const (
 	SavedConfig Kind = "saved-config" // CONFIG REWRITE
 )
 
-// Kinds of change that carry a listing.Listing as their Text. Nodes of 0.3.0 skip them.
+// Kinds of change that concern the users in the nodes' files. Most carry a listing.Listing as their Text. Nodes of 0.3.0 skip them.
 const (
 	Listed   Kind = "listed"   // the users in the files of the node whose ID is the Name
 	Exported Kind = "exported" // the users in the files of all nodes, for a standby
-	Edited   Kind = "edited"   // a part of the outcome of the edits (edits.go); nodes of 0.4.0 skip it too
+	Edited   Kind = "edited"   // a part of the outcome of the edits (edits.go), a new version, or retired logins; nodes of 0.4.0 skip it too
 )
 
 // Key names a user or a setting.
@@ -86,7 +86,7 @@ func parseChanges(b []byte) (all []Change, err error) {
 	return all, nil
 }
 
-// valueTable holds the users and settings whose values are replicated to all nodes of a group.
+// valueTable holds the users or the settings whose values are replicated to all nodes of a group.
 type valueTable map[Key]*value
 
 type value struct {
@@ -94,6 +94,9 @@ type value struct {
 	origin Origin
 	void   bool // marked for removal by valueTable.Void; valueTable.Put clears the mark
 }
+
+// mayEnd reports whether the master must watch a user's value, to drop it or to change its origin.
+func (v *value) mayEnd() bool { return v.text == "" || v.origin.IsFile() || v.origin.isAtStandby() }
 
 // Put records the replicated value of a user or setting, and reports whether it changed. A deleted user that no file
 // defines leaves no entry. Otherwise applications that create a user for every task would grow the map without limit.
@@ -115,15 +118,16 @@ func (s valueTable) Void() {
 	}
 }
 
-// Voided removes and returns the users and settings that Void has marked.
-func (s valueTable) Voided() (keys []Key) {
-	for c := range s.All() {
-		if s[c.Key].void {
-			keys = append(keys, c.Key)
-			delete(s, c.Key)
+// Voided removes the users and settings that Void has marked, and returns their sorted names.
+func (s valueTable) Voided() (names []string) {
+	for k, v := range s {
+		if v.void {
+			names = append(names, k.Name)
+			delete(s, k)
 		}
 	}
-	return keys
+	slices.Sort(names)
+	return names
 }
 
 // All returns the values in the order of their keys.

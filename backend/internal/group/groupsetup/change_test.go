@@ -50,7 +50,7 @@ func TestValueTable(t *testing.T) {
 	}
 	s.Void()
 	s.Put(setting("b", ""))
-	if got := fmt.Sprint(s.Voided()); got != "[{setting a} {user filed}]" {
+	if got := fmt.Sprint(s.Voided()); got != "[a filed]" {
 		t.Errorf("given up: %s", got)
 	}
 	if got := slices.Collect(s.All()); !slices.Equal(got, []Change{setting("b", "")}) {

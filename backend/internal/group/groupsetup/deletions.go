@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holdfast/backend/acl"
 )
 
 // A user that is deleted and created again may have the same name and rules as before. To tell the two apart, the
@@ -85,12 +87,16 @@ func (g *Setup) Generation(user string) uint64 {
 
 // closeDeleted applies rule 2. It runs before the changes are applied.
 func (g *Setup) closeDeleted(changes []Change) {
+	var users []*acl.User
 	for _, c := range changes {
 		if d, ok := deletionIn(c); ok && d.serial > g.deletions.newest {
 			if user := g.Users.Find(d.user); user != nil {
-				g.UserDeleted(user)
+				users = append(users, user)
 			}
 		}
+	}
+	if users != nil {
+		g.UserDeleted(users...)
 	}
 }
 

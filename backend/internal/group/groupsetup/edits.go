@@ -11,7 +11,8 @@ import (
 
 // A user of the files has the same rights at every node, even if the files differ:
 //
-//  1. Only an edit changes them: a difference between two listings of one node that no save has caused.
+//  1. Only an edit changes them: a difference between two listings of one node that no save has caused, unless the
+//     second is old (listing.Known).
 //  2. The master applies the edits in the order in which it learns of them. It replicates the outcome in the same record
 //     as the listing, so after a failover an edit has either been applied, or is still a difference.
 //  3. A node applies its own edit before the master knows it. It may be what lets the sentinels in to elect one.
@@ -45,45 +46,43 @@ func (o *outcome) changesFrom(known outcome) []Change {
 	}
 }
 
-// rights returns, for each user of the replicated listings, a line with its rights.
-func (f *fileUsers) rights() listing.Users {
-	all, masters := listing.Users{}, f.stored[f.id]
+// rights returns, for each user of the replicated listings, a line with its rights. byMaster is true if rule 4 matters.
+func (f *fileUsers) rights() (all listing.Users, byMaster bool) {
+	masters := f.stored[f.id]
+	all = make(listing.Users, len(masters.Users))
 	for _, id := range slices.Backward(nodeIDs(f.stored)) {
-		if maps.Copy(all, f.stored[id].Users); f.master != "" && f.stored[id].Addr == f.master {
+		for name, rules := range f.stored[id].Users {
+			if other := all[name]; other != "" && other != rules && f.outcome.rights[name] == "" {
+				byMaster = byMaster || !listing.SameRights(other, rules)
+			}
+			all[name] = rules
+		}
+		if f.master != "" && f.stored[id].Addr == f.master {
 			masters = f.stored[id]
 		}
 	}
 	maps.Copy(all, masters.Users)
 	maps.Copy(all, f.outcome.rights)
-	return all
+	return all, byMaster
 }
 
-// unlearned returns this node's edits that the master has yet to replicate.
-func (f *fileUsers) unlearned() []listing.Edit {
-	if f.reported.Saved {
-		return nil
-	}
-	return listing.Edits(f.stored[f.id].Users, f.reported.Users)
-}
-
-// editsIn returns the edits that lead to the next listings. A save counts only where it has written what is in force.
-func (g *Setup) editsIn(next map[string]listing.Listing) (all []listing.Edit) {
-	for _, id := range nodeIDs(next) {
-		for _, e := range listing.Edits(g.files.stored[id].Users, next[id].Users) {
-			if !next[id].Saved || g.userValue(e.Name) != nil && e.After == g.dueRules(e.Name) {
-				all = append(all, e)
-			}
-		}
-	}
-	return all
+// editsOf returns those differences in a node's report that are edits. A save counts only where it has written what is in force.
+func (g *Setup) editsOf(report listing.Listing, differences []listing.Edit) []listing.Edit {
+	return slices.DeleteFunc(differences, func(e listing.Edit) bool {
+		return report.Saved && (g.userValue(e.Name) == nil || e.After != g.dueRules(e.Name))
+	})
 }
 
 // applyEdits updates the master's outcome for the next listings. It returns the changes of the values that stand in
 // for lines, which follow the edits too.
-func (g *Setup) applyEdits(next map[string]listing.Listing) (changes []Change) {
+func (g *Setup) applyEdits(next map[string]listing.Listing, edits []listing.Edit) (changes []Change) {
 	f := &g.files
-	files, rights, standIns, latest := f.nodesIn(next), f.rights(), listing.Users{}, listing.Users{}
-	for k, v := range g.values {
+	files, standIns, latest := f.nodesIn(next), listing.Users{}, listing.Users{}
+	if own := next[f.id]; own.History.Version() == f.own.History.Version() { // counted does not yet follow from next
+		files[0].Users = own.Users
+	}
+	rights, _ := f.rights()
+	for k, v := range g.userValues {
 		if v.origin.IsFile() && v.text != "" {
 			standIns[k.Name], rights[k.Name] = v.text, v.text
 		}
@@ -92,7 +91,7 @@ func (g *Setup) applyEdits(next map[string]listing.Listing) (changes []Change) {
 		rights[acl.DefaultName] = files.First(acl.DefaultName)
 	}
 	maps.Copy(latest, f.outcome.latest)
-	for _, e := range g.editsIn(next) {
+	for _, e := range edits {
 		rights[e.Name], latest[e.Name] = g.editedRights(e, rights[e.Name], files), e.After
 		if rules := standIns[e.Name]; rules != "" && files.Have(e.Name) {
 			standIns[e.Name] = e.ApplyPasswords(listing.WithRights(rules, rights[e.Name]), files)

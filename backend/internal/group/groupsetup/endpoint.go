@@ -16,7 +16,7 @@ const endpointPrefix = "proxy."
 func (g *Setup) EndpointSettings() protocol.EndpointSettings {
 	settings := protocol.EndpointSettings{}
 	for k, v := range g.values {
-		if name, ok := strings.CutPrefix(k.Name, endpointPrefix); ok && k.Kind == Setting {
+		if name, ok := strings.CutPrefix(k.Name, endpointPrefix); ok {
 			settings[name] = v.text
 		}
 	}

@@ -20,6 +20,7 @@
 package groupsetup
 
 import (
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -41,8 +42,8 @@ type Deps struct {
 	Users   *acl.Users
 	Scripts *script.Engine
 
-	UserChanged func(*acl.User)     // applies new rules to the user's connections
-	UserDeleted func(*acl.User)     // closes the user's connections
+	UserChanged func(...*acl.User)  // applies new rules to the users' connections
+	UserDeleted func(...*acl.User)  // closes the users' connections
 	HoldReply   func(offset uint64) // delays the current command's reply until replicas have acknowledged offset
 	SiteChanged func()              // is called when engine.State.Site may have changed
 	MasterTime  func() int64        // returns the master's time in Unix milliseconds
@@ -63,7 +64,7 @@ type Deps struct {
 type Setup struct {
 	Deps
 
-	values valueTable // the ACL users and settings shared by the group; the shared scripts are in the script engine's cache instead
+	values valueTable // the settings shared by the group; the shared scripts are in the script engine's cache instead
 	saves  groupSaves // the master's last ACL SAVE and CONFIG REWRITE, which every node repeats on its own files
 	files  fileUsers  // the users in the nodes' files
 	pause  groupPause // the group's CLIENT PAUSE
@@ -74,6 +75,7 @@ type Setup struct {
 	ownScripts bool // a client has given this node a script while it was no master, so the others may lack it
 	diverged   bool // the setup is not that of the node's replication offset
 
+	userValues valueTable      // the ACL users shared by the group
 	localUsers map[string]bool // the users that a command has changed while this node was no master
 	deletions  deletions
 	notices    userNotices
@@ -83,7 +85,8 @@ type Setup struct {
 // New returns a Setup that has no shared scripts, users or settings yet.
 // The users must be those of the node's files.
 func New(deps Deps) *Setup {
-	g := &Setup{Deps: deps, values: make(valueTable), localUsers: map[string]bool{}}
+	g := &Setup{Deps: deps, values: valueTable{}, userValues: valueTable{}, localUsers: map[string]bool{}}
+	g.files.versions, g.notices.findings = newFileVersions(&g.Files, g.Home, g.RunID), findings{}
 	g.files.stored, g.files.merged = map[string]listing.Listing{}, listing.Of(deps.Users)
 	g.files.requirePass, g.saves.current = g.Config().RequirePass, math.MaxInt64
 	if text, _ := g.Settings.Value("replicaof"); text != "" {
@@ -231,9 +234,7 @@ func (g *Setup) EncodeAll() string { return g.encode(g.all()) }
 func (g *Setup) all() []Change {
 	all := []Change{{Key: Key{Kind: Whole}}}
 	g.Scripts.Scripts(func(text string, stays bool) { all = append(all, scriptChange(text, stays)) })
-	for c := range g.values.All() {
-		all = append(all, c)
-	}
+	all = slices.AppendSeq(slices.AppendSeq(all, g.values.All()), g.userValues.All())
 	for _, d := range g.deletions.kept {
 		all = append(all, d.change())
 	}
@@ -271,18 +272,19 @@ func (g *Setup) ReplicaState() repl.Setup {
 
 // Lead is called when the node becomes a group's master. Its copy of the shared users and settings
 // becomes authoritative, and overrides the local changes made while the node was a replica.
+// It is a step of each failover, so it leaves the users' files and values to CheckUsers.
 func (g *Setup) Lead() {
 	for c := range g.values.All() {
-		if g.put(c); c.Kind == User {
-			g.settleUser(c.Name)
-		}
+		g.putSetting(c)
 	}
-	g.reportRestart()
-	g.due = g.due || g.ownScripts || g.diverged || !g.whole && (len(g.values) > 0 || len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0)
+	g.settleUsers(slices.DeleteFunc(slices.Collect(maps.Keys(g.localUsers)), func(name string) bool { return g.userValue(name) == nil })...)
+	hasSetup := len(g.values)+len(g.userValues)+len(g.deletions.kept) > 0 || g.Scripts.Stats().Scripts > 0
+	g.due = g.due || g.ownScripts || g.diverged || !g.whole && hasSetup
 	g.whole, g.ownScripts, g.diverged = true, false, false
 	g.leadRecovered()
-	if len(g.files.stored) > 0 { // the replicas must not take this node's lines for the rights that 0.4.0 has left
-		g.notices.outdated = true
+	g.files.untold, g.notices.due.values = true, true
+	if g.files.byMaster { // the replicas must not take this node's lines for the rights that 0.4.0 has left
+		g.notices.due.all = true
 		g.CheckSoon()
 	}
 }
@@ -301,6 +303,7 @@ func (g *Setup) Adopt(content string) {
 func (g *Setup) Forget() {
 	g.Scripts.Forget()
 	g.values.Void()
+	g.userValues.Void()
 	g.files.forget()
 	g.mergeFiles()
 	g.restoreLocal(false)
@@ -312,13 +315,12 @@ func (g *Setup) Forget() {
 // restoreLocal restores the local value of each user and setting that the group no longer overrides.
 // If the group has dropped a setting, the copy that CONFIG REWRITE left in a generated file goes too.
 func (g *Setup) restoreLocal(dropped bool) {
-	for _, own := range g.values.Voided() {
-		if own.Kind == User {
-			g.settleUser(own.Name)
-		} else if err := g.Settings.Reset([]string{own.Name}, dropped, g.Settings.Put); err != nil {
-			g.Log.Warn("Cannot return to the configured value", "setting", own.Name, "error", err)
+	for _, name := range g.values.Voided() {
+		if err := g.Settings.Reset([]string{name}, dropped, g.Settings.Put); err != nil {
+			g.Log.Warn("Cannot return to the configured value", "setting", name, "error", err)
 		}
 	}
+	g.settleUsers(g.userValues.Voided()...)
 }
 
 // apply applies serialized scripts, users and settings from the replication stream or a snapshot, if
@@ -333,15 +335,19 @@ func (g *Setup) apply(content []byte) {
 	}
 	g.kept.note(changes)
 	g.closeDeleted(changes)
+	var users []string
 	for _, c := range changes {
-		g.applyChange(c)
+		if g.applyChange(c); c.Kind == User {
+			users = append(users, c.Name)
+		}
 		if c.Key == siteKey && group != g.Role.NewestID() { // the original of a clone still counts its versions under that ID
 			g.Site.Version = 0
 		}
 	}
-	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Kind == Listed || c.Kind == Edited }) {
+	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Kind == Listed || c.Kind == Edited && !isVersion(c) }) {
 		g.mergeFiles()
 	}
+	g.settleUsers(users...)
 	if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Whole || c.Key == siteKey }) {
 		g.restoreLocal(true)
 		g.SiteChanged()
@@ -349,6 +355,7 @@ func (g *Setup) apply(content []byte) {
 	g.applySaves(changes)
 }
 
+// applyChange applies one change. Of a user it only stores the value.
 func (g *Setup) applyChange(c Change) {
 	switch c.Key {
 	case pauseKey:
@@ -375,12 +382,13 @@ func (g *Setup) applyChange(c Change) {
 		g.applyPause("")
 		g.forgetSite()
 		g.values.Void()
+		g.userValues.Void()
 		g.files.forget()
 		g.Scripts.Forget()
 	case Listed:
 		g.files.store(c)
 	case Edited:
-		g.files.outcome.store(c)
+		g.files.storeEdited(c)
 	case Flush:
 		g.Scripts.Forget()
 	case Loaded, Evaluated:
@@ -390,48 +398,26 @@ func (g *Setup) applyChange(c Change) {
 		}
 		g.ownScripts = own
 	case Setting:
-		g.put(c)
+		g.putSetting(c)
 		g.values.Put(c)
 		g.Settings.NoteCommand(conf.Pair{Name: c.Name})
 	case User:
 		if c.Text == "" && c.Origin == FromUnknown && !g.files.own.Has(c.Name) { // 0.3.0 leaves tombstones to each node
 			c.Origin = forgotten
 		}
-		g.values.Put(c)
-		g.settleUser(c.Name)
+		g.userValues.Put(c)
 	}
 }
 
-// put sets a user or setting on this node to the value in c.
-func (g *Setup) put(c Change) {
-	if g.currentText(c.Key) == c.Text {
+// putSetting gives a setting on this node the value in c. It applies only settings known to be group-wide, because a
+// master of a later release may send others.
+func (g *Setup) putSetting(c Change) {
+	if d := conf.Lookup(conf.Node, c.Name); d == nil || !d.OfGroup || g.currentText(c.Key) == c.Text {
 		return
 	}
-	var err error
-	switch d := conf.Lookup(conf.Node, c.Name); {
-	case c.Kind == User:
-		err = g.putUser(c.Name, c.Text)
-	case d != nil && d.OfGroup: // apply only settings known to be group-wide; a master of a later release may send others
-		err = g.Settings.Put(conf.Pair{Name: c.Name, Value: c.Text})
+	if err := g.Settings.Put(conf.Pair{Name: c.Name, Value: c.Text}); err != nil {
+		g.Log.Warn("Cannot apply a user or setting replicated from the master", "setting", c.Name, "error", err)
 	}
-	if err != nil {
-		g.Log.Warn("Cannot apply a user or setting replicated from the master", string(c.Kind), c.Name, "error", err)
-	}
-}
-
-// putUser gives a user these rules, or deletes the user if there are none.
-func (g *Setup) putUser(name, rules string) error {
-	if rules == "" {
-		if user := g.Users.Delete(name); user != nil {
-			g.UserDeleted(user)
-		}
-		return nil
-	}
-	user, err := g.Users.Set(name, RuleWords(rules))
-	if err == nil {
-		g.UserChanged(user)
-	}
-	return err
 }
 
 // RuleWords returns the ACL SETUSER arguments that reset a user and then apply rules.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/rdb"
 )
 
@@ -72,7 +73,7 @@ func librariesOnlyIn(codes, others []string, kind Kind) (changes []Change) {
 	return changes
 }
 
-func (g *Setup) keptPath() string { return filepath.Join(g.Home, "setup") }
+func (g *Setup) keptPath() string { return filepath.Join(g.Home, datadir.SetupFile) }
 
 // Capture returns a function that updates the file, or nil if there is nothing to do. The caller must call it, without
 // the engine lock. The final capture of a process also stores a new position with unchanged content.

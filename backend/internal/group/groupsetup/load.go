@@ -29,6 +29,9 @@ func (g *Setup) CheckLoad(byProxy bool) error {
 	}
 	g.ReviewFiles()
 	f, loaded := &g.files, listing.Of(inFile)
+	if err := f.checkNotOld(loaded); err != nil {
+		return fmt.Errorf("nothing was loaded: %w", err)
+	}
 	for _, name := range g.userNames() {
 		e := listing.Edit{Name: name, Before: f.own.Users[name], After: loaded[name]}
 		latest, edited := f.outcome.latest[name]
@@ -55,9 +58,7 @@ func (g *Setup) Loaded() error {
 		}
 	}
 	g.setOwnUsers(loaded, false)
-	for _, name := range names { // at a replica, the command has also dropped the users of the group
-		g.settleUser(name)
-	}
+	g.settleUsers(names...) // at a replica, the command has also dropped the users of the group
 	g.announceAny(changes)
 	if g.ShareSave(SavedUsers, loaded.File()); g.Leads() || !g.Role.Managed {
 		return nil
@@ -65,8 +66,11 @@ func (g *Setup) Loaded() error {
 	return g.checkInForce(edits)
 }
 
-// checkInForce returns an error for the first edit that a command overrides, or that waits for other files.
+// checkInForce returns an error for the first edit that is ignored, that a command overrides, or that waits for other files.
 func (g *Setup) checkInForce(edits []listing.Edit) error {
+	if err := g.files.oldFileError(g.files.ignoredEdits(edits)); err != nil {
+		return fmt.Errorf("the file is loaded, but %w", err)
+	}
 	for _, e := range edits {
 		if remedy := g.remedy(e); remedy != "" {
 			return fmt.Errorf("the file is loaded, but a command overrides the edit of user %s. To apply the edit, run: %s", e.Name, remedy)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -18,8 +17,9 @@ import (
 // userNotices holds what an operator must know about the users. No remedy in them may bring a deleted user back, so
 // none names ACL LOAD or ACL SAVE.
 type userNotices struct {
-	outdated bool                // a user or a listing has changed since ofUsers was computed
-	ofUsers  protocol.Conditions // the costly part of all
+	due      dueUsers            // since findings was computed
+	findings findings            // of single users
+	ofUsers  protocol.Conditions // the notices for findings
 	unknown  []string            // the latest result of unknownNodes
 	asked    atomic.Bool         // CheckSoon's goroutine waits for the engine lock
 	all      atomic.Value        // of protocol.Conditions
@@ -54,26 +54,25 @@ func (g *Setup) Notices() protocol.Conditions {
 	return all
 }
 
-// CheckUsers reviews the files, updates the notices, and logs the new ones.
+// CheckUsers reviews the files, updates the notices, and logs the new ones. A new master first waits until it serves,
+// because the failover would otherwise wait for all edits that the nodes have made meanwhile.
 func (g *Setup) CheckUsers() {
+	if g.Leads() && !g.Role.Serving && !g.files.byMaster {
+		return
+	}
 	n := &g.notices
-	_, members := g.Addrs()
 	if unknown := g.unknownNodes(); !slices.Equal(unknown, n.unknown) {
-		n.unknown, n.outdated = unknown, true
+		n.unknown, n.due.values = unknown, true
 	}
 	g.finishReplacement()
-	if g.ReviewFiles(); n.outdated && g.Role.Managed {
-		n.ofUsers = g.findNotices()
-		n.unknown = g.unknownNodes() // ReviewFiles may have changed it, and a change back must end the notice
-		_, latest := g.Addrs()       // the sentinels set them without the engine lock
-		n.outdated = !slices.Equal(members, latest)
-	}
+	g.ReviewFiles()
 	var all protocol.Conditions
 	if v := g.values[replacedKey]; v != nil {
 		all = userconf.Replaced(v.text).Notices(g.Users, g.Config().Passwords)
 	}
 	if g.Role.Managed {
-		all = append(all, n.ofUsers...)
+		g.updateFindings()
+		all = slices.Concat(all, n.ofUsers, g.unknownNotice())
 	}
 	for _, c := range all {
 		if !slices.Contains(g.Notices(), c) {
@@ -89,6 +88,7 @@ func (g *Setup) CheckSoon() {
 		return
 	}
 	g.Tasks.Go(func() {
+		g.files.reports.of(g.Feeds.Replicas())
 		g.Mu.Lock()
 		defer g.Mu.Unlock()
 		if g.notices.asked.Store(false); !g.Stopped {
@@ -98,33 +98,33 @@ func (g *Setup) CheckSoon() {
 	})
 }
 
-// findNotices returns one notice for all users with the same finding. All nodes word it alike, so status prints it once.
-func (g *Setup) findNotices() (all protocol.Conditions) {
-	files := g.files.nodes()
+// updateFindings looks at the users that are due.
+func (g *Setup) updateFindings() {
+	n, files := &g.notices, g.files.nodes()
 	slices.SortFunc(files, func(a, b listing.Listing) int { return cmp.Compare(a.Addr, b.Addr) })
-	users := map[protocol.Condition][]string{}
-	for _, name := range g.userNames() {
-		var c protocol.Condition
-		if c.Kind, c.Text = g.finding(name, files); c.Kind == "" {
-			continue
-		}
-		if users[c] = append(users[c], strings.Trim(strconv.Quote(name), `"`)); len(users[c]) == 1 {
-			all = append(all, c)
+	names, changed := slices.Collect(maps.Keys(n.due.names)), n.due.all
+	if n.due.all {
+		names, n.findings = g.userNames(), findings{}
+		for _, l := range files {
+			names = slices.AppendSeq(names, maps.Keys(l.Ignored))
 		}
 	}
-	const shown = 10
-	for i, c := range all {
-		names := users[c]
-		all[:i+1].About(names[:min(len(names), shown)]...)
-		if len(names) > shown {
-			names = append(names[:shown], "and "+strconv.Itoa(len(names)-shown)+" more")
-		}
-		all[i].Text = "user " + strings.Join(names, ", ") + " " + c.Text
+	for _, name := range names {
+		kind, text := g.finding(name, files)
+		changed = n.findings.put(name, protocol.Condition{Kind: kind, Text: text}) || changed
 	}
-	if unknown := g.unknownNodes(); unknown != nil && slices.ContainsFunc(files, func(l listing.Listing) bool { return !l.Empty() }) {
+	if n.due = (dueUsers{}); changed {
+		n.ofUsers = n.findings.notices()
+	}
+}
+
+// unknownNotice names the members without a listing, if another node's files have users.
+func (g *Setup) unknownNotice() (all protocol.Conditions) {
+	unknown := slices.Sorted(slices.Values(g.unknownNodes()))
+	if unknown != nil && slices.ContainsFunc(g.files.nodes(), func(l listing.Listing) bool { return !l.Empty() }) {
 		all.Noticef("users-unknown", "the users in the files of %s are unknown, so a failover can change who logs in: start these nodes with 0.4.0 or later",
-			strings.Join(slices.Sorted(slices.Values(unknown)), ", "))
-		all.About(slices.Sorted(slices.Values(unknown))...)
+			strings.Join(unknown, ", "))
+		all.About(unknown...)
 	}
 	return all
 }
@@ -134,10 +134,14 @@ func (g *Setup) finding(name string, files listing.Files) (kind, text string) {
 	const notInForce, kept = "not-in-force", "user-kept"
 	v, rules := g.userValue(name), g.dueRules(name)
 	differs := func(l listing.Listing) bool { return l.Has(name) && !listing.Same(l.Users[name], rules) }
-	overridden := places(files, differs)
+	overridden, old := places(files, differs), places(files, func(l listing.Listing) bool { return l.Ignores(name) })
 	switch {
 	case g.localUsers[name]:
 		return notInForce, "was changed by a command at this node only, so the other nodes still accept what they did: set or delete the user at the endpoint"
+	case slices.ContainsFunc(files, func(l listing.Listing) bool { return isOldSave(l) && l.Ignores(name) }):
+		return notInForce, "is outdated in " + old + ", which the group ignores: repeat CONFIG REWRITE"
+	case old != "":
+		return notInForce, "is outdated in " + old + ", which the group ignores: " + remedyForOldFile + "holdfast config reset user:NAME"
 	case v != nil && slices.ContainsFunc(files, func(l listing.Listing) bool { return l.File == listing.Generated && differs(l) }):
 		return notInForce, "has an outdated line in " + overridden + ": repeat CONFIG REWRITE"
 	case files.Have(name) && rules == "":
@@ -221,10 +225,8 @@ func (g *Setup) ExplainUsers() (all []conf.Value) {
 // userNames returns the sorted names of the users that have a line, a value or a local change.
 func (g *Setup) userNames() []string {
 	names := slices.Collect(maps.Keys(g.files.merged))
-	for k := range g.values {
-		if k.Kind == User {
-			names = append(names, k.Name)
-		}
+	for k := range g.userValues {
+		names = append(names, k.Name)
 	}
 	names = slices.AppendSeq(names, maps.Keys(g.localUsers))
 	slices.Sort(names)

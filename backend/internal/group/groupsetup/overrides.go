@@ -14,15 +14,20 @@ import (
 
 // ResetUser undoes the commands that have changed a user, so that the files count again.
 func (g *Setup) ResetUser(name string) error {
-	if g.ReviewFiles(); !g.Leads() || g.userValue(name) == nil && g.rulesOfFiles(name) == g.files.merged[name] {
-		g.settleUser(name)
+	if g.ReviewFiles(); g.Leads() {
+		if err := g.admitOldLines(name); err != nil {
+			return err
+		}
+	}
+	if !g.Leads() || g.userValue(name) == nil && g.rulesOfFiles(name) == g.files.merged[name] {
+		g.settleUsers(name)
 		return nil
 	}
 	defer g.AnnounceIfDue()
 	return g.dropValue(name)
 }
 
-// dropValue gives a user back to the files. The replicas learn that from the next whole setup.
+// dropValue gives a user back to the files. If it sets g.due, the replicas learn that from the next whole setup.
 func (g *Setup) dropValue(name string) error {
 	rules := g.rulesOfFiles(name)
 	if rules == "" {
@@ -34,11 +39,22 @@ func (g *Setup) dropValue(name string) error {
 	if rules != g.files.merged[name] {
 		delete(g.files.outcome.rights, name)
 		g.mergeFiles()
+		g.due = true
 	}
-	delete(g.values, Key{User, name})
-	g.due = true
-	g.settleUser(name)
+	c := Change{Key: Key{User, name}, Origin: forgotten}
+	g.userValues.Put(c)
+	g.settleUsers(name)
+	if g.due = g.due || !g.allKnowForgotten(); !g.due {
+		g.Announce(c)
+	}
 	return nil
+}
+
+// allKnowForgotten reports whether a forgotten change ends only the value of a user that the files define. A standby or a node
+// of 0.3.0 would delete the user.
+func (g *Setup) allKnowForgotten() bool {
+	isOld := func(r repl.ReplicaInfo) bool { return r.Native && !r.KnowsFiles }
+	return g.Site.Pair == "" && g.unknownNodes() == nil && !slices.ContainsFunc(g.Feeds.Replicas(), isOld)
 }
 
 // rulesOfFiles returns the rules that dropValue gives a user. If all lines have the same rights, no earlier edit counts.
@@ -64,15 +80,22 @@ func (g *Setup) endOverride(name string) {
 	reporting := slices.DeleteFunc(g.Feeds.Replicas(), func(r repl.ReplicaInfo) bool { return r.Files == "" })
 	allKnown := members != nil && g.unknownNodes() == nil && (len(f.stored) > 0 || len(reporting) >= len(members)-1)
 	if files := f.nodes(); allKnown && files.Count(name, rules) == len(files) && g.dropValue(name) == nil {
-		g.Announce()
+		g.AnnounceIfDue()
 	}
 }
 
 // Overridden returns two lines for each edit of the last reload that a command overrides with another value. The second
-// is the command that applies the edit, and may have hashes of passwords.
+// is the command that applies the edit, and may have hashes of passwords. Another line names the edits that the group ignores,
+// or says that it may.
 func (g *Setup) Overridden() (lines []string) {
-	for _, e := range g.files.reloaded {
-		if remedy := g.remedy(e); remedy != "" {
+	f := &g.files
+	if err := f.oldFileError(f.ignoredEdits(f.reloaded)); err != nil {
+		lines = append(lines, "Not all users are in force: "+err.Error())
+	} else if g.Role.Managed && f.editsMayBeIgnored() {
+		lines = append(lines, unconfirmedEdits)
+	}
+	for _, e := range f.reloaded {
+		if remedy := g.remedy(e); remedy != "" && !f.counted.Ignores(e.Name) {
 			lines = append(lines, "A command overrides the edit of user "+e.Name+". To apply the edit, run:", "  "+remedy)
 		}
 	}

@@ -14,58 +14,82 @@ func (g *Setup) ReviewFiles() {
 	f := &g.files
 	if self, _ := g.Addrs(); f.id != g.NodeID() || f.own.Addr != self {
 		f.own.Addr = self
-		g.setOwnUsers(f.own.Users, f.own.Saved)
+		g.mergeFiles()
 	}
 	if !g.Leads() {
 		return
 	}
+	if f.untold {
+		f.untold = false
+		g.reportRestart()
+	}
 	g.adoptSourceUsers()
 	g.endStandbyCommands()
-	before, next := maps.Clone(f.stored), g.currentListings()
+	g.replaceListings(g.currentListings())
+}
+
+// replaceListings makes the master replicate the next listings, to which these edits have led.
+func (g *Setup) replaceListings(next map[string]listing.Listing, edits []listing.Edit) {
+	f := &g.files
+	versions := f.takeVersions(next)
+	before := f.stored
 	changes := slices.Concat(g.keepDeleted(next), differences(before, next))
-	if known := f.outcome; changes != nil || g.notices.outdated && len(next) > 0 {
+	if known := f.outcome; changes != nil || g.notices.due.all && len(next) > 0 {
 		if slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == Listed }) {
 			known = outcome{} // see fileUsers.store
 		}
-		changes = append(changes, g.applyEdits(next)...)
+		changes = append(changes, g.applyEdits(next, edits)...)
 		changes = append(changes, f.outcome.changesFrom(known)...)
 	}
 	if changes != nil {
+		if gone := listing.RetiredBy(f.known(before).Files(), f.known(next).Files()); gone != "" {
+			f.retired, changes = f.retired.With(gone), append(changes, Change{Key: retiredKey, Text: string(gone)})
+		}
 		f.stored = next
 		g.mergeFiles()
-		g.due = g.due || len(before) == 0 // drops the tombstones that 0.3.0 has left at single replicas
+		g.due = g.due || !definesUsers(before) && definesUsers(next) && f.retired == "" // drops the tombstones that 0.3.0 has left at single replicas
 		changes = append(append(changes, g.noteUnlisted(before)...), g.export())
 	}
-	if ended, dropped := g.dropValues(); dropped || changes != nil {
-		g.Announce(append(changes, ended...)...)
+	if ended, dropped := g.dropValues(); dropped || changes != nil || versions != nil {
+		g.Announce(slices.Concat(versions, changes, ended)...)
 	}
 }
 
-// currentListings returns what the nodes report, and the last listings of the members that are down.
-func (g *Setup) currentListings() map[string]listing.Listing {
+func definesUsers(listings map[string]listing.Listing) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(listings)), func(l listing.Listing) bool { return !l.Empty() })
+}
+
+// currentReports returns what the nodes report, by their IDs, and the addresses whose earlier listings have ended.
+func (g *Setup) currentReports() (all map[string]listing.Listing, replaced map[string]bool) {
 	f := &g.files
-	_, members := g.Addrs()
-	own := f.reported
+	own, replicas := f.reported, g.Feeds.Replicas()
 	own.Addr = f.nodes()[0].Addr
-	next, replaced := map[string]listing.Listing{f.id: own}, map[string]bool{own.Addr: true}
-	parsed := f.parsed
-	f.parsed = map[string]listing.Listing{}
-	for _, r := range g.Feeds.Replicas() {
-		l, ok := parsed[r.Files]
-		if !ok {
-			l = listing.Parse(r.Files)
-		}
-		if f.parsed[r.Files] = l; len(l.Users) > 0 && r.NodeID != f.id && g.IsPeer(r) {
+	all, replaced = map[string]listing.Listing{f.id: own}, map[string]bool{own.Addr: true}
+	for i, report := range f.reports.of(replicas) {
+		if r, l := replicas[i], report.listing; len(l.Users) > 0 && r.NodeID != f.id && g.IsPeer(r) {
 			l.Addr = cmp.Or(l.Addr, f.stored[r.NodeID].Addr, r.Addr())
-			next[r.NodeID], replaced[l.Addr] = l, true
+			all[r.NodeID], replaced[l.Addr] = l, true
 		} else if r.Native && !r.KnowsFiles { // it has gone back to 0.3.0
 			replaced[r.Addr()] = true
 		}
 	}
-	inUse := len(f.stored) > 0 || len(g.deletions.kept) > 0
-	if !inUse && !slices.ContainsFunc(slices.Collect(maps.Values(next)), func(l listing.Listing) bool { return !l.Empty() }) {
-		return nil
+	return all, replaced
+}
+
+// currentListings returns what counts of the nodes' reports, the last listings of the members that are down, and the edits
+// that have led to them.
+func (g *Setup) currentListings() (next map[string]listing.Listing, edits []listing.Edit) {
+	f := &g.files
+	next, replaced := g.currentReports()
+	if inUse := len(f.stored) > 0 || len(g.deletions.kept) > 0; !inUse && !definesUsers(next) {
+		return nil, nil
 	}
+	known := f.known(f.stored)
+	for _, id := range nodeIDs(next) {
+		l, differences := known.Accept(id, next[id])
+		next[id], edits = l, append(edits, g.editsOf(l, differences)...)
+	}
+	_, members := g.Addrs()
 	for id, l := range f.stored {
 		isMember := !replaced[l.Addr] && (members == nil || slices.Contains(members, l.Addr))
 		if _, reports := next[id]; id == ofSource || id != ofComponents && !reports && isMember {
@@ -75,7 +99,12 @@ func (g *Setup) currentListings() map[string]listing.Listing {
 	if users := g.componentUsers(); len(users) > 0 {
 		next[ofComponents] = listing.Listing{Users: users}
 	}
-	return next
+	if !maps.EqualFunc(f.stored, next, listing.Listing.Equal) {
+		for _, id := range nodeIDs(next) {
+			next[id] = f.known(next).Settle(id, next[id])
+		}
+	}
+	return next, edits
 }
 
 // componentUsers returns the files' users that components log in with, or have: one may be down just now.
@@ -105,13 +134,13 @@ func differences(before, next map[string]listing.Listing) (changes []Change) {
 // listing of a node, or with a save that a node has executed late.
 func (g *Setup) keepDeleted(next map[string]listing.Listing) (changes []Change) {
 	for id, l := range next {
-		if _, known := g.files.stored[id]; known && !l.Saved {
+		if last, known := g.files.stored[id]; known && (!l.Saved || l.Equal(last)) {
 			continue
 		}
 		for name := range l.Users {
 			if g.files.merged[name] == "" && g.userValue(name) == nil && g.Generation(name) > 1 {
 				c := Change{Key: Key{User, name}, Origin: FromCommand}
-				g.values.Put(c)
+				g.userValues.Put(c)
 				changes = append(changes, c)
 			}
 		}
@@ -121,9 +150,16 @@ func (g *Setup) keepDeleted(next map[string]listing.Listing) (changes []Change) 
 
 // noteUnlisted handles the users whose last line has gone. Such a user is deleted, or stays and is marked for a notice.
 func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Change) {
-	for name := range listing.Files(slices.Collect(maps.Values(before))).Merge(nil) {
+	gone := map[string]bool{}
+	for _, l := range before {
+		for name := range l.Users {
+			if g.files.merged[name] == "" {
+				gone[name] = true
+			}
+		}
+	}
+	for name := range gone {
 		switch v := g.userValue(name); {
-		case g.files.merged[name] != "":
 		case v == nil:
 			changes = append(changes, g.deletions.next(name))
 		case v.text != "" && (v.origin.isCommand() || v.origin == FromSource):
@@ -137,15 +173,13 @@ func (g *Setup) noteUnlisted(before map[string]listing.Listing) (changes []Chang
 // any. It returns the changes that end tombstones or users. The replicas learn the rest from the whole setup, because a
 // standby or a node of 0.3.0 would take such a change for the deletion of a user that stays.
 func (g *Setup) dropValues() (ended []Change, dropped bool) {
-	if !g.notices.outdated {
-		return nil, false
-	}
 	files, allKnown := g.files.nodes(), g.unknownNodes() == nil
-	for k, v := range g.values {
-		if k.Kind == User && v.text == "" && v.origin == FromUnknown { // only nodes with the line have kept it
+	for _, k := range g.notices.due.valuesIn(g.userValues) {
+		v := g.userValues[k]
+		if v.text == "" && v.origin == FromUnknown { // only nodes with the line have kept it
 			v.origin, g.due, dropped = FromCommand, true, true
 		}
-		if k.Kind != User || v.text != "" && !v.origin.IsFile() || v.origin == overSource {
+		if v.text != "" && !v.origin.IsFile() || v.origin == overSource {
 			continue
 		}
 		agreeing, listed := files.Count(k.Name, v.text), g.files.merged[k.Name] != ""
@@ -155,8 +189,8 @@ func (g *Setup) dropValues() (ended []Change, dropped bool) {
 		if v.text != "" && !listed {
 			ended = append(ended, g.deletions.next(k.Name))
 		}
-		delete(g.values, k)
-		g.settleUser(k.Name)
+		delete(g.userValues, k)
+		g.settleUsers(k.Name)
 		if dropped = true; v.text == "" && g.Site.Pair == "" {
 			ended = append(ended, Change{Key: k, Origin: forgotten})
 		} else {

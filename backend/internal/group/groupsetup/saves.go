@@ -31,6 +31,7 @@ import (
 type groupSaves struct {
 	last      []Change // the master's most recent ACL SAVE (or ACL LOAD) and CONFIG REWRITE; at most one entry for each of the two
 	current   int64    // the lowest serial number of an ACL SAVE that this replica may execute
+	isOwn     bool     // the last ACL SAVE has written what this node's files still have
 	withheld  bool     // an ACL SAVE or CONFIG REWRITE was not replicated because a replica does not support that, so it must be sent later
 	unwritten *Change  // users that the master saved but this node could not write to its ACL file; otherwise nil
 }
@@ -46,7 +47,7 @@ func (g *Setup) ShareSave(kind Kind, text string) {
 	defer g.ReviewFiles()
 	serial := max(time.Now().UnixMilli(), g.saves.lastSerial(kind)+1, g.executedSaves().Serials[string(kind)]+1)
 	c := Change{Key: Key{Kind: kind, Name: strconv.FormatInt(serial, 10)}, Text: text}
-	g.saves.remember(c)
+	g.rememberSave(c)
 	g.recordSave(c)
 	if len(g.shareableSaves()) > 0 {
 		g.Announce(c)
@@ -81,7 +82,7 @@ func (g *Setup) applySaves(record []Change) {
 		if c.Kind != SavedUsers && c.Kind != SavedConfig || serialOf(c) < g.saves.lastSerial(c.Kind) {
 			continue
 		}
-		g.saves.remember(c)
+		g.rememberSave(c)
 		if c.Kind == SavedUsers && serialOf(c) < g.saves.current || serialOf(c) <= g.executedSaves().Serials[string(c.Kind)] {
 			continue
 		}
@@ -122,7 +123,7 @@ func (g *Setup) applySavedUsers(c Change) error {
 // skipsSaveForEdit reports and logs that this node's users have an edit that the master did not know when it saved.
 func (g *Setup) skipsSaveForEdit() bool {
 	f := &g.files
-	edited := f.stored[f.id].Users != nil && !f.own.Saved && !maps.Equal(f.stored[f.id].Users, f.own.Users)
+	edited := f.stored[f.id].Users != nil && !f.own.Saved && !f.stored[f.id].Lines().Equal(f.own.Users)
 	if edited {
 		g.Log.Warn("Not writing the users that the master saved, because the file was edited while this node was away", "file", f.own.File)
 	}
@@ -222,12 +223,15 @@ func (g *Setup) SaveUsers() error {
 
 // SavesFrom returns the lowest serial number of an ACL SAVE that a replica may execute (rule 3). It is never 0.
 func (g *Setup) SavesFrom() int64 {
-	for _, c := range g.saves.last {
-		if c.Kind == SavedUsers && c.Text == g.files.own.Users.File() {
-			return serialOf(c)
-		}
+	if g.saves.isOwn {
+		return g.saves.lastSerial(SavedUsers)
 	}
 	return g.saves.lastSerial(SavedUsers) + 1
+}
+
+// compareSavedUsers follows each change of the last save or of this node's users, which spares each handshake the comparison.
+func (g *Setup) compareSavedUsers() {
+	g.saves.isOwn = slices.ContainsFunc(g.saves.last, func(c Change) bool { return c.Kind == SavedUsers && c.Text == g.files.own.Users.File() })
 }
 
 // Rewrite puts the users into the settings, and calls write to save those in the configuration file. The argument
@@ -271,14 +275,12 @@ func (g *Setup) rewriteGroupSettings() error {
 	} else if err = cmp.Or(g.Settings.CheckUnedited(), err); err != nil {
 		return err
 	}
-	hasUsers := false
 	for c := range g.values.All() {
-		hasUsers = hasUsers || c.Kind == User
-		if d := conf.Lookup(conf.Node, c.Name); c.Kind == Setting && d != nil && d.OfGroup {
+		if d := conf.Lookup(conf.Node, c.Name); d != nil && d.OfGroup {
 			err = errors.Join(err, g.Settings.RewriteOnly(d.Name))
 		}
 	}
-	if err != nil || !hasUsers || g.Config().ACLFile != "" || g.skipsSaveForEdit() {
+	if err != nil || len(g.userValues) == 0 && !isOldSave(g.files.counted) || g.Config().ACLFile != "" || g.skipsSaveForEdit() {
 		return err
 	}
 	return g.Rewrite(next, func() error {
@@ -286,8 +288,9 @@ func (g *Setup) rewriteGroupSettings() error {
 	})
 }
 
-func (g *groupSaves) remember(c Change) {
-	g.last = append(slices.DeleteFunc(g.last, func(old Change) bool { return old.Kind == c.Kind }), c)
+func (g *Setup) rememberSave(c Change) {
+	g.saves.last = append(slices.DeleteFunc(g.saves.last, func(old Change) bool { return old.Kind == c.Kind }), c)
+	g.compareSavedUsers()
 }
 
 func (g *groupSaves) lastSerial(kind Kind) int64 {

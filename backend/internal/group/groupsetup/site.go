@@ -25,7 +25,7 @@ func (g *Setup) SetSite(next protocol.Site) {
 		g.Log.Warn("The group is now "+next.State.String(), "was", g.Site.State.String(), "turn", next.Turn, "peer", next.Peer.String())
 	}
 	next.Version = g.NextSiteVersion()
-	g.Site, g.notices.outdated = next, true
+	g.Site, g.notices.due.values = next, true
 	g.addToUnit(g.siteChange())
 	g.SiteChanged()
 }

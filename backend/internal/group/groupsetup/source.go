@@ -58,7 +58,7 @@ func (g *Setup) Import(changes []Change) {
 	if !whole && !exported {
 		return
 	}
-	for k, v := range g.values { // where the source has no value, or this group has made one while it led, the files count again
+	for k, v := range g.userValues { // where the source has no value, or this group has made one while it led, the files count again
 		_, named := users[k.Name]
 		if !named && v.origin.isSource() && (whole || v.origin.isUnlisted()) && (inFiles.Has(k.Name) || k.Name == acl.DefaultName) {
 			_ = g.dropValue(k.Name) // after a refusal, the notices name the user
@@ -83,7 +83,7 @@ func (g *Setup) newsForStandby(changes []Change) (news []Change) {
 	}
 	for _, c := range changes {
 		_, isDeletion := deletionIn(c)
-		v := g.values[c.Key] // it may have been dropped or replaced since the change was made
+		v := g.userValues[c.Key] // it may have been dropped or replaced since the change was made
 		if isDeletion || c.Kind == User && (v == nil && c.Origin == forgotten || v != nil && v.text == c.Text && v.origin == c.Origin) {
 			news = append(news, c)
 		}
@@ -116,11 +116,11 @@ func (g *Setup) commandOrigin(name, rules string) Origin {
 
 // endStandbyCommands makes the commands that the group ran as a standby ordinary ones, once it no longer follows.
 func (g *Setup) endStandbyCommands() {
-	if !g.notices.outdated || g.followsGroup() {
+	if g.followsGroup() {
 		return
 	}
-	for k, v := range g.values {
-		if v.origin.isAtStandby() {
+	for _, k := range g.notices.due.valuesIn(g.userValues) {
+		if v := g.userValues[k]; v.origin.isAtStandby() {
 			from := FromCommand
 			if v.origin.isUnlisted() {
 				from += unlisted

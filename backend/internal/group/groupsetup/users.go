@@ -1,6 +1,7 @@
 package groupsetup
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ func (o Origin) isAtStandby() bool { return strings.HasPrefix(string(o), string(
 func (o Origin) isSource() bool    { return strings.HasPrefix(string(o), string(FromSource)) }
 func (o Origin) isUnlisted() bool  { return strings.HasSuffix(string(o), string(unlisted)) }
 
-func (g *Setup) userValue(name string) *value { return g.values[Key{User, name}] }
+func (g *Setup) userValue(name string) *value { return g.userValues[Key{User, name}] }
 
 // dueRules returns the rules that a user must have, or "" if it must not exist.
 func (g *Setup) dueRules(name string) string {
@@ -50,11 +51,46 @@ func (g *Setup) dueRules(name string) string {
 	return g.files.merged[name]
 }
 
-// settleUser gives a user its due rules.
-func (g *Setup) settleUser(name string) {
-	delete(g.localUsers, name)
-	g.put(Change{Key: Key{User, name}, Text: g.dueRules(name)})
-	g.notices.outdated = true
+// settleUsers gives users their due rules. It goes through the connections once for all of them.
+func (g *Setup) settleUsers(names ...string) {
+	var changed, deleted []*acl.User
+	for _, name := range names {
+		delete(g.localUsers, name)
+		g.notices.due.add(name)
+		if rules := g.dueRules(name); rules == "" {
+			if user := g.Users.Delete(name); user != nil {
+				deleted = append(deleted, user)
+			}
+		} else if user := g.putUser(name, rules); user != nil {
+			changed = append(changed, user)
+		}
+	}
+	if deleted != nil {
+		g.UserDeleted(deleted...)
+	}
+	if changed != nil {
+		g.UserChanged(changed...)
+	}
+}
+
+// putUser gives a user these rules, and returns it if that has changed it.
+func (g *Setup) putUser(name, rules string) *acl.User {
+	if g.currentText(Key{User, name}) == rules {
+		return nil
+	}
+	user, err := g.Users.Set(name, RuleWords(rules))
+	if err != nil {
+		g.Log.Warn("Cannot apply a user or setting replicated from the master", "user", name, "error", err)
+	}
+	return user
+}
+
+// restoreUser gives a user back the rules that it had a moment ago.
+func (g *Setup) restoreUser(name, rules string) {
+	if user := g.putUser(name, rules); user != nil {
+		g.UserChanged(user)
+	}
+	g.ShareUsers(name)
 }
 
 // setUser gives the group a value for a user at the master, and returns the changes for the replicas.
@@ -63,8 +99,8 @@ func (g *Setup) setUser(name, rules string, from Origin) []Change {
 	if rules == "" && g.files.merged[name] == "" && from != overSource && (existed || g.userValue(name) == nil) {
 		c.Origin = forgotten
 	}
-	changed := g.values.Put(c)
-	switch g.settleUser(name); {
+	changed := g.userValues.Put(c)
+	switch g.settleUsers(name); {
 	case rules == "" && existed:
 		return []Change{c, g.deletions.next(name)}
 	case changed || from.isCommand(): // a command also ends the replicas' local changes
@@ -81,9 +117,10 @@ func (g *Setup) ShareUsers(names ...string) {
 		case g.Leads():
 			changes = append(changes, g.setUser(name, rules, g.commandOrigin(name, rules))...)
 		case rules == g.dueRules(name):
-			g.settleUser(name)
+			g.settleUsers(name)
 		default:
-			g.localUsers[name], g.notices.outdated = true, true
+			g.localUsers[name] = true
+			g.notices.due.add(name)
 		}
 	}
 	g.announceAny(changes)
@@ -97,10 +134,9 @@ func (g *Setup) ShareUsers(names ...string) {
 
 // Reloaded applies the changes that a reload has found in the node's files, which now have this requirepass.
 func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
-	own, names := usersOf(g.files.own.Users), found.Names()
+	own, names := usersOf(listing.Users{acl.DefaultName: g.files.own.Users[acl.DefaultName]}), found.Names()
 	if g.localUsers[acl.DefaultName] && !g.Role.Managed && !slices.Contains(names, acl.DefaultName) {
-		defer g.ShareUsers(acl.DefaultName) // requirepass changes no permissions
-		defer g.put(Change{Key: Key{User, acl.DefaultName}, Text: g.Users.Default().Rules()})
+		defer g.restoreUser(acl.DefaultName, g.Users.Default().Rules()) // requirepass changes no permissions
 	}
 	if requirePass != g.files.requirePass {
 		if g.Role.Managed && g.hasDefaultLine() { // as at a restart
@@ -115,20 +151,26 @@ func (g *Setup) Reloaded(found userconf.Changes, requirePass string) error {
 	}
 	g.Users.SetFileText(own.FileText())
 	g.Users.SetPeerUser(g.Config().MasterUser)
-	g.files.reloaded = slices.DeleteFunc(listing.Edits(g.files.own.Users, listing.Of(own)), func(e listing.Edit) bool {
+	lines := maps.Clone(g.files.own.Users)
+	for _, name := range found.Gone {
+		delete(lines, name)
+	}
+	maps.Copy(lines, listing.Of(own))
+	g.files.reloaded = slices.DeleteFunc(listing.Edits(g.files.own.Users, lines), func(e listing.Edit) bool {
 		return g.files.own.File == listing.Generated && !(listing.Listing{Users: listing.Users{e.Name: e.After}}).Has(e.Name) // the operator never had that line
 	})
-	g.setOwnUsers(listing.Of(own), false)
+	g.files.edited = g.files.edited || len(g.files.reloaded) > 0
+	g.setOwnUsers(lines, false)
 	g.ReviewFiles()
 	for _, name := range names {
 		g.saves.unwritten = nil
-		if rules := g.files.own.Users[name]; g.Leads() && rules != "" && g.needsValue(name) {
+		if rules := g.files.counted.Users[name]; g.Leads() && rules != "" && !g.files.counted.Ignores(name) && g.needsValue(name) {
 			g.announceAny(g.setUser(name, listing.WithRights(rules, g.files.merged[name]), fromReload))
 		}
-		g.settleUser(name)
 	}
+	g.settleUsers(names...)
 	if g.Role.Managed && !g.localUsers[acl.DefaultName] { // the reload may have ended a CONFIG SET of requirepass
-		g.settleUser(acl.DefaultName)
+		g.settleUsers(acl.DefaultName)
 	}
 	g.ReviewFiles()
 	return nil
@@ -158,6 +200,12 @@ func (g *Setup) usersToSave() listing.Users {
 		return listing.Of(g.Users)
 	}
 	users := maps.Clone(g.files.own.Users)
+	if counted := g.files.counted; isOldSave(counted) {
+		for name := range counted.Ignored {
+			users[name] = counted.Users[name]
+		}
+		users[acl.DefaultName] = cmp.Or(users[acl.DefaultName], g.files.merged[acl.DefaultName])
+	}
 	for _, name := range g.userNames() {
 		if g.localUsers[name] && g.Role.Kind != role.Replica {
 			users[name] = g.currentText(Key{User, name})

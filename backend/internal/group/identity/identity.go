@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"sync/atomic"
 
 	"holdfast/backend/internal/datadir"
@@ -50,6 +51,8 @@ type Identity struct {
 	incarnation atomic.Pointer[string]
 	inherited   atomic.Pointer[datadir.Proof] // the previous process's on-disk statement that its data is complete; set by Verify, nil if there was none
 	claim       *datadir.Proof                // the previous process's on-disk statement that its data is complete, until Verify checks it; nil if there was none
+	cleanEnd    *datadir.Proof                // where the node that wrote these files shut down, even if they are a copy; nil if unknown
+	doubt       atomic.Pointer[datadir.Doubt] // nil unless the data was copied from a running node
 
 	// The engine lock guards the fields below.
 	proofDir string         // directory of the file stating that every acknowledged write is synced, so that a crash loses none; "" if there is no such file
@@ -68,14 +71,24 @@ func (i *Identity) NodeID() string {
 // copy of another directory.
 func (i *Identity) LoadNodeID(dir string) {
 	id, err := datadir.ReadID(dir)
-	if err != nil {
-		if !errors.Is(err, datadir.ErrNoID) {
-			i.Log.Warn("Generating a new node ID", "dir", dir, "reason", err.Error())
-		}
-		if id, err = datadir.NewID(dir); err != nil { // only warn: a full disk must not stop the node from joining its group
-			i.Log.Warn(err.Error() + ": the node ID will change again at the next start")
-		}
+	if err == nil {
+		i.nodeID.Store(&id)
+		i.doubt.Store(datadir.ReadDoubt(dir))
+		i.Files.Adopt(filepath.Join(dir, datadir.IDFile), i.nodeIDWriter(dir, id))
+		return
 	}
+	if errors.Is(err, datadir.ErrCopied) {
+		i.NoteCopy()
+	}
+	if !errors.Is(err, datadir.ErrNoID) {
+		i.Log.Warn("Generating a new node ID", "dir", dir, "reason", err.Error())
+	}
+	i.newNodeID(dir)
+}
+
+func (i *Identity) newNodeID(dir string) {
+	id := datadir.NewID()
+	i.storeNodeID(dir, id)
 	i.nodeID.Store(&id)
 }
 
@@ -108,18 +121,14 @@ func (i *Identity) Names() repl.Names {
 // the block level.
 func (i *Identity) Renew(all bool, why string) {
 	if all {
-		id, err := datadir.NewID(i.Home)
-		if err != nil {
-			i.Log.Warn(err.Error() + ": the node ID will change again at the next start")
-		}
-		i.nodeID.Store(&id)
+		i.newNodeID(i.Home)
 	}
 	i.Mu.Lock()
 	defer i.Mu.Unlock()
 	i.Stream.SetHolder(i.newIncarnation(), i.HeldOffset)
 	i.Renewed()
 	if dir := i.proofDir; dir != "" {
-		if err := i.CurrentProof(datadir.ByLog).Write(dir); err != nil { // on failure the file keeps the old ID of the node's data, which the group will reject again after a restart
+		if err := i.writeProof(dir, i.CurrentProof(datadir.ByLog)); err != nil { // on failure the file keeps the old ID of the node's data, which the group will reject again after a restart
 			i.Log.Error(err.Error())
 		}
 	}
@@ -131,13 +140,14 @@ func (i *Identity) Renew(all bool, why string) {
 // the node syncs every write before acknowledging it, because then even a crash leaves the data complete.
 func (i *Identity) Claim(cfg *conf.NodeConfig) error {
 	i.newIncarnation()
+	i.cleanEnd = datadir.ReadCleanEnd(cfg.Dir)
 	p, err := datadir.ReadProof(cfg.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		i.Log.Warn("Cannot verify that the data from the last run is complete; starting as a new incarnation (a new ID for this node's data, so that the group does not rely on its earlier acknowledgements)", "dir", cfg.Dir, "reason", err.Error())
-		return datadir.RemoveProof(cfg.Dir)
+		return i.Files.RemoveProof(cfg.Dir)
 	}
 	i.incarnation.Store(&p.Incarnation)
 	i.claim = p
@@ -145,7 +155,7 @@ func (i *Identity) Claim(cfg *conf.NodeConfig) error {
 		i.proofDir = cfg.Dir
 		return nil
 	}
-	return datadir.RemoveProof(cfg.Dir)
+	return i.Files.RemoveProof(cfg.Dir)
 }
 
 // Verify checks the loaded data against the replication position that the previous process recorded in
@@ -155,6 +165,7 @@ func (i *Identity) Claim(cfg *conf.NodeConfig) error {
 func (i *Identity) Verify() error {
 	i.Mu.Lock()
 	defer i.Mu.Unlock()
+	i.settleDoubt()
 	if p := i.claim; p != nil && !i.matches(p) {
 		at := i.Stream.Position()
 		i.Log.Warn("The loaded data does not match the position recorded by the last run; starting as a new incarnation (a new ID for this node's data, so that the group does not rely on its earlier acknowledgements)",
@@ -182,13 +193,14 @@ func (i *Identity) Forfeit() error {
 func (i *Identity) forfeit() error {
 	i.Stream.SetHolder(i.newIncarnation(), i.HeldOffset)
 	i.claim, i.proofDir = nil, ""
-	return datadir.RemoveEvidence(i.Home)
+	return i.Files.RemoveEvidence(i.Home)
 }
 
 // Certify writes the proof file of rule 2 after Forfeit, once the damaged files are gone.
 func (i *Identity) Certify() error {
 	i.Mu.Lock()
 	defer i.Mu.Unlock()
+	i.settleDoubt()
 	return i.certify()
 }
 
@@ -198,7 +210,11 @@ func (i *Identity) certify() error {
 		return i.RetractProof()
 	}
 	i.proofDir = cfg.Dir
-	return i.CurrentProof(datadir.ByLog).Write(cfg.Dir)
+	return i.writeProof(cfg.Dir, i.CurrentProof(datadir.ByLog))
+}
+
+func (i *Identity) writeProof(dir string, p *datadir.Proof) error {
+	return i.Files.Write(filepath.Join(dir, datadir.ProofFile), func() error { return p.Write(dir) })
 }
 
 // matches reports whether the loaded data is at the replication position that the previous process
@@ -230,7 +246,7 @@ func (i *Identity) RetractProof() error {
 		return nil
 	}
 	i.proofDir = ""
-	return datadir.RemoveProof(dir)
+	return i.Files.RemoveProof(dir)
 }
 
 // NoteComplete is called during a clean shutdown, after the last command. It records whether the
@@ -258,7 +274,7 @@ func (i *Identity) WriteFinalProof() error {
 	if !still {
 		return nil
 	}
-	return p.Write(i.Config().Dir)
+	return i.writeProof(i.Config().Dir, p)
 }
 
 // Claimed returns the previous process's record of its replication position, which Claim has read. It

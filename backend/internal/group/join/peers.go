@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -94,7 +95,8 @@ func (j *Joiner) saveSentinels() {
 	if reflect.DeepEqual(next, j.kept) {
 		return
 	}
-	switch err := next.Write(j.Config().Dir); {
+	dir := j.Config().Dir
+	switch err := j.Files.Write(filepath.Join(dir, datadir.SentinelsFile), func() error { return next.Write(dir) }); {
 	case err == nil:
 		j.kept = next
 	case j.failed != next:

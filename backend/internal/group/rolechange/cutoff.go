@@ -1,14 +1,11 @@
 package rolechange
 
 import (
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/protocol"
-	"holdfast/conf"
 )
 
 type markedCutoff struct {
@@ -28,26 +25,27 @@ func readCutoff(dir string) protocol.Cutoff {
 // CutoffFile stores the cutoff of this process. That of an earlier process stays true, so it may stay on disk.
 type CutoffFile struct {
 	Dir      string
-	mayExist bool
+	Files    *datadir.Ledger
+	mayExist atomic.Bool // the Ledger may repeat a write on another goroutine
 }
 
 // Store replaces the file durably.
 func (f *CutoffFile) Store(c protocol.Cutoff) error {
-	return datadir.Write(filepath.Join(f.Dir, datadir.CutoffFile), func(m datadir.Mark) any {
-		f.mayExist = true
-		return markedCutoff{c, m}
+	path := filepath.Join(f.Dir, datadir.CutoffFile)
+	return f.Files.Write(path, func() error {
+		return datadir.Write(path, func(m datadir.Mark) any {
+			f.mayExist.Store(true)
+			return markedCutoff{c, m}
+		})
 	})
 }
 
 // Remove durably removes what Store may have written.
 func (f *CutoffFile) Remove() error {
-	if !f.mayExist {
+	if !f.mayExist.Load() {
 		return nil
 	}
-	err := os.Remove(filepath.Join(f.Dir, datadir.CutoffFile))
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = conf.SyncDir(f.Dir)
-	}
-	f.mayExist = err != nil
+	err := f.Files.Remove(filepath.Join(f.Dir, datadir.CutoffFile))
+	f.mayExist.Store(err != nil)
 	return err
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOnlyTheOriginalCutoffCounts(t *testing.T) {
-	f, backup := CutoffFile{Dir: t.TempDir()}, t.TempDir()
+	f, backup := &CutoffFile{Dir: t.TempDir(), Files: new(datadir.Ledger)}, t.TempDir()
 	want := protocol.Cutoff{RunID: "run", HoldersVersion: 2, Offset: 3, Receivers: "id@a:1"}
 	if err := f.Store(want); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package rolechange
 import (
 	"fmt"
 	"net"
+	"path/filepath"
 	"time"
 
 	"holdfast/backend/internal/datadir"
@@ -38,7 +39,7 @@ func (m *Manager) writePromise(next datadir.Promise) error {
 		if m.Identity.NodeID() == "" {
 			m.Identity.LoadNodeID(m.Dirs.Home())
 		}
-		err = next.Write(m.Dirs.Home())
+		err = m.writePromiseTo(m.Dirs.Home(), next)
 	}
 	if err != nil {
 		if m.Disk.LogRefusal(time.Now()) {
@@ -47,11 +48,15 @@ func (m *Manager) writePromise(next datadir.Promise) error {
 		return fmt.Errorf("ERR %w", err)
 	}
 	if dir := m.Config().Dir; dir != m.Dirs.Home() { // the dir setting has changed since the start, and the next start may use the new directory
-		if err := next.Write(dir); err != nil {
+		if err := m.writePromiseTo(dir, next); err != nil {
 			m.Log.Warn(err.Error())
 		}
 	}
 	return nil
+}
+
+func (m *Manager) writePromiseTo(dir string, p datadir.Promise) error {
+	return m.Files.Write(filepath.Join(dir, datadir.PromiseFile), func() error { return p.Write(dir) })
 }
 
 // SealReply returns the node's identity and replication position.

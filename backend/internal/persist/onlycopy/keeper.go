@@ -128,7 +128,7 @@ func (k *Keeper) store(version uint64) {
 func (k *Keeper) write(a *attempt) bool {
 	k.file.Lock()
 	defer k.file.Unlock()
-	return k.last.Load() == a && a.write(k.Home) == nil
+	return k.last.Load() == a && k.Files.Write(recordPath(k.Home), func() error { return a.write(k.Home) }) == nil
 }
 
 // Ready reports whether the sentinels may commit the proposed holders of this version.
@@ -143,7 +143,7 @@ func (k *Keeper) withdraw() {
 	k.last.Store(nil)
 	k.file.Lock()
 	defer k.file.Unlock()
-	if err := removeRecord(k.Home); err != nil {
+	if err := k.Files.Remove(recordPath(k.Home)); err != nil {
 		k.Log.Warn("Cannot remove the file that marks the append-only file as complete: delete it before this node starts again", "err", err)
 	}
 }

@@ -1,9 +1,7 @@
 package onlycopy
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +10,6 @@ import (
 
 	"holdfast/backend/internal/datadir"
 	"holdfast/backend/internal/format/aof"
-	"holdfast/conf"
 )
 
 // record states that the append-only file was synced up to Offset, and that the master of Epoch wrote every
@@ -27,7 +24,7 @@ type record struct {
 
 // readRecord rejects a record that was copied, because the original may have acknowledged more writes since.
 func readRecord(dir string) (r record, err error) {
-	own, err := datadir.Read(filepath.Join(dir, aof.AloneFile), &r)
+	own, err := datadir.Read(recordPath(dir), &r)
 	if err == nil && own != r.Mark {
 		err = datadir.ErrCopied
 	}
@@ -35,19 +32,13 @@ func readRecord(dir string) (r record, err error) {
 }
 
 func (r record) write(dir string) error {
-	return datadir.Write(filepath.Join(dir, aof.AloneFile), func(m datadir.Mark) any {
+	return datadir.Write(recordPath(dir), func(m datadir.Mark) any {
 		r.Cache, r.Mark = cacheOf(dir), m
 		return r
 	})
 }
 
-func removeRecord(dir string) error {
-	err := os.Remove(filepath.Join(dir, aof.AloneFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return errors.Join(err, conf.SyncDir(dir))
-}
+func recordPath(dir string) string { return filepath.Join(dir, aof.AloneFile) }
 
 func (r record) cached(dir string) bool { return r.Cache != "" && r.Cache == cacheOf(dir) }
 

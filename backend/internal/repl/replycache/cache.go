@@ -32,7 +32,7 @@ import (
 //  4. When there are too many links, every node evicts the links whose last write is oldest. The cache
 //     remembers the stream position of the newest evicted write. A link that is not in the cache has
 //     written nothing after that position. So if it is known to have written nothing earlier either,
-//     none of its writes were executed.
+//     none of its writes were executed. Proxies learn such a position long before they need it (assurance.go).
 //  5. The cache is saved and loaded together with the data. After loading data that has no cache, the
 //     node knows nothing about the requests executed before (Cache.blind).
 //  6. A master marks its next unit whenever a replica may disagree about the previous one (Forget, ExpectMarks).
@@ -47,7 +47,8 @@ type Cache struct {
 
 	overtakenBytes int // total size of the reports on overtaken requests
 
-	evicted bool // a link's replies were evicted since the last call of AckEviction
+	assurance assurance
+
 	// If incomplete is true, the cache may lack the replies to older writes. c.missing is then the
 	// position in the replication stream up to which replies may be absent.
 	incomplete bool
@@ -93,8 +94,8 @@ const MaxReplies = 4096
 
 // Size limits of a Cache. A link is one stream of requests from a proxy.
 const (
-	maxLinks     = 4096
-	maxBytes     = 16 << 20 // maximum bytes of all cached replies together
+	maxLinks     = 1 << 18  // each blocked client has a link, and after a failover a second one while the first is unresolved
+	maxBytes     = 16 << 20 // maximum bytes of all cached replies together, for each linksPerRoom links (Cache.room)
 	maxLinkBytes = 1 << 20  // maximum bytes of cached replies per link
 	maxReply     = 64 << 10 // maximum bytes of one reply; a larger reply is cached as empty
 )
@@ -199,14 +200,14 @@ func (c *Cache) put(r *Request, end protocol.Position) {
 		c.miss(end)
 	}
 	l := c.newest(r)
+	c.assurance.noteWrite(l.end)
 	before := l.replies.size()
 	l.put(r, end)
 	c.bytes += l.replies.size() - before
-	if c.bytes > maxBytes {
+	if c.bytes > c.room() {
 		c.shrink()
 	}
 	for len(c.links) > maxLinks {
-		c.evicted = true
 		c.miss(c.remove(c.order.Front()).end)
 	}
 }
@@ -257,17 +258,6 @@ func (c *Cache) miss(end protocol.Position) {
 	if c.missing.Before(end) {
 		c.missing = end
 	}
-}
-
-// Evicted reports whether the cache has dropped all replies of some proxy's request stream to make
-// room, since the last call of AckEviction.
-func (c *Cache) Evicted() bool { return c.evicted }
-
-// AckEviction resets the flag that Evicted reports. It returns the stream position up to which the
-// cache may lack replies.
-func (c *Cache) AckEviction() protocol.Position {
-	c.evicted = false
-	return c.missing
 }
 
 // Reply is the cached reply to a proxy's request number Seq. Text is empty if the reply was too large

@@ -11,10 +11,8 @@ import (
 
 func at(offset uint64) protocol.Position { return protocol.Position{Epoch: 1, Offset: offset} }
 
-func keep(c *Cache, link string, seq, end uint64, reply string) (evicted bool) {
-	c.AckEviction()
+func keep(c *Cache, link string, seq, end uint64, reply string) {
 	c.put(&Request{Link: link, Seq: seq, Reply: []byte(reply)}, at(end))
-	return c.Evicted()
 }
 
 type outcome int
@@ -61,14 +59,10 @@ func TestOutcomesOfRequests(t *testing.T) {
 
 	// Many other links push them out. Of older requests nothing is known then.
 	for i := range maxLinks - 2 {
-		if keep(&c, fmt.Sprint("x", i), 1, 40, "x") {
-			t.Fatal("evicted a link though there is room")
-		}
+		keep(&c, fmt.Sprint("x", i), 1, 40, "x")
 	}
 	c.is(t, "c", 1, 0, "", notExecuted)
-	if !keep(&c, "y", 1, 50, "y") {
-		t.Fatal("does not report that it evicted a link")
-	}
+	keep(&c, "y", 1, 50, "y")
 	c.is(t, "a", 3, 5, "", notKnown)
 	c.is(t, "c", 1, 20, "", notKnown)
 	c.is(t, "c", 1, 21, "", notExecuted)
@@ -82,7 +76,7 @@ func TestOutcomesOfRequests(t *testing.T) {
 	}
 	same.is(t, "b", 1, 0, "", executed)
 	same.is(t, "c", 1, 20, "", notKnown)
-	for i := range maxLinks { // both continue alike
+	for i := range 1000 { // both continue alike
 		for _, both := range []*Cache{&c, &same} {
 			keep(both, fmt.Sprint("x", i), 2, 60, "again")
 			keep(both, fmt.Sprint("new", i%7), uint64(i), 60, "new")
@@ -120,6 +114,22 @@ func TestCacheIsBounded(t *testing.T) {
 	if n := c.links["a"].Value.(*link).replies.size(); n > maxLinkBytes || n < maxLinkBytes-each {
 		t.Errorf("%d bytes of one link", n)
 	}
+}
+
+// The room grows with the links, so that each keeps its share, but not without end.
+func TestCrowdIsBounded(t *testing.T) {
+	var c Cache
+	const served = maxRooms * linksPerRoom
+	job := strings.Repeat("x", linkShare-10)
+	for i := range uint64(3 * served) {
+		if i == served {
+			c.is(t, "0", 1, 0, job, executed)
+		}
+		if keep(&c, fmt.Sprint(i), 1, i+1, job); c.bytes > maxRooms*maxBytes {
+			t.Fatalf("%d bytes of %d links", c.bytes, len(c.links))
+		}
+	}
+	c.is(t, "0", 1, 0, "", notKnown)
 }
 
 // The cache has the newest replies of a link, and knows which ones it lacks.

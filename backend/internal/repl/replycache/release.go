@@ -17,8 +17,15 @@ const (
 	// abandonAfter is how long after a link's last write its replies are kept for a proxy that sends no receipt.
 	abandonAfter = 9 * time.Minute
 	// linkShare is how many bytes of replies a link keeps, whatever the others write.
-	linkShare = maxBytes / maxLinks / 2
+	linkShare = 2 << 10
+	// linksPerRoom is how many links' shares fill half of maxBytes.
+	linksPerRoom = 4096
+	// maxRooms is how many times maxBytes the cache may hold. With still more links, their shares are smaller.
+	maxRooms = 8
 )
+
+// room returns how many bytes of replies the cache may hold now.
+func (c *Cache) room() int { return maxBytes * min(1+len(c.links)/linksPerRoom, maxRooms) }
 
 // Release applies a receipt. It returns false if replicas need not get it. They may have replies that this cache has lost.
 func (c *Cache) Release(r protocol.Receipt) bool {
@@ -61,14 +68,15 @@ func (c *Cache) Abandoned(now time.Duration) (receipts []protocol.Receipt) {
 	return receipts
 }
 
-// shrink frees a quarter of maxBytes, so that it need not run for every write. It takes from the links that have gone
+// shrink frees a quarter of the room, so that it need not run for every write. It takes from the links that have gone
 // longest without a write: at first the older half of their replies, which their proxies most likely have.
 func (c *Cache) shrink() {
+	target, share := c.room()/4*3, min(linkShare, linkShare*linksPerRoom*maxRooms/len(c.links))
 	for _, halve := range []bool{true, false} {
-		for e := c.order.Front(); e != nil && c.bytes > maxBytes/4*3; e = e.Next() {
+		for e := c.order.Front(); e != nil && c.bytes > target; e = e.Next() {
 			l := e.Value.(*link)
 			had := l.replies.size()
-			for l.replies.size() > linkShare && (!halve || l.replies.size() > had/2 && l.replies.n > 1) {
+			for l.replies.size() > share && (!halve || l.replies.size() > had/2 && l.replies.n > 1) {
 				l.missing = l.replies.dropFirst()
 			}
 			if freed := had - l.replies.size(); freed > 0 {

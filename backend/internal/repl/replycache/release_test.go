@@ -15,8 +15,11 @@ func TestDroppedWriteIsNeverDenied(t *testing.T) {
 	for seed := range uint64(4) {
 		var c, loaded Cache
 		r, last, large := rand.New(rand.NewPCG(seed, 0)), map[string]uint64{}, strings.Repeat("x", maxReply)
-		links := []int{40, 2 * maxLinks}[seed%2]
+		links := []int{40, 8000}[seed%2]
 		for step := range uint64(12_000) {
+			for i := 0; seed == 1 && step == 6000 && i < maxLinks-2000; i++ { // evicts about half of the links
+				keep(&c, fmt.Sprint("other", i), 1, step, "")
+			}
 			switch id := fmt.Sprint(r.IntN(links)); {
 			case step%3000 == 0:
 				for _, receipt := range c.Abandoned(time.Duration(1+step) * time.Second) {
@@ -29,7 +32,7 @@ func TestDroppedWriteIsNeverDenied(t *testing.T) {
 				keep(&c, id, last[id], step, large[:r.IntN(maxReply)>>r.IntN(16)])
 			}
 		}
-		if loaded.restore(c.String()); loaded.bytes != c.bytes || c.bytes > maxBytes {
+		if loaded.restore(c.String()); loaded.bytes != c.bytes || c.bytes > c.room() {
 			t.Errorf("seed %d: the cache counts %d bytes, and has %d", seed, c.bytes, loaded.bytes)
 		}
 		for id, n := range last {

@@ -26,7 +26,7 @@ type Index struct {
 	from, to uint64        // the part of the stream that was read
 	db       int           // selected at the end of that part
 	changes  map[target]uint64
-	used     bool // since the last Trim
+	unused   int // calls of Trim since the last use
 
 	unrecorded protocol.Position
 }
@@ -45,12 +45,14 @@ var (
 // NoteUnrecorded is called when the data changes without the stream, which then proves nothing about earlier positions.
 func (x *Index) NoteUnrecorded() { x.unrecorded = x.Stream.Position() }
 
-// Trim frees the index if nobody has used it since the previous call.
+// keptFor is how many calls of Trim an unused index outlasts. A busy proxy may pause while its watchers reconnect.
+const keptFor = 10
+
+// Trim runs once a second, and frees the index if nobody has used it lately.
 func (x *Index) Trim() {
-	if !x.used {
+	if x.unused++; x.unused > keptFor {
 		x.history, x.changes = nil, nil
 	}
-	x.used = false
 }
 
 // Cover reports whether this node's history contains the mark, and if so, extends the index from there to the end.
@@ -61,16 +63,20 @@ func (x *Index) Cover(m protocol.WatchMark) bool {
 	}
 	defer tail.Close()
 	history, end := x.Stream.History(), x.Stream.Offset()
-	contained, _ := history.Match(repl.Request{ID: m.StreamID, Pos: m.Offset, Native: true, Epoch: m.Epoch}, tail.From, end)
+	first, continues := tail.From, x.history == history && x.to >= tail.From && end-x.from <= 2*maxScan
+	if continues { // the transactions of a crowd's first watchers may have pushed the others' marks out of the backlog
+		first = min(first, x.from)
+	}
+	contained, _ := history.Match(repl.Request{ID: m.StreamID, Pos: m.Offset, Native: true, Epoch: m.Epoch}, first, end)
 	if !contained || !x.unrecorded.Before(m.Position) || end-tail.From > maxScan {
 		return false
 	}
-	if x.history != history || x.to < tail.From || end-x.from > 2*maxScan {
+	if !continues {
 		x.history, x.from, x.to, x.db, x.changes = history, tail.From, tail.From, tail.DB, map[target]uint64{}
 	}
 	x.read(tail.From, x.from, tail.DB)
 	x.db = x.read(x.to, end, x.db)
-	x.from, x.to, x.used = min(x.from, tail.From), end, true
+	x.from, x.to, x.unused = min(x.from, tail.From), end, 0
 	return true
 }
 

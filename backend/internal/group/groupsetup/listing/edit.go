@@ -10,7 +10,7 @@ type Edit struct{ Name, Before, After string }
 
 // Edits returns the differences between two listings of a node, by name. A node's first listing has none.
 func Edits(before, after Users) (all []Edit) {
-	if len(before) == 0 || len(after) == 0 || maps.Equal(before, after) {
+	if len(before) == 0 || len(after) == 0 || before.Equal(after) {
 		return nil
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))

@@ -28,33 +28,43 @@ type line struct {
 	passwords []string // as #hash, sorted
 }
 
-// parse reads rules as ACL LIST shows them.
+// parse reads rules as ACL LIST shows them. The words of a part stand together there, so it need not copy them.
 func parse(rules string) (l line) {
-	rules, rest, hasSelectors := strings.Cut(rules, " (")
-	if hasSelectors {
-		l.rights[selectors] = "(" + rest
+	if i := strings.Index(rules, " ("); i >= 0 {
+		rules, l.rights[selectors] = rules[:i], rules[i+1:]
 	}
-	for _, word := range acl.SplitRules(rules) {
-		part := sanitize
-		switch {
-		case word[0] == '#':
+	at := 0
+	for word := range strings.SplitSeq(rules, " ") {
+		end := at + len(word)
+		if strings.HasPrefix(word, "#") {
 			l.passwords = append(l.passwords, word)
-			continue
-		case word == "on", word == "off":
-			part = enabled
-		case word == "nopass":
-			part = noPass
-		case word[0] == '~', word[0] == '%':
-			part = keys
-		case word[0] == '&', word == "resetchannels":
-			part = channels
-		case word[0] == '+', word[0] == '-':
-			part = commands
+		} else if word != "" {
+			part := &l.rights[partOf(word)]
+			if *part != "" {
+				at -= len(*part) + 1
+			}
+			*part = rules[at:end]
 		}
-		l.rights[part] = strings.TrimPrefix(l.rights[part]+" "+word, " ")
+		at = end + 1
 	}
 	slices.Sort(l.passwords)
 	return l
+}
+
+func partOf(word string) int {
+	switch {
+	case word == "on", word == "off":
+		return enabled
+	case word == "nopass":
+		return noPass
+	case word[0] == '~', word[0] == '%':
+		return keys
+	case word[0] == '&', word == "resetchannels":
+		return channels
+	case word[0] == '+', word[0] == '-':
+		return commands
+	}
+	return sanitize
 }
 
 // String is the inverse of parse.
@@ -68,7 +78,13 @@ func (l line) String() string {
 }
 
 // Same reports whether two users have the same rights and passwords.
-func Same(a, b string) bool { return a == b || parse(a).String() == parse(b).String() }
+func Same(a, b string) bool {
+	if a == b {
+		return true
+	}
+	x, y := parse(a), parse(b)
+	return x.rights == y.rights && (x.rights[noPass] != "" || slices.Equal(slices.Compact(x.passwords), slices.Compact(y.passwords)))
+}
 
 // SameRights reports whether two users differ at most in their passwords.
 func SameRights(a, b string) bool { return a == b || parse(a).rights == parse(b).rights }

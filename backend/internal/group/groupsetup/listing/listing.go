@@ -5,6 +5,7 @@ package listing
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,42 @@ func Of(users *acl.Users) Users {
 	return all
 }
 
+// Equal reports whether two sets have the same users. It takes no time for a set that was passed on unchanged.
+func (all Users) Equal(other Users) bool { return identical(all, other) || maps.Equal(all, other) }
+
+func identical(a, b Users) bool { return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() }
+
+// put gives a user a line, or none.
+func (all Users) put(name, rules string) {
+	if all[name] = rules; rules == "" {
+		delete(all, name)
+	}
+}
+
+// appendTo appends the users to some words, as one array in RESP.
+func (all Users) appendTo(b []byte, words ...string) []byte {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		words = append(words, name, all[name])
+	}
+	return resp.AppendCommand(b, words...)
+}
+
+// cutUsers is the inverse of appendTo for n words. It returns no words if b does not begin with such an array.
+func cutUsers(b []byte, n int) (head []string, users Users, rest []byte) {
+	words, size, _ := new(resp.Requests).Next(b)
+	if len(words) < n || (len(words)-n)%2 != 0 {
+		return nil, Users{}, nil
+	}
+	for _, word := range words[:n] {
+		head = append(head, string(word))
+	}
+	users = make(Users, len(words)/2)
+	for pair := range slices.Chunk(words[n:], 2) {
+		users[string(pair[0])] = string(pair[1])
+	}
+	return head, users, b[size:]
+}
+
 // File returns the users as ACL SAVE writes them.
 func (all Users) File() string {
 	var b strings.Builder
@@ -34,12 +71,15 @@ func (all Users) File() string {
 	return b.String()
 }
 
-// Listing is what one node's files defined when the node last read or wrote them.
+// Listing is what one node's files defined when the node last read or wrote them. Its maps are shared, and never change.
 type Listing struct {
 	Addr  string // the node's address; "" until the sentinels have told it
 	File  string // what an operator has to edit
 	Saved bool   // ACL SAVE or CONFIG REWRITE wrote it last, so it may be older than a deletion
-	Users Users  // includes the default user, even if no line defines that
+	Users Users  // the lines that count; a report includes the default user, even if no line defines that
+
+	History History
+	Ignored Users // what the files have where other rules count (accept.go); "" stands for a missing line
 
 	HasGroupPassword bool // so the components need no nopass; only a node's own listing says this
 }
@@ -54,38 +94,70 @@ func (l Listing) Has(name string) bool {
 	return l.Users[name] != "" && (name != acl.DefaultName || l.Users[name] != plainDefault)
 }
 
+// Ignores reports whether the files have an old line of the user, or lack its line because they are old.
+func (l Listing) Ignores(name string) bool {
+	_, ignored := l.Ignored[name]
+	return ignored
+}
+
+// Line returns the line that the files have for a user, whether it counts or not.
+func (l Listing) Line(name string) string {
+	if l.Ignores(name) {
+		return l.Ignored[name]
+	}
+	return l.Users[name]
+}
+
+// Lines returns the result of Line for all users.
+func (l Listing) Lines() Users {
+	if len(l.Ignored) == 0 {
+		return l.Users
+	}
+	lines := maps.Clone(l.Users)
+	for name, line := range l.Ignored {
+		lines.put(name, line)
+	}
+	return lines
+}
+
 // Empty reports whether no line defines a user.
-func (l Listing) Empty() bool { return len(l.Users) <= 1 && !l.Has(acl.DefaultName) }
+func (l Listing) Empty() bool {
+	return len(l.Users) <= 1 && !l.Has(acl.DefaultName) && len(l.Ignored) == 0
+}
 
 // Equal reports whether two listings are the same.
 func (l Listing) Equal(o Listing) bool {
-	return l.Addr == o.Addr && l.File == o.File && l.Saved == o.Saved && maps.Equal(l.Users, o.Users)
+	return l.Addr == o.Addr && l.File == o.File && l.Saved == o.Saved && l.History.Version() == o.History.Version() &&
+		l.Users.Equal(o.Users) && l.Ignored.Equal(o.Ignored)
 }
 
 // Place names the file for an operator.
 func (l Listing) Place() string { return l.File + " at " + cmp.Or(l.Addr, "this node") }
 
-// Encode returns l as an array in RESP, or "" if it has no users.
+// Encode returns l as two arrays in RESP, or "" if it has no users. Releases up to 0.5.0 read only the first.
 func (l Listing) Encode() string {
-	if len(l.Users) == 0 {
+	if len(l.Users)+len(l.Ignored) == 0 {
 		return ""
 	}
-	words := []string{l.Addr, l.File, strconv.FormatBool(l.Saved)}
-	for _, name := range slices.Sorted(maps.Keys(l.Users)) {
-		words = append(words, name, l.Users[name])
+	b := l.Users.appendTo(nil, l.Addr, l.File, strconv.FormatBool(l.Saved))
+	if len(l.History)+len(l.Ignored) > 0 {
+		b = l.Ignored.appendTo(b, strings.Join(l.History, " "))
 	}
-	return string(resp.AppendCommand(nil, words...))
+	return string(b)
 }
 
 // Parse is the inverse of Encode. For any other text, the result has no users.
 func Parse(text string) Listing {
-	words, _, _ := new(resp.Requests).Next([]byte(text))
-	if len(words) < 3 || len(words)%2 == 0 {
-		return Listing{Users: Users{}}
+	head, users, rest := cutUsers([]byte(text), 3)
+	if head == nil {
+		return Listing{Users: users}
 	}
-	l := Listing{Addr: string(words[0]), File: string(words[1]), Saved: string(words[2]) == "true", Users: Users{}}
-	for pair := range slices.Chunk(words[3:], 2) {
-		l.Users[string(pair[0])] = string(pair[1])
+	l := Listing{Addr: head[0], File: head[1], Saved: head[2] == "true", Users: users}
+	if head, ignored, _ := cutUsers(rest, 1); head != nil {
+		l.History = strings.Fields(head[0])
+		if len(ignored) > 0 {
+			l.Ignored = ignored
+		}
 	}
 	return l
 }
