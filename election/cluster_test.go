@@ -52,7 +52,7 @@ var testDownAfter = 400 * time.Millisecond * patience
 type cluster struct {
 	t         *testing.T
 	nodes     *fakeGroup
-	network   *memnet.Network[consensus.Greeting]
+	network   *memnet.DropsEntries[consensus.Greeting]
 	dirs      map[string]string
 	sentinels map[string]*Sentinel
 	logs      map[string]*logBuffer
@@ -64,7 +64,7 @@ type cluster struct {
 var ids = []string{"s1", "s2", "s3"}
 
 func newCluster(t *testing.T, nodes int, options ...func(*cluster)) *cluster {
-	c := &cluster{t: t, nodes: newFakeGroup(t, nodes), network: memnet.New[consensus.Greeting](), dirs: map[string]string{},
+	c := &cluster{t: t, nodes: newFakeGroup(t, nodes), network: &memnet.DropsEntries[consensus.Greeting]{Network: memnet.New[consensus.Greeting]()}, dirs: map[string]string{},
 		sentinels: map[string]*Sentinel{}, logs: map[string]*logBuffer{}, writeAcks: 1}
 	for _, o := range options {
 		o(c)

@@ -15,8 +15,8 @@ import (
 //
 //  1. A leader is deaf while it lacks the reports of a majority. It then concludes nothing from silence, but still
 //     grants leases.
-//  2. After deafPatience it asks the others, and hands the leadership to the first that hears a majority and could be
-//     elected. A failed election would only interrupt the leases.
+//  2. After deafPatience, or longer on slow or lossy links, it asks the others. It hands the leadership to the first
+//     that hears a majority and could be elected. A failed election would only interrupt the leases.
 //  3. It then stands back until it hears a majority again: it is nobody's successor, and leaves elections to the others.
 type deafness struct {
 	since   time.Time            // zero unless this sentinel is a deaf leader
@@ -52,7 +52,7 @@ func (d *deafness) update(l *loop, now time.Time) {
 		d.since = time.Time{}
 	case d.since.IsZero():
 		d.since = now
-	case now.Sub(d.since) >= deafPatience && now.Sub(d.asked) >= deafPatience:
+	case now.Sub(d.since) >= deafPatience+l.slack() && now.Sub(d.asked) >= deafPatience:
 		d.asked = now
 		d.seekSuccessor(l)
 	}
@@ -60,7 +60,7 @@ func (d *deafness) update(l *loop, now time.Time) {
 
 func (d *deafness) seekSuccessor(l *loop) {
 	for id, p := range l.peers {
-		p.call([]string{"HOLDFAST", "LEAD", "READY"}, func(_ resp.Value, err error) {
+		p.callSlow([]string{"HOLDFAST", "LEAD", "READY"}, func(_ resp.Value, err error) {
 			if now := time.Now(); err == nil && !d.since.IsZero() && now.Sub(d.yielded) >= transferRetry {
 				d.yielded, d.standsBack = now, true
 				clear(d.pinged)
@@ -73,7 +73,7 @@ func (d *deafness) seekSuccessor(l *loop) {
 // report adds a problem to cs if a deaf leader has found no successor.
 func (d *deafness) report(cs *protocol.Conditions, now time.Time) {
 	if !d.since.IsZero() && now.Sub(d.since) >= 2*deafPatience {
-		cs.Problemf(protocol.KindLeaderDeaf, "leads, but does not hear a majority of the sentinels, and no other can lead, so nothing that fails is replaced: "+
+		cs.Problemf(protocol.KindLeaderDeaf, "leads, but does not hear a majority of the sentinels, and no other has taken over, so nothing that fails is replaced: "+
 			"check that the sentinels can connect and log in to each other")
 	}
 }
@@ -90,12 +90,13 @@ func (lc local) Pinged(by string) {
 
 // ReadyToLead implements api.Local.
 func (lc local) ReadyToLead() error {
-	ready := false
+	ready, roundTrip := false, time.Duration(0)
 	lc.s.loop.look(func(l *loop) {
 		d, now := &l.deafness, time.Now()
 		ready = d.isPingedByMajority(l, now) && now.Sub(d.yielded) >= handoverPause
+		roundTrip = l.roundTrip()
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), max(deafPatience, 2*lc.s.settings.Config().Raft.Timeout))
+	ctx, cancel := context.WithTimeout(context.Background(), max(deafPatience, 2*lc.s.settings.Config().Raft.Timeout)+5*roundTrip)
 	defer cancel()
 	if !ready || !lc.s.raft.CouldWin(ctx) {
 		return errors.New("ERR this sentinel has no contact with a majority")

@@ -48,7 +48,8 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 	}
 	v := f.view(l, state, g, now)
 	f.machines.Hear(r, v.Members, now)
-	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: l.leads(), Listed: f.clients.Update(r, now)}
+	leads := l.leads() && l.s.raft.HearsMajority() // a leader that is cut off must not keep its own proxy out of doubt
+	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: leads, Listed: f.clients.Update(r, now)}
 	reply.Wake = f.clients.Take(r, now)
 	reply.HolderFails, reply.HolderServes = v.HolderFails(), v.HolderServes()
 	if r.Machine != l.id && r.Host != "" {

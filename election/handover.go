@@ -20,7 +20,7 @@ import (
 //     counts. In other groups every node counts, but a node that has the acknowledged writes (an old
 //     master, or a replica that acknowledges writes) outweighs all ordinary nodes together.
 //  3. Another sentinel's reach must exceed the leader's for down-after-milliseconds, because sentinels
-//     detect a failure at different times.
+//     detect a failure at different times. On slow or lossy links it must do so for longer.
 //  4. Transfers are at least handoverPause apart.
 type handover struct {
 	since time.Time // since when another sentinel has reached more nodes than this one; zero if none does
@@ -62,7 +62,7 @@ func (l *loop) handOver(state *group.State, now time.Time) {
 	for _, g := range state.Groups {
 		patience = max(patience, g.Settings.DownAfter)
 	}
-	if !l.handover.due(successor != "" && !own.Tilt, patience, now) {
+	if !l.handover.due(successor != "" && !own.Tilt, patience+l.slack(), now) {
 		return
 	}
 	l.transfer(successor, "reaches nodes that this one does not: "+beyond(l.reports[successor], own))

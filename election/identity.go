@@ -29,6 +29,8 @@ func (s *Sentinel) foundings() (ids []string) {
 // which would apply reports and commands to its own group of the same name. Unless id is empty, it also rejects
 // every sentinel but the one with that ID.
 func (s *Sentinel) dialPeer(ctx context.Context, id, addr string, o client.Options) (*client.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerDial)
+	defer cancel()
 	conn, err := client.Dial(ctx, addr, o)
 	if err != nil {
 		return nil, err

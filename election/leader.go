@@ -226,7 +226,7 @@ func (l *loop) reset(matches func(name string) bool, only string, done func(erro
 			addrs = []string{only}
 		} else if m := l.groups[g.Name]; m != nil {
 			l.listProxies(state, g, m, time.Now())
-			m.proxies.Reset()
+			m.proxies.Reset(func(id string) bool { return id == l.id || l.peers[id] != nil && !l.peers[id].down })
 		}
 		if g.Opened.Epoch == 0 && only == "" { // a new log does not say which silent node has the newest data
 			addrs = slices.DeleteFunc(addrs, func(addr string) bool { return !l.isPlain(g.Name, addr) })
@@ -271,13 +271,15 @@ func (l *loop) hasDisconnectedReplica(matches func(name string) bool) bool {
 func (ld leader) Report(r api.Report) (members []api.Member, proxies map[string]roster.List, err error) {
 	err = consensus.ErrNotLeader
 	ld.loop.look(func(l *loop) {
-		if !l.leads() {
+		if !l.raft.IsLeader() {
 			return
 		}
 		now := time.Now()
 		l.due = l.due || !reflect.DeepEqual(r, l.reports[r.ID].Report)
-		l.reports[r.ID] = report{Report: r, at: now}
-		members, proxies, err = l.memberStatus(now), l.answerProxies(r.Proxies), nil
+		l.reports[r.ID] = report{Report: r, at: now} // also before takeOver has ended, so that a failover can begin then
+		if l.leads() {
+			members, proxies, err = l.memberStatus(now), l.answerProxies(r.Proxies), nil
+		}
 	})
 	return members, proxies, err
 }

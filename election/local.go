@@ -2,6 +2,7 @@ package election
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"holdfast/backend/acl/userconf"
@@ -80,14 +81,19 @@ func (lc local) Snapshot(groups ...string) (snap *api.Snapshot) {
 func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 	snap := &api.Snapshot{
 		At: now, Leads: l.leads(), Leader: l.raft.Leader(), Term: l.raft.Term(), LeaderlessSeconds: l.waitTimes.leaderlessFor(now),
-		Tilt: l.tilt, TiltSince: l.tiltSince, SimulatedFailures: l.s.failure.Load(),
+		Behind: l.s.raft.Behind(), Tilt: l.tilt, TiltSince: l.tiltSince, SimulatedFailures: l.s.failure.Load(),
 		Members: l.memberStatus(now), Peers: map[string]api.Peer{}, Groups: map[string]api.Group{},
 	}
+	unreached := l.s.raft.Unreached()
 	for id, p := range l.peers {
-		snap.Peers[id] = api.Peer{Down: p.down, Slow: p.late >= slowAfter, Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now)}
+		snap.Peers[id] = api.Peer{
+			NoRaft: slices.Contains(unreached, id), Down: p.down, Slow: p.trips.Usual() > l.s.raft.LongestRoundTrip(),
+			Refuses: p.refuses, Pending: p.waiting, Silence: p.health.Silence(now),
+		}
 	}
 	l.s.raft.ReportStrangers(&snap.Conditions)
 	l.deafness.report(&snap.Conditions, now)
+	reportStall(&snap.Conditions, l.s.raft.Stalled())
 	l.diskCheck.report(&snap.Conditions, now)
 	reportDisk(&snap.Conditions, l.s.raft.Disk())
 	state := l.machine.State()

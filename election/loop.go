@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -77,6 +78,7 @@ type loop struct {
 	candidacy       candidacy
 	waitTimes       waitTimes
 	diskCheck       diskCheck
+	commitCheck     commitCheck
 	restored        *restoredLog
 	proposing       bool      // a raft proposal made by loop.register, such as adding a sentinel or group, has not finished yet
 	wakeAt          time.Time // when the next iteration must run at the latest; zero means at the next tick
@@ -212,7 +214,10 @@ func (l *loop) turn(now time.Time) {
 	}
 	l.warnIfLeaderless(state, now)
 	l.logNotInForce(now)
-	l.diskCheck.startIfDue(l.cfg.Dir, now)
+	l.diskCheck.startIfDue(l.cfg.Dir, now, func() { l.enqueue(func() { l.commitCheck.prove(l) }) })
+	l.commitCheck.update(l, now)
+	l.s.raft.SetRoundTrip(l.roundTrip())
+	l.s.raft.TestLinks()
 	l.deafness.update(l, now)
 	l.s.raft.StandBack(l.candidacy.standsBack(l.deafness.standsBack, l.waitTimes.leaderlessFor(now), now))
 	if !l.leads() {
@@ -281,7 +286,8 @@ func (l *loop) takeOver(ctx context.Context) uint64 {
 }
 
 // lead records that this sentinel has become the raft leader in the given term or, if term is 0, that
-// it no longer leads. It discards what was collected during the previous term.
+// it no longer leads. It discards what was collected during the previous term, but keeps the reports that have
+// arrived since the election.
 func (l *loop) lead(term uint64) {
 	if term == l.term {
 		return
@@ -289,7 +295,7 @@ func (l *loop) lead(term uint64) {
 	l.candidacy.note(l.term > 0, term > 0, time.Now())
 	l.term = term
 	l.s.scripts.SetLeader(term > 0)
-	l.reports = map[string]report{}
+	maps.DeleteFunc(l.reports, func(_ string, r report) bool { return term == 0 || time.Since(r.at) > reportLasts })
 	for _, m := range l.groups {
 		m.answers = nil
 		for _, w := range m.nodes {
@@ -321,6 +327,7 @@ func (l *loop) updateAnswers(g *group.Group, m *monitored, now time.Time) *failo
 	m.answers.ForgetAfter = l.s.settings.Config().ForgetNodesAfter
 	m.answers.Level = l.writableLevel(l.machine.State())
 	m.answers.Deaf, m.answers.Clogged = l.isDeaf(now), m.floating.machines.Clogged(now)
+	m.answers.RoundTrip = m.roundTrip()
 	m.answers.Versions = l.versions(g, now)
 	m.answers.Heard(l.id, l.tilt, now)
 	for id, r := range l.reports {

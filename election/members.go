@@ -140,7 +140,7 @@ func (l *loop) askWhetherRemoved(state *group.State, now time.Time) {
 	}
 	name, self := names[0], l.s.asMember()
 	for _, p := range l.peers {
-		p.call([]string{"HOLDFAST", "LEAD", "MEMBER", self, name, memberProof(state.Groups[name], self)}, func(v resp.Value, err error) {
+		p.callSlow([]string{"HOLDFAST", "LEAD", "MEMBER", self, name, memberProof(state.Groups[name], self)}, func(v resp.Value, err error) {
 			if err == nil && v.Kind == ':' && v.Int == 0 {
 				l.s.endWith(l.s.raft.NoteRemoved())
 			}

@@ -42,6 +42,7 @@ type node struct {
 	cancel       context.CancelFunc
 	probeRequest protocol.Request // what the probe sends instead of PING; zero means PING
 	health       health.Node
+	trips        health.RoundTrips
 	down         bool      // subjectively down (SDOWN)
 	since        time.Time // when the down field last changed
 	stoppedAt    time.Time // when its latest process said that it stops on purpose, or zero
@@ -136,6 +137,16 @@ func (m *monitored) reached() (addrs []string) {
 	}
 	slices.Sort(addrs)
 	return addrs
+}
+
+// roundTrip returns how long a request to the farthest node that is up usually takes.
+func (m *monitored) roundTrip() (d time.Duration) {
+	for _, w := range m.nodes {
+		if !w.down {
+			d = max(d, w.trips.Usual())
+		}
+	}
+	return d
 }
 
 func (l *loop) monitorOf(name string) conf.Monitor {
@@ -284,11 +295,13 @@ func (l *loop) handleProbeReport(m *monitored, w *node, r probe.Report) {
 			a.Lost(w.addr, r.Refused, r.At)
 		}
 	case probe.Replied:
+		w.trips.Add(r.Took)
 		w.pongAt = r.At
 		if health.ValidReply(r.Text) {
 			w.replied(w.runIDOf(r), r.At)
 		}
 	case probe.Probed:
+		w.trips.Add(r.Took)
 		w.replied(r.RunID, r.At)
 		if r.Probe != nil {
 			w.health.Role(r.Probe.Role != protocol.RoleMaster, r.At)

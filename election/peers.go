@@ -34,25 +34,27 @@ func (r report) sentinel() group.Sentinel {
 }
 
 // peer is this sentinel's connection to another sentinel. Only the main loop's goroutine changes its
-// fields; runPeer receives the requests through calls.
+// fields; a peerLink receives the requests through calls.
 type peer struct {
 	id, addr string
 	cancel   context.CancelFunc
 	calls    chan peerCall
 
 	health   health.Node
+	trips    health.RoundTrips
 	pingAt   time.Time // when the last PING or REPORT was sent
 	waiting  bool      // the last PING or REPORT has not been answered yet
+	slowOpen bool      // a request of callSlow has not been answered yet
 	reported report    // the last status report that this sentinel delivered to the peer while the peer was the raft leader
 	down     bool
 	refuses  bool // the peer rejected this sentinel's login at the last request
-	late     int  // consecutive replies that took too long for raft; see ask
 
 	stoppedAt time.Time // when its latest process said that it has stopped on purpose, or zero
 }
 
 type peerCall struct {
 	args []string
+	slow bool                    // the other sentinel may wait for third ones before it replies
 	done func(resp.Value, error) // called in the main loop with the reply; it may set loop.due to make the loop run again
 }
 
@@ -62,7 +64,7 @@ const (
 	reportPace  = tick / 2              // report interval; it is checked once per tick, so in effect one tick
 	reportPause = 10 * time.Millisecond // minimum time between two reports
 	peerQueue   = 16
-	slowAfter   = 3                      // late replies; fewer may be a pause
+	peerDial    = 2 * api.PeerWait       // a connection takes up to four round trips
 	peerRestart = 100 * time.Millisecond // minimum time between a failed dial and the next attempt
 )
 
@@ -90,56 +92,41 @@ func (l *loop) newPeer(id, addr string) *peer {
 	ctx, cancel := context.WithCancel(l.ctx)
 	p := &peer{id: id, addr: addr, cancel: cancel, calls: make(chan peerCall, peerQueue)}
 	p.health.Start(time.Now())
-	l.wg.Add(1)
-	go func() { defer l.wg.Done(); l.runPeer(ctx, p) }()
+	link := &peerLink{
+		options: l.s.peerOptions,
+		dial: func(ctx context.Context, o client.Options) (*client.Conn, error) {
+			return l.s.dialPeer(ctx, id, addr, o)
+		},
+		enqueue: l.enqueue,
+		timeout: api.PeerWait,
+	}
+	l.wg.Go(func() { link.run(ctx, p.calls) })
 	return p
 }
 
 // call queues a request to the other sentinel. It fails immediately when too many are waiting.
 func (p *peer) call(args []string, done func(resp.Value, error)) {
-	select {
-	case p.calls <- peerCall{args: args, done: done}:
-	default:
-		done(resp.Value{}, context.DeadlineExceeded)
-	}
+	p.queue(peerCall{args: args, done: done})
 }
 
-// runPeer sends the requests to another sentinel, one at a time, over one connection that it
-// makes when one is needed.
-func (l *loop) runPeer(ctx context.Context, p *peer) {
-	var conn *client.Conn
-	defer func() {
-		if conn != nil {
-			conn.Close()
-		}
-	}()
-	var as client.Options // the options with which conn was opened
-	var failed time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case c := <-p.calls:
-			var v resp.Value
-			var err error
-			wait, cancel := context.WithTimeout(ctx, api.PeerWait)
-			if now := l.s.peerOptions(); conn != nil && (now.User != as.User || now.Password != as.Password) {
-				conn.Close()
-				conn = nil
-			}
-			if conn == nil || conn.Broken() != nil {
-				if as = l.s.peerOptions(); time.Since(failed) < peerRestart {
-					err = client.ErrClosed
-				} else if conn, err = l.s.dialPeer(wait, p.id, p.addr, as); err != nil {
-					failed = time.Now()
-				}
-			}
-			if err == nil {
-				v, err = conn.Do(wait, c.args...)
-			}
-			cancel()
-			l.enqueue(func() { c.done(v, err) })
-		}
+// callSlow is call for a request whose reply may take long. It does nothing while another such request is open, so
+// that repetitions do not fill the queue.
+func (p *peer) callSlow(args []string, done func(resp.Value, error)) {
+	if p.slowOpen {
+		return
+	}
+	p.slowOpen = true
+	p.queue(peerCall{args: args, slow: true, done: func(v resp.Value, err error) {
+		p.slowOpen = false
+		done(v, err)
+	}})
+}
+
+func (p *peer) queue(c peerCall) {
+	select {
+	case p.calls <- c:
+	default:
+		c.done(resp.Value{}, context.DeadlineExceeded)
 	}
 }
 
@@ -231,19 +218,36 @@ func (l *loop) pingPeers(leader string, now time.Time) {
 	}
 }
 
-// ask sends a request that also serves as a liveness check. A leader steps down unless a majority answers within
-// raft.timeout, of which the pause between heartbeats takes up to a fifth. A slower peer is no help in a failover.
+// ask sends a request that also serves as a liveness check, and measures the link.
 func (l *loop) ask(p *peer, args []string, now time.Time, done func(resp.Value, error)) {
 	p.pingAt, p.waiting = now, true
 	p.health.Asked(now)
 	p.call(args, func(v resp.Value, err error) {
 		p.waiting = false
-		if p.late++; time.Since(now) < l.s.cfg.Raft.Timeout*3/4 {
-			p.late = 0
+		if err == nil {
+			p.trips.Add(time.Since(now))
 		}
 		l.due = l.due || p.down
 		done(v, err)
 	})
+}
+
+// roundTrip returns how long a request to the farthest sentinel that is up usually takes.
+func (l *loop) roundTrip() (d time.Duration) {
+	for _, p := range l.peers {
+		if !p.down {
+			d = max(d, p.trips.Usual())
+		}
+	}
+	return d
+}
+
+// slack returns how much longer the leader waits before it takes missing reports or replies for a fault of its own.
+func (l *loop) slack() (d time.Duration) {
+	for _, p := range l.peers {
+		d = max(d, p.trips.Slack())
+	}
+	return d
 }
 
 // heard treats any reply, including an error reply, as a sign of life.

@@ -29,7 +29,7 @@ type shortcuts struct {
 
 // newsDelay is how long the leader delays the raft commit of a node status update, so that a slow
 // commit does not hold up a failover that is about to begin. It is long enough for all sentinels to
-// detect the same master failure.
+// detect the same master failure. On slow links their reports and the recheck take up to four more round trips.
 const newsDelay = 2 * tick
 
 // proposeVerdicts records the sentinels' up/down verdicts in c, so that they count before raft has
@@ -71,7 +71,7 @@ func (s *shortcuts) delayNews(p *failover.Plan, a *failover.Answers, now time.Ti
 	if s.newsSince.IsZero() {
 		s.newsSince = now
 	}
-	if at < 0 || now.Sub(s.newsSince) >= newsDelay {
+	if at < 0 || now.Sub(s.newsSince) >= newsDelay+4*a.RoundTrip {
 		s.newsSince = time.Time{}
 		return
 	}
@@ -79,7 +79,7 @@ func (s *shortcuts) delayNews(p *failover.Plan, a *failover.Answers, now time.Ti
 }
 
 // A write to raft.db that takes at least slowWrite is reported as slow until slowWriteMemory has
-// passed. The report must expire, because an idle sentinel adds nothing to it and would never learn that
+// passed. The report must expire, because a sentinel without a leader writes nothing, and would never learn that
 // its disk has recovered.
 const (
 	slowWrite       = 180 * time.Millisecond
@@ -107,8 +107,12 @@ const failoverSpace = 256 << 10
 // reportSpace adds a notice to cs if the disk of dir is full. Writes to raft.db reuse its free pages, so they
 // may succeed until the middle of the next failover.
 func reportSpace(cs *protocol.Conditions, dir string) {
-	var fs unix.Statfs_t
-	if unix.Statfs(cmp.Or(dir, "."), &fs) == nil && fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < failoverSpace {
+	if isFull(dir) {
 		cs.Noticef(protocol.KindRaftDiskFull, "the disk of raft.db is full, so a failover cannot count on this sentinel: free some space")
 	}
+}
+
+func isFull(dir string) bool {
+	var fs unix.Statfs_t
+	return unix.Statfs(cmp.Or(dir, "."), &fs) == nil && fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < failoverSpace
 }

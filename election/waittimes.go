@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 // waitTimes tracks how long the sentinels have had no leader, and each group no master.
 type waitTimes struct {
 	leaderless time.Time            // when the leader was lost; zero while there is one
+	cutOff     time.Time            // since when this sentinel leads without hearing a majority, or zero
 	masterless map[string]time.Time // when each group without a master began to wait, by name
 }
 
@@ -24,7 +26,7 @@ func (o *waitTimes) observe(leader string, state *group.State, now time.Time) {
 	case leader != "":
 		o.leaderless = time.Time{}
 	case o.leaderless.IsZero():
-		o.leaderless = now
+		o.leaderless = cmp.Or(o.cutOff, now)
 	}
 	before := o.masterless
 	o.masterless = map[string]time.Time{}
@@ -36,6 +38,16 @@ func (o *waitTimes) observe(leader string, state *group.State, now time.Time) {
 		if since, known := before[name]; known {
 			o.masterless[name] = since
 		}
+	}
+}
+
+// noteCutOff lets the time without a leader count from a partition. Raft steps down much later, and the proxies rely
+// on this sentinel until it reports that it has no leader.
+func (o *waitTimes) noteCutOff(is bool, now time.Time) {
+	if is {
+		o.cutOff = cmp.Or(o.cutOff, now)
+	} else {
+		o.cutOff = time.Time{}
 	}
 }
 
@@ -52,8 +64,9 @@ func (o *waitTimes) waitsFor(g *group.Group, now time.Time) string {
 // warnIfLeaderless logs a warning when raft has had no leader for some time, which makes failover
 // impossible, and another when a leader is elected. No other log message reveals this condition.
 func (l *loop) warnIfLeaderless(state *group.State, now time.Time) {
-	o := &l.waitTimes
-	o.observe(l.raft.Leader(), state, now)
+	o, leader := &l.waitTimes, l.raft.Leader()
+	o.observe(leader, state, now)
+	o.noteCutOff(leader == l.id && !l.s.raft.HearsMajority(), now)
 	trouble, before := "", l.s.whyLeaderless()
 	if o.isLeaderless(now) {
 		trouble = l.leaderlessText(now)

@@ -14,6 +14,7 @@ import (
 type council struct {
 	leaderless string // why there is no leader; "" if there is one
 	deaf       string // what a leader says that hears no majority, or ""
+	stalled    string // what a leader says that cannot commit, or ""
 	unserved   string // why clients do not seem to be served at the floating address, or ""
 	voters     []voter
 	refusing   int // how many voters refuse the leader's login; CKQUORUM does not name them
@@ -94,6 +95,7 @@ func readCouncil(f Facts) (c council) {
 		}
 	}
 	c.deaf, c.unserved = s.condition(protocol.KindLeaderDeaf, f.Group), s.condition(protocol.KindAddressUnserved, f.Group)
+	c.stalled = s.condition(protocol.KindLeaderStalled, f.Group)
 	var usable int
 	if _, err := fmt.Sscanf(s.reply(ckquorumReply).Text, "%s %d usable", new(string), &usable); err == nil {
 		c.refusing = max(0, c.usable(nowhere)-usable)
@@ -162,7 +164,7 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 	v := voter{id: id, hosts: hosts, unusable: "does not answer", silent: true}
 	for _, s := range f.Sentinels {
 		if s.id() == id {
-			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard)
+			v.hosts, v.unusable = append(v.hosts, hostOf(s.Addr)), s.unusable(f.Group, heard, isBehind(id, f.Sentinels))
 			v.zone, v.silent = s.Info["availability_zone"], false
 			v.unreachedVoters = strings.Fields(s.Info["holdfast_unreached_sentinels"])
 			v.unreachedNodes = strings.Fields(s.lineOf("holdfast_group", f.Group)["unreached"])
@@ -175,7 +177,7 @@ func newVoter(id string, f Facts, heard bool, hosts ...string) voter {
 }
 
 // unusable returns why a sentinel that has answered takes no part in a failover, or "".
-func (s *Sentinel) unusable(group string, heard bool) string {
+func (s *Sentinel) unusable(group string, heard, behind bool) string {
 	switch {
 	case s.condition(protocol.KindRaftDiskFailed, group) != "":
 		return "cannot write its log"
@@ -183,7 +185,7 @@ func (s *Sentinel) unusable(group string, heard bool) string {
 		return "has a full disk"
 	case !heard || s.trouble() != "":
 		return "has no contact with a leader"
-	case s.lineOf("holdfast_group", group) == nil:
+	case behind || s.lineOf("holdfast_group", group) == nil:
 		return "has not caught up with the log"
 	}
 	return ""
@@ -212,8 +214,8 @@ func (c *council) absentees() (text string) {
 
 func (c *council) quorum() Verdict {
 	switch usable := c.usable(nowhere); {
-	case c.leaderless != "" || c.deaf != "":
-		return No.because("%s", cmp.Or(c.leaderless, c.deaf))
+	case c.leaderless != "" || c.deaf != "" || c.stalled != "":
+		return No.because("%s", cmp.Or(c.leaderless, c.deaf, c.stalled))
 	case usable < c.needed():
 		return No.because("%d of %d sentinels can vote, and a failover needs %d%s", usable, len(c.voters), c.needed(), c.absentees())
 	default:

@@ -13,6 +13,11 @@ import (
 //  3. Unless write-acks is set to 0, so many holders can seal that one of them has every acknowledged write.
 //  4. The new master has enough replicas for write-acks-policy strict, and for min-replicas-to-write.
 //  5. Every replica that may be chosen could hold the data.
+//  6. The leading sentinel has shown that it can commit.
+//  7. If the master acknowledges writes alone, a holder replicates. A new leader would otherwise wait for the master,
+//     which may have stopped cleanly.
+//
+// With promotion = available, rules 3 and 7 hold a failover up only for failover-timeout.
 func (g *group) failover(quorum Verdict) Verdict {
 	t, lost := g.Topology, g.machineOf(&g.master)
 	switch {
@@ -47,6 +52,7 @@ func (g *group) failover(quorum Verdict) Verdict {
 	}
 	small := slices.IndexFunc(g.replicas, func(n node) bool { return seals(&n) && n.mayLead() && g.isTooSmall(&n) })
 	lossless := t.WriteAcks > 0 && sealing >= needed
+	waits := !lossless && (t.WriteAcks > 0 || sealing == 0)
 	switch {
 	case candidates == 0:
 		return No.because("no replica could become the master%s", g.excuses(func(n *node) string { return cmp.Or(excuse(n), "has replica-priority 0") }))
@@ -66,12 +72,19 @@ func (g *group) failover(quorum Verdict) Verdict {
 			n.Addr, n.Info["maxmemory_human"])
 	case !g.hasConnectedLeader(g.survivors(lost), seals), g.countReplicas(func(n *node) bool { return seals(n) && n.mayLead() && g.isHidden(n) }) > 0:
 		return Unknown.because("%s", g.brokenLink(g.survivors(lost), seals))
+	case waits && !g.available:
+		return Unknown.because("no replica is known to have kept up with the master, so a failover may wait for the master%s", g.excuses(excuse))
+	case g.unproven() != "":
+		return Unknown.because("%s", g.unproven())
 	case voters == g.needed() && !g.placementKnown():
 		return Unknown.because("only if no sentinel shares the master's machine: a failover needs all %d that can vote%s", voters, g.absentees())
 	}
 	v := Yes.because("%s can take over", count(candidates, "replica"))
 	if lost.node != "" {
 		v.Reason += " from the master's process; the whole group is on one host"
+	}
+	if waits {
+		v.Reason += ", perhaps only after failover-timeout"
 	}
 	if !lossless {
 		v.Reason += "; the latest writes could be lost"

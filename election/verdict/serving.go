@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,8 @@ import (
 
 // stopping lists the kinds of problems during which no write succeeds, whoever reports them.
 var stopping = []string{"no-master", "master-busy", "master-stuck", "replica-reading", "site-fenced", "writes-unconfirmed"}
+
+func stopsWrites(c protocol.Condition) bool { return c.Problem && slices.Contains(stopping, c.Kind) }
 
 // serving tells whether a write succeeds: each proxy must reach the master, the master must accept the write,
 // and enough holders must acknowledge it. A standby needs the same for its source's writes, but refuses the clients'.
@@ -20,7 +23,8 @@ func (g *group) serving(findings []Finding) Verdict {
 		return No.because("no master serves: %s", cmp.Or(t.Reason, g.leaderless, "the group is in phase "+string(t.Phase)))
 	}
 	for _, f := range findings {
-		if f.Problem && (slices.Contains(stopping, f.Kind) || f.Kind == "engine-held" && !g.isReplica(f.From)) {
+		blocksMaster := f.Problem && f.Kind == "engine-held" && !g.isReplica(f.From)
+		if stopsWrites(f.Condition) || blocksMaster {
 			return No.because("%s: %s", f.From, f.Text)
 		}
 	}
@@ -31,11 +35,8 @@ func (g *group) serving(findings []Finding) Verdict {
 	through := "the master " + m.Addr + " " + serves + "; no proxy was asked"
 	var proxies []string
 	for _, p := range g.Proxies {
-		if p.Err != nil {
-			return No.because("%s does not answer: %v", p.name(), p.Err)
-		}
-		if p.Refusal != "" && !(g.site.isStandby() && strings.HasPrefix(p.Refusal, "READONLY ")) {
-			return No.because("a write through %s fails: %s", p.name(), p.Refusal)
+		if why := g.proxyFailure(&p); why != "" {
+			return No.because("%s", why)
 		}
 		if slices.ContainsFunc(g.replicas, func(n node) bool { return n.Addr == p.Master }) { // that node admits a write, but never confirms it
 			return No.because("%s still sends writes to the former master %s: check the network between it and the sentinels", p.name(), p.Master)
@@ -63,6 +64,17 @@ func (g *group) serving(findings []Finding) Verdict {
 		}
 	}
 	return Yes.because("%s", through)
+}
+
+// proxyFailure returns how a proxy has failed the caller's test, or "".
+func (g *group) proxyFailure(p *Proxy) string {
+	switch {
+	case p.Err != nil:
+		return fmt.Sprintf("%s does not answer: %v", p.name(), p.Err)
+	case p.Refusal != "" && !(g.site.isStandby() && strings.HasPrefix(p.Refusal, "READONLY ")):
+		return fmt.Sprintf("a write through %s fails: %s", p.name(), p.Refusal)
+	}
+	return ""
 }
 
 func (g *group) isReplica(from string) bool {

@@ -45,8 +45,8 @@ type Verdicts struct {
 	Floating Floating `json:"floating,omitzero"`
 	Outage   Outage   `json:"outage,omitzero"`
 
-	// Healthy is set if the group needs no attention: it has no problem, and is whole or else serves and would survive
-	// the loss of its master's machine.
+	// Healthy is set if the group needs no attention: it has no problem, and is whole or else serves on all running
+	// machines and would survive the loss of its master's machine.
 	Healthy bool `json:"-"`
 	// Leaderless says why the sentinels have no leader, or is "".
 	Leaderless string `json:"-"`
@@ -77,9 +77,28 @@ func Judge(f Facts) Verdicts {
 	}
 	v.Upgrade, v.Reads, v.Copies = g.upgrade(), g.reads(), g.copies()
 	v.Latency = JudgeLatency(f)
-	v.Healthy = v.Serving.Holds() && v.Failover.Holds() && problemText(v.Findings) == "" || wholeAsItIs(f) && !v.Site.Problem
+	resilient := v.Serving.Holds() && v.Failover.Holds()
+	untroubled := problemText(v.Findings) == "" && g.goneProxy() == ""
+	v.Healthy = resilient && untroubled || wholeAsItIs(f) && !v.Site.Problem
 	v.Floating, v.Outage = g.floating(), g.outage(&v)
+	if !g.reported && bestInformed(g.Sentinels) == nil {
+		g.admitBlindness(&v)
+	}
 	return v
+}
+
+// admitBlindness withdraws the answers of a caller that knows no topology and reaches no sentinel, because the group
+// may be sound. Only the failure of a proxy remains a fact.
+func (g *group) admitBlindness(v *Verdicts) {
+	unseen := Unknown.because("no sentinel answers, so the group cannot be seen from here")
+	v.Serving, v.Quorum, v.Failover, v.Whole = unseen, unseen, unseen, unseen
+	for _, p := range g.Proxies {
+		if why := g.proxyFailure(&p); why != "" {
+			v.Serving = No.because("%s", why)
+		} else if i := slices.IndexFunc(p.Conditions, stopsWrites); i >= 0 {
+			v.Serving = No.because("%s: %s", p.name(), p.Conditions[i].Text)
+		}
+	}
 }
 
 func (g *group) judge() Verdicts {

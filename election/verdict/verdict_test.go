@@ -152,6 +152,11 @@ func missNode(addr string, sentinels ...int) func(*Facts) {
 	}
 }
 
+// missProxy lets the leader report that the proxy of a machine is gone.
+func missProxy(id string) func(*Facts) {
+	return func(f *Facts) { f.Sentinels[0].Info["holdfast_group0"] += ",proxy_gone=" + id }
+}
+
 func TestJudge(t *testing.T) {
 	priority0, denied := resp.Info{"slave_priority": "0"}, everySentinel(func(s *Sentinel) { s.Replies = nil })
 	missesS2 := resp.Info{"holdfast_unreached_sentinels": "s2"}
@@ -168,7 +173,21 @@ func TestJudge(t *testing.T) {
 			w.edit = func(f *Facts) { f.Sentinels = append(f.Sentinels, Sentinel{Addr: "m1:8001", Err: errDown}) }
 		}, "yynn 0", "m1:8001"},
 		{"two machines", 2, func(*world) {}, "yyny 0", "1 of 2 sentinels could vote"},
-		{"no reply", 3, func(w *world) { w.edit = func(f *Facts) { *f = Facts{} } }, "nnnn 1", "no sentinel answers"},
+		{"no reply", 3, func(w *world) { w.edit = func(f *Facts) { *f = Facts{} } }, "uuuu 1", "cannot be seen from here"},
+		{"no sentinel, and a write fails", 3, func(w *world) {
+			w.edit = func(f *Facts) { *f = Facts{Proxies: []Proxy{{Refusal: "CLUSTERDOWN"}}} }
+		}, "nuuu 1", "CLUSTERDOWN"},
+		{"no sentinel, and the proxy has no master", 3, func(w *world) {
+			w.proxy.Conditions.Problemf("no-master", "requests wait")
+			w.edit = func(f *Facts) { *f = Facts{Proxies: f.Proxies} }
+		}, "nuuu 1", "requests wait"},
+
+		{"a machine's proxy is gone", 3, func(w *world) { w.edit = missProxy("s1") }, "yyyn 1", "the proxy of the machine s1"},
+		{"… one of five", 5, func(w *world) { w.edit = missProxy("s1") }, "yyyn 1", "the proxy of the machine s1"},
+		{"… with its machine", 5, func(w *world) { w.lose(1); w.edit = missProxy("s1") }, "yyyn 0", ""},
+		{"a standalone proxy is gone", 3, func(w *world) {
+			w.sentinelInfo[0] = resp.Info{"holdfast_notice0": "proxy-gone proxy m1:1 (gone since 2030-05-06 01:00:00 UTC)"}
+		}, "yyyy 0", ""},
 
 		{"a machine is lost", 3, func(w *world) { w.lose(2) }, "yynn 1", "without the master's machine m0"},
 		{"one of five is lost", 5, func(w *world) { w.lose(2) }, "yyyn 0", "3 replicas"},
@@ -180,6 +199,9 @@ func TestJudge(t *testing.T) {
 		{"a sentinel's disk fails", 3, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-failed x"} }, "yynn 1", "cannot write its log"},
 		{"a sentinel's disk is full", 4, func(w *world) { w.sentinelInfo[1] = resp.Info{"holdfast_notice0": "raft-disk-full x"} }, "yynn 1", "has a full disk"},
 		{"a deaf leader", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_problem0": "leader-deaf hears nobody"} }, "ynnn 1", "hears nobody"},
+		{"a stalled leader", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_problem0": "leader-stalled commits nothing"} }, "ynnn 1", "commits nothing"},
+		{"a leader without a commit", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_raft_committed": "0"} }, "yyuu 1", "not committed anything"},
+		{"a sentinel gets no entries", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_raft_behind": "s1"} }, "yynn 1", "not caught up"},
 		{"the address is not served", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_problem0": "address-unserved no link"} }, "nyyn 1", "no link"},
 		{"… as far as is known", 3, func(w *world) { w.sentinelInfo[0] = resp.Info{"holdfast_notice0": "address-unserved no link"} }, "uyyu 1", "no link"},
 		{"a sentinel refuses the leader", 3, func(w *world) {
@@ -213,13 +235,14 @@ func TestJudge(t *testing.T) {
 
 		{"a replica is down", 3, func(w *world) { w.loseNode(2) }, "yyyn 0", "1 replica can"},
 		{"a holder has just died", 3, func(w *world) { w.deadNodes = []int{2} }, "yynn 1", "needs 2 of the 2"},
-		{"… with promotion available", 3, func(w *world) { w.deadNodes, w.promotion = []int{2}, "available" }, "yyyn 0", "could be lost"},
+		{"… with promotion available", 3, func(w *world) { w.deadNodes, w.promotion = []int{2}, "available" }, "yyyn 0", "after failover-timeout; the latest writes could be lost"},
 		{"one copy", 3, func(w *world) { w.loseNode(1); w.loseNode(2) }, "yynn 1", "copies-missing"},
 		{"the replicas were forgotten", 3, func(w *world) { w.nodes, w.holders, w.acks = w.nodes[:1], nil, 0 }, "yynn 1", "copies-missing"},
 		{"two copies of three", 3, func(w *world) { w.wanted = 2 }, "yyyn 1", "copies-missing"},
 		{"write-acks is still lowered", 3, func(w *world) { w.acks, w.holders = 0, nil }, "yynn 1", "acknowledges writes alone"},
-		{"… with promotion available", 3, func(w *world) { w.acks, w.holders, w.promotion = 0, nil, "available" }, "yyyn 1", "could be lost"},
-		{"write-acks 0", 3, func(w *world) { w.acks, w.wanted = 0, 0 }, "yyyy 0", "could be lost"},
+		{"… with promotion available", 3, func(w *world) { w.acks, w.holders, w.promotion = 0, nil, "available" }, "yyyn 1", "after failover-timeout; the latest writes could be lost"},
+		{"write-acks 0", 3, func(w *world) { w.acks, w.wanted = 0, 0 }, "yyyy 0", "over; the latest writes could be lost"},
+		{"… without a holder", 3, func(w *world) { w.acks, w.wanted, w.holders = 0, 0, nil }, "yyun 1", "may wait for the master"},
 		{"not a holder yet", 3, func(w *world) { w.holders = []int{1} }, "yyyn 0", "only 1 of 2"},
 		{"the holders are changing", 3, func(w *world) { w.nodeInfo[0] = resp.Info{"holdfast_holders_pending": "2"} }, "yyyn 0", "changing"},
 		{"two addresses lead to one holder", 3, func(w *world) {

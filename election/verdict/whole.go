@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"holdfast/backend/protocol"
 )
@@ -23,7 +24,7 @@ func (g *group) whole(v *Verdicts) Verdict {
 		return v.Serving
 	}
 	own := slices.DeleteFunc(slices.Clone(v.Findings), concernsStandby)
-	if why := cmp.Or(problemText(own), g.unreliableSentinel(), g.unreliableNode()); why != "" {
+	if why := cmp.Or(problemText(own), g.unreliableSentinel(), g.unreliableNode(), g.goneProxy()); why != "" {
 		return No.because("%s", why)
 	}
 	switch {
@@ -86,6 +87,17 @@ func (g *group) absent() error {
 // given, although write-acks is above 0 there so that the group can grow.
 func (g *group) lacksCopies() bool {
 	return g.Topology.Degraded && !(len(g.replicas) == 0 && g.onOneHost())
+}
+
+// goneProxy describes a running machine of the group whose proxy no sentinel hears, or returns "". A caller that tests
+// that proxy finds the fault itself, and all others must agree. A standalone proxy does not count: it may be retired.
+func (g *group) goneProxy() string {
+	for _, v := range g.voters {
+		if !v.silent && slices.Contains(strings.Fields(g.state["proxy_gone"]), v.id) {
+			return "no sentinel hears the proxy of the machine " + v.id + ": see the log there, and restart that machine"
+		}
+	}
+	return ""
 }
 
 // unreliableSentinel describes a sentinel that the others cannot rely on, or returns "".

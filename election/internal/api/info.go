@@ -134,18 +134,21 @@ func infoSentinel(c *conn) string {
 	}
 	fmt.Fprintf(&b, "holdfast_raft_id:%s\r\nholdfast_raft_leader:%s\r\nholdfast_raft_term:%d\r\nholdfast_raft_leaderless_seconds:%d\r\nholdfast_trouble:%s\r\n",
 		s.ID, snap.Leader, snap.Term, snap.LeaderlessSeconds, s.Local.WhyLeaderless())
-	fmt.Fprintf(&b, "holdfast_unreached_sentinels:%s\r\n", keysWhere(snap.Peers, func(p Peer) bool { return p.Down || p.Slow || p.Refuses }))
+	fmt.Fprintf(&b, "holdfast_raft_committed:%d\r\nholdfast_raft_behind:%s\r\n", bit(snap.Leads), strings.Join(snap.Behind, " "))
+	fmt.Fprintf(&b, "holdfast_unreached_sentinels:%s\r\n", keysWhere(snap.Peers, func(p Peer) bool { return p.Down || p.Slow || p.Refuses || p.NoRaft }))
 	b.WriteString(s.conditions(snap, state).InfoLines())
 	b.WriteString(floatingInfo(snap, state))
 	for i, name := range state.Names() {
 		g := state.Groups[name]
 		fmt.Fprintf(&b, "holdfast_group%d:name=%s,phase=%s,epoch=%d,holders_version=%d,holders=%d,write_acks=%d,degraded=%d,lost_acked_writes=%d,"+
-			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s,stopped=%s,heard=%s,write_acks_time=%d\r\n",
+			"quorum=%d,write_acks_wanted=%d,strict=%d,holder_addrs=%s,unreached=%s,zoned=%d,zone_degraded=%d,spare_addrs=%s,zones=%s,stopped=%s,heard=%s,write_acks_time=%d,"+
+			"proxy_gone=%s\r\n",
 			i, name, g.Phase, g.Epoch, g.Holders.Version, len(g.Holders.Members), g.Holders.N, bit(g.Degraded), lostAcked(snap.Groups[name]),
 			g.Settings.Quorum, g.Settings.WriteAcks, bit(g.Settings.Strict), strings.Join(holderAddrs(g), " "),
 			keysWhere(snap.Groups[name].Nodes, func(n Node) bool { return n.Down || n.Health.Slow(g.Settings.DownAfter) }),
 			bit(g.Zoned()), bit(g.ZoneDegraded), keysWhere(g.Nodes, func(n group.Node) bool { return g.Spare(n.Addr) }), strings.Join(zonesOf(g), " "),
-			strings.Join(snap.Groups[name].Stopped, " "), strings.Join(snap.Groups[name].Heard, " "), s.History.WriteAcksChangedAt(name))
+			strings.Join(snap.Groups[name].Stopped, " "), strings.Join(snap.Groups[name].Heard, " "), s.History.WriteAcksChangedAt(name),
+			strings.Join(machinesWithoutProxy(snap, state, name), " "))
 		if g.Reason != "" {
 			fmt.Fprintf(&b, "holdfast_group%d_waiting:%s\r\n", i, g.Reason)
 		}
@@ -167,6 +170,16 @@ func infoSentinel(c *conn) string {
 // holderAddrs returns the addresses of the replicas whose acknowledgements count for write-acks.
 func holderAddrs(g *group.Group) []string {
 	return slices.DeleteFunc(g.Others(), func(addr string) bool { return !g.Holders.Has(g.Nodes[addr].Incarnation) })
+}
+
+// machinesWithoutProxy returns the IDs of the sentinels whose `holdfast serve` has a gone proxy. Only the leader knows them.
+func machinesWithoutProxy(snap *Snapshot, state *group.State, name string) (ids []string) {
+	for _, p := range snap.Groups[name].Proxies {
+		if _, member := state.Sentinels[p.Machine]; member && snap.Leads && p.Gone() {
+			ids = append(ids, p.Machine)
+		}
+	}
+	return ids
 }
 
 // zonesOf returns address@zone for each node that has a zone. Spaces and commas in a zone are escaped.

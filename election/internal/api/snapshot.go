@@ -18,7 +18,8 @@ type Snapshot struct {
 	Leads             bool   // this sentinel is the leader and has applied all entries of earlier terms
 	Leader            string // raft ID of the leader, or "" if there is none
 	Term              uint64
-	LeaderlessSeconds int // seconds since raft lost its leader; -1 while there is a leader
+	Behind            []string // on the leader: the raft IDs of the voters that do not confirm its whole log
+	LeaderlessSeconds int      // seconds since raft lost its leader; -1 while there is a leader
 
 	Tilt              bool // failure detection is suspended after a clock jump or a long pause
 	TiltSince         time.Time
@@ -41,7 +42,8 @@ type Member struct {
 // Peer is the status of the connection to another sentinel's client port.
 type Peer struct {
 	Down    bool
-	Slow    bool          // its replies take too long for raft.timeout
+	Slow    bool          // its replies take longer than raft allows for
+	NoRaft  bool          // its raft port does not answer
 	Refuses bool          // the peer rejects this sentinel's login
 	Pending bool          // a PING or a report is awaiting its reply
 	Silence time.Duration // time since the last reply

@@ -1,9 +1,6 @@
 package consensus
 
-import (
-	"sync"
-	"time"
-)
+import "sync"
 
 // ballot tracks a raft candidate's outstanding vote requests, and suspends its election timeout while
 // reachable members are writing their votes to disk. No fixed timeout would do: a short one aborts
@@ -58,23 +55,4 @@ func (b *ballot) isOpen() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.waiting > 0
-}
-
-// suspendElectionTimeout extends raft's election timeout by rpcTimeout, or restores it. A raft
-// candidate picks up a new election timeout only when the heartbeat timeout decreases, so the function
-// first raises the heartbeat timeout by a nanosecond and then lowers it again.
-func (n *Node) suspendElectionTimeout(suspend bool) {
-	if !n.opened.Load() {
-		return
-	}
-	c := n.raft.ReloadableConfig()
-	for _, extra := range []time.Duration{time.Nanosecond, 0} {
-		c.HeartbeatTimeout, c.ElectionTimeout = n.cfg.Timeout+extra, n.cfg.Timeout+extra
-		if suspend {
-			c.ElectionTimeout += rpcTimeout
-		}
-		if err := n.raft.ReloadConfig(c); err != nil {
-			n.log.Warn("Cannot change raft's election timeout; electing a leader among the sentinels may take longer", "error", err.Error())
-		}
-	}
 }

@@ -3,7 +3,6 @@ package consensus
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -15,8 +14,7 @@ func (n *Node) StandBack(on bool) { n.gate.standsBack.Store(on) }
 
 // CouldWin reports whether this member is a voter with a working disk, and connects to a majority before ctx ends.
 func (n *Node) CouldWin(ctx context.Context) bool {
-	voters := n.Members()
-	others := slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m.ID == n.cfg.ID })
+	voters, others := n.Members(), n.otherVoters()
 	if len(others) == len(voters) || n.diskFails(0) {
 		return false
 	}

@@ -20,6 +20,10 @@ func (n *Node) Members() []Member { return n.listed(raft.Voter) }
 // Joining returns the members that are being added: they copy the log, and have no vote yet.
 func (n *Node) Joining() []Member { return n.listed(raft.Nonvoter) }
 
+func (n *Node) otherVoters() []Member {
+	return slices.DeleteFunc(n.Members(), func(m Member) bool { return m.ID == n.cfg.ID })
+}
+
 func (n *Node) listed(which raft.ServerSuffrage) []Member {
 	return membersOf(n.raft.GetConfiguration().Configuration(), which)
 }
@@ -55,11 +59,17 @@ func (n *Node) change(begin func() raft.IndexFuture) error {
 	if err := n.Disk().Err; err != nil {
 		return fmt.Errorf("raft: %s cannot write to its disk (%w): repair the disk, or repeat the command when another sentinel leads", n.cfg.ID, err)
 	}
+	if n.transferring.Load() {
+		return errTransferring
+	}
 	f, ended := begin(), make(chan error, 1)
 	go func() { ended <- within(max(n.gate.limit, rpcTimeout), func() error { return n.awaitCommit(f) }) }()
 	for {
 		select {
 		case err := <-ended:
+			if errors.Is(err, errTooSlow) {
+				return errors.New("raft: the change of members was not committed in time: check the sentinels' disks, and check with SENTINEL RAFT LIST whether it took effect")
+			}
 			return leaderError(err)
 		case <-time.After(n.cfg.Timeout / 25):
 		}
@@ -162,8 +172,7 @@ func (n *Node) greeting() Greeting {
 	if !n.opened.Load() {
 		return Greeting{}
 	}
-	g := Greeting{ID: n.cfg.ID, Addr: n.addr}
-	g.Entries, _ = n.store.LastIndex() // errors are ignored: a broken store fails later, where it matters
+	g := Greeting{ID: n.cfg.ID, Addr: n.addr, Entries: n.raft.LastIndex(), Idle: !n.Disk().Pending}
 	if n.cfg.Discovery != nil {
 		g.Discovery = n.cfg.Discovery()
 	}

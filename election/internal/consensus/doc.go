@@ -14,6 +14,14 @@
 //
 // A leader with a stalled disk would keep sending heartbeats while nothing commits. A watchdog suppresses
 // its heartbeats until the disk recovers (gate.go), so that the others elect a new leader.
+// A leader that commits nothing for another reason (progress.go) can appoint a successor (transfer.go).
+//
+// Heartbeats do not wait for their replies (heartbeats.go), and the election timeout follows the round trip
+// (timeouts.go), so slow links depose no leader. IsLeader is therefore only a belief; Verify asks a majority.
+//
+// The package keeps known faults of the library away: it uses neither the library's handler of heartbeats nor its
+// leadership transfer, and it joins the log to an installed snapshot itself (logbase.go). See
+// docs/internals/dependencies.md.
 //
 // The package knows nothing about groups and nodes. It guarantees that entries are applied in the same
 // order everywhere, but not that a member is still the leader when it calls Propose.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,25 +17,30 @@ import (
 // disk:
 //
 //  1. A member replies to a request for its vote, to entries and to a snapshot only when all its writes are
-//     on disk (reply).
+//     on disk (replyWhenDurable).
 //  2. A candidate learns of another member's vote only when its own term and vote are on disk
 //     (RequestVote). It cannot win without such a vote.
 //  3. A leader learns that a follower has entries only when they are on its own disk (AppendEntries). It
 //     cannot commit without such a follower.
 //  4. A leader that is the only voter waits for its disk at each entry. Every leader also waits at a
 //     membership change, which may leave it as the only voter (diskWait).
-//  5. Raft also counts a follower's reply to entries as confirmation that this member is still the
-//     leader. If a leadership check began while the reply was waiting for a disk, the reply is too old
-//     for that, so a new heartbeat is sent and its reply is used.
 type durableTransport struct {
 	*gate
 	ctx      context.Context
 	wg       *sync.WaitGroup
 	store    *writeBehind
 	ballot   *ballot
+	timeouts *timeouts
+	beats    *heartbeats
+	copies   *logCopies
 	notices  *commitNotices
+	installs *installer
+	base     *logBase
 	hearing  hearing
+	preVote  atomic.Pointer[preVote] // this member's latest
 	requests chan raft.RPC
+
+	replicatesTo func(m Member, term uint64) bool // reports whether this member still leads in term, and m is still a member
 }
 
 // maxEntries bounds the entries in one message.
@@ -44,13 +50,25 @@ var errWriting = errors.New("raft: an election or a local disk write is in progr
 
 func (t *durableTransport) Consumer() <-chan raft.RPC { return t.requests }
 
+// SetHeartbeatHandler ignores raft's handler, so that heartbeats reach raft's main goroutine like any other request.
+// The handler changes the term from another goroutine. A candidate could then count its votes for the next term, and
+// a leader append entries in it (hashicorp/raft issue 695). Raft has the handler so that heartbeats need not wait for
+// a follower's disk, but with writeBehind they wait only while a snapshot is installed.
+func (t *durableTransport) SetHeartbeatHandler(func(raft.RPC)) {}
+
 // receive passes the requests of other members on to raft, until the member stops.
 func (t *durableTransport) receive() {
 	incoming := t.gate.Consumer()
 	for {
 		select {
 		case rpc := <-incoming:
-			t.deliver(rpc)
+			if _, is := rpc.Command.(*raft.InstallSnapshotRequest); is {
+				t.wg.Go(func() { t.installs.download(t.ctx, rpc) })
+			} else {
+				t.deliver(rpc)
+			}
+		case rpc := <-t.installs.received:
+			t.replyWhenDurable(rpc.RespChan) <- t.installs.install(t.ctx, rpc.Command.(*raft.InstallSnapshotRequest), rpc.Reader)
 		case <-t.ctx.Done():
 			return
 		}
@@ -58,21 +76,21 @@ func (t *durableTransport) receive() {
 }
 
 func (t *durableTransport) deliver(rpc raft.RPC) {
-	if req, is := rpc.Command.(*raft.RequestPreVoteRequest); is && (t.abstains(req.LastLogTerm, req.LastLogIndex) || t.busy()) {
+	if req, is := rpc.Command.(*raft.RequestPreVoteRequest); is && (t.abstains(req.LastLogTerm, req.LastLogIndex) || t.busy() || t.precedes(req)) {
 		rpc.Respond(&raft.RequestPreVoteResponse{Term: req.Term, Granted: false}, nil)
 		return
 	}
-	if req, is := rpc.Command.(*raft.RequestVoteRequest); is && !req.LeadershipTransfer && t.abstains(req.LastLogTerm, req.LastLogIndex) { // a chosen successor has the whole log
+	if req, is := rpc.Command.(*raft.RequestVoteRequest); is && !req.LeadershipTransfer && t.abstains(req.LastLogTerm, req.LastLogIndex) { // see Transfer and GiveWay
 		rpc.Respond(&raft.RequestVoteResponse{Term: req.Term, Granted: false}, nil)
 		return
 	}
 	if req, is := rpc.Command.(*raft.AppendEntriesRequest); is {
-		rpc.Command = exposeTwins(t.store, *req)
+		req = exposeTwins(t.store, *req)
+		t.base.bridge(req)
+		rpc.Command = req
 	}
 	if promises(rpc.Command) {
-		from, to := make(chan raft.RPCResponse, 1), rpc.RespChan
-		rpc.RespChan = from
-		t.wg.Go(func() { t.reply(from, to) })
+		rpc.RespChan = t.replyWhenDurable(rpc.RespChan)
 	}
 	select {
 	case t.requests <- rpc:
@@ -92,17 +110,23 @@ func promises(request any) bool {
 	return true
 }
 
-// reply waits for raft's response on the first channel, and passes it to the second channel once all
-// earlier writes are on the local disk. The second channel must be buffered.
-func (t *durableTransport) reply(from <-chan raft.RPCResponse, to chan<- raft.RPCResponse) {
-	select {
-	case r := <-from:
-		if err := t.store.sync(); err != nil {
-			r.Error = err
+// replyWhenDurable returns a channel for one response, which it passes on once all earlier writes are on the local
+// disk. The given channel must be buffered.
+func (t *durableTransport) replyWhenDurable(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
+	from := make(chan raft.RPCResponse, 1)
+	t.wg.Go(func() {
+		select {
+		case r := <-from:
+			ctx, cancel := context.WithTimeout(t.ctx, rpcTimeout) // or each attempt of the sender would leave a connection open
+			defer cancel()
+			if err := t.store.writer.flush().wait(ctx); err != nil {
+				r.Error = err
+			}
+			to <- r
+		case <-t.ctx.Done():
 		}
-		to <- r
-	case <-t.ctx.Done():
-	}
+	})
+	return from
 }
 
 // busy reports whether an election may be in progress: this member has unfinished disk writes, has
@@ -117,6 +141,9 @@ func (t *durableTransport) busy() bool {
 func (t *durableTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if t.busy() {
 		return errWriting
+	}
+	if t.checkCandidacy() == nil { // a request that is never sent must not delay a rival
+		t.preVote.Store(&preVote{*req, time.Now()})
 	}
 	return t.gate.RequestPreVote(id, addr, req, resp)
 }
@@ -142,24 +169,54 @@ func (t *durableTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress
 	return err
 }
 
-func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *durableTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	t.ballot.decided(req.Term)
-	if len(req.Entries) == 0 {
-		return t.gate.AppendEntries(id, addr, withStamp(t.store, *req), resp)
+	t.beats.noteTerm(req)
+	m := Member{string(id), string(addr)}
+	if isHeartbeat(req) {
+		if !t.replicatesTo(m, req.Term) { // raft keeps sending heartbeats until its last request for entries has returned
+			return ErrNotLeader
+		}
+		*resp, err = t.beats.beat(id, addr)
+		return err
 	}
-	t.gatherInto(req)
-	own, asked, began := t.store.writer.flush(), t.questionsSoFar(), time.Now()
+	// After repeated errors raft pauses for up to ten seconds, in which it could not commit with a member that has
+	// returned. So it sees no error while it has a use for the reply.
+	for {
+		if err = t.replicate(id, addr, req, resp); err == nil || !t.replicatesTo(m, req.Term) {
+			return err
+		}
+		select {
+		case <-time.After(t.timeout):
+		case <-t.ctx.Done():
+			return err
+		}
+		if !t.replicatesTo(m, req.Term) {
+			return err
+		}
+	}
+}
+
+// replicate sends entries, or only the position of the log's end, and applies rule 3.
+func (t *durableTransport) replicate(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	var own *batch
+	if len(req.Entries) > 0 {
+		t.gatherInto(req)
+		own = t.store.writer.flush()
+	}
+	last, _ := t.store.LastIndex() // the log is in memory
+	began := time.Now()
 	if err := t.gate.AppendEntries(id, addr, withStamp(t.store, *req), resp); err != nil || !resp.Success {
 		return err
 	}
+	t.copies.confirmed(string(id), req, last)
+	if len(req.Entries) == 0 {
+		return nil
+	}
 	t.notices.stored(id, addr, req)
 	done := t.watch(t.patience(time.Since(began)))
-	err := own.wait(t.ctx)
-	done()
-	if err != nil || asked == t.questionsSoFar() {
-		return err
-	}
-	return t.heartbeat(id, addr, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, resp) // this member began to verify its leadership meanwhile, which needs a fresh reply from the follower
+	defer done()
+	return own.wait(t.ctx)
 }
 
 // gatherInto waits briefly for more log entries and appends them to req, so that they reach the

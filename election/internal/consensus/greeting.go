@@ -14,9 +14,10 @@ import (
 type Greeting struct {
 	ID      string `json:"id"`
 	Addr    string `json:"addr"`    // advertised raft address
-	Entries uint64 `json:"entries"` // index of the last entry in the sentinel's raft log
+	Entries uint64 `json:"entries"` // index of the last entry in the sentinel's raft log or snapshot
 
 	Identifies bool `json:"identifies,omitempty"` // the connection stays open for an exchange of identities
+	Idle       bool `json:"idle,omitempty"`       // all of its log is on disk
 
 	Discovery json.RawMessage `json:"discovery,omitempty"` // the discovery.Status of a sentinel without a member list
 }

@@ -35,7 +35,7 @@ func (h *hearing) supports(term, index uint64, now time.Time, timeout time.Durat
 // abstains reports whether this member refuses a candidate with that last entry, although raft might not.
 func (t *durableTransport) abstains(term, index uint64) bool {
 	own, _ := t.store.LastIndex() // the log is in memory
-	return own <= 1 && !t.hearing.supports(term, index, time.Now(), t.timeout)
+	return own <= 1 && !t.hearing.supports(term, index, time.Now(), t.timeouts.current())
 }
 
 var errDiverged = errors.New("raft: the leader lacks entries that this sentinel has applied, because another sentinel's dir was lost or restored: " +
@@ -48,10 +48,17 @@ type guardedLog struct {
 }
 
 func (l guardedLog) DeleteRange(first, last uint64) error {
-	oldest, _ := l.FirstIndex() // a compaction begins there
-	if first > oldest && l.n.cfg.Fail != nil && l.n.opened.Load() && first <= l.n.raft.AppliedIndex() {
+	if !l.compacts(first, last) && l.n.cfg.Fail != nil && l.n.opened.Load() && first <= l.n.raft.AppliedIndex() {
 		l.n.cfg.Fail(errDiverged)
 		return errDiverged
 	}
 	return l.store.DeleteRange(first, last)
+}
+
+// compacts tells a compaction, which deletes the beginning of the log but never all of it, from the deletion of
+// conflicting entries. After an installed snapshot, those may be the whole log.
+func (l guardedLog) compacts(first, last uint64) bool {
+	oldest, _ := l.FirstIndex() // the log is in memory
+	newest, _ := l.LastIndex()
+	return oldest == 0 || first <= oldest && last != newest
 }

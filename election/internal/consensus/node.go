@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,23 +33,31 @@ var ErrNotLeader = errors.New("raft: this sentinel is not the leader")
 
 // Node is one running member. Its methods are safe for concurrent use.
 type Node struct {
-	cfg       Config
-	raft      *raft.Raft
-	transport raft.Transport
-	gate      *gate
-	store     *store
-	notices   *commitNotices
-	ctx       context.Context // ends when the member stops
-	stop      context.CancelFunc
-	wg        sync.WaitGroup // goroutines that end with ctx
-	log       *slog.Logger
-	unsecured *lastLogged // rate-limits warnings about connections without TLS or a password
-	foundings *foundings
-	strangers protocol.Strangers
-	claims    claims
-	listedAt  listIndex
-	addr      string      // the address with which this member joined, regardless of its configuration
-	opened    atomic.Bool // true once the fields above are initialized; connections to the raft port may arrive earlier
+	cfg        Config
+	raft       *raft.Raft
+	transport  raft.Transport
+	gate       *gate
+	store      *store
+	notices    *commitNotices
+	heartbeats *heartbeats
+	timeouts   *timeouts
+	commits    commits
+	copies     logCopies
+	linkTests  linkTests
+	ctx        context.Context // ends when the member stops
+	stop       context.CancelFunc
+	wg         sync.WaitGroup // goroutines that end with ctx
+	log        *slog.Logger
+	unsecured  *lastLogged // rate-limits warnings about connections without TLS or a password
+	foundings  *foundings
+	strangers  protocol.Strangers
+	claims     claims
+	listedAt   listIndex
+	addr       string      // the address with which this member joined, regardless of its configuration
+	opened     atomic.Bool // true once the fields above are initialized; connections to the raft port may arrive earlier
+
+	transferring atomic.Bool // no entry is appended, because a successor is about to take over
+	verifying    atomic.Bool // the goroutine of verifyLeader runs
 }
 
 const (
@@ -88,8 +97,9 @@ func (n *Node) open(m Machine) error {
 	}
 	n.gate = newGate(n.transport, n.cfg.Timeout, n.log)
 	n.gate.mayAskForVotes = n.mayAskForVotes
-	n.gate.verifyLeader = n.verifyLeader
 	n.gate.diskFails = n.diskFails
+	n.timeouts = &timeouts{configured: n.cfg.Timeout, reload: n.reloadTimeouts}
+	n.heartbeats = &heartbeats{timeout: n.cfg.Timeout, wg: &n.wg, send: n.gate.AppendEntries, silent: n.gate.silent, wake: n.verifyLeader}
 	n.notices = &commitNotices{transport: n.gate, wg: &n.wg, followers: map[raft.ServerID]*commitNotice{}}
 	if n.store, err = openStore(n.ctx, &n.cfg, n.diskWaitFor); err != nil {
 		return err
@@ -105,9 +115,12 @@ func (n *Node) open(m Machine) error {
 	}
 	n.foundings = loadFoundings(m, n.store, &n.cfg)
 	f := &fsm{m: n.foundings, replayTo: last}
+	requests := make(chan raft.RPC)
 	t := &durableTransport{
 		gate: n.gate, ctx: n.ctx, wg: &n.wg, store: n.store.writeBehind, notices: n.notices,
-		ballot: &ballot{suspend: n.suspendElectionTimeout}, requests: make(chan raft.RPC),
+		ballot: &ballot{suspend: n.timeouts.suspend}, timeouts: n.timeouts, beats: n.heartbeats, copies: &n.copies,
+		base: &n.store.base, installs: &installer{base: &n.store.base, toRaft: requests, received: make(chan raft.RPC)},
+		requests: requests, replicatesTo: n.replicatesTo,
 	}
 	n.wg.Go(t.receive)
 	if n.raft, err = raft.NewRaft(c, f, guardedLog{n.store, n}, n.store, n.store.snapshots, t); err != nil {
@@ -137,10 +150,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(n.cfg.ID)
 	c.HeartbeatTimeout = n.cfg.Timeout
 	c.ElectionTimeout = n.cfg.Timeout
-	// LeaderLeaseTimeout is how long a leader may lack contact with a majority before it steps down.
-	// No reads rely on it for consistency. A shorter timeout would expire during ordinary pauses on a
-	// busy machine.
-	c.LeaderLeaseTimeout = n.cfg.Timeout
+	c.LeaderLeaseTimeout = n.cfg.Timeout // the longest that raft allows; see heartbeats
 	// After CommitTimeout without new entries, raft resends the commit index to the followers. That is
 	// only a fallback, because commitNotices already tells them about each commit. A shorter timeout
 	// would cost CPU time on an idle sentinel.
@@ -158,6 +168,9 @@ func (n *Node) raftConfig() *raft.Config {
 // Propose appends an entry to the log, waits until this member has applied it, and returns the error
 // from Machine.Apply. After ErrNotLeader or a context error, the entry may or may not be committed.
 func (n *Node) Propose(ctx context.Context, entry []byte) error {
+	if n.transferring.Load() {
+		return errTransferring
+	}
 	f := n.raft.Apply(entry, applyQueue)
 	settled := make(chan error, 1)
 	go func() { settled <- n.awaitCommit(f) }()
@@ -179,7 +192,10 @@ func (n *Node) Propose(ctx context.Context, entry []byte) error {
 // the entry is committed.
 func (n *Node) awaitCommit(f raft.Future) error {
 	began := time.Now()
-	if err := f.Error(); err != nil {
+	end := n.commits.begin(n.Term(), began)
+	err := f.Error()
+	end(err == nil, time.Now())
+	if err != nil {
 		return err
 	}
 	n.store.noteRound(time.Since(began))
@@ -194,6 +210,9 @@ func (n *Node) awaitCommit(f raft.Future) error {
 // lost or ctx ends. If the local disk stalls, this member stops sending heartbeats, and Barrier waits
 // until it has lost the leadership.
 func (n *Node) Barrier(ctx context.Context) error {
+	if n.transferring.Load() {
+		return errTransferring
+	}
 	passed := make(chan error, 1)
 	go func() {
 		err := n.awaitCommit(n.raft.Barrier(applyQueue))
@@ -210,18 +229,20 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 }
 
-// verifyLeader asks raft to confirm this member's leadership, and ignores the result. It uses a
-// goroutine, because the call may block while the local disk is stalled.
+// verifyLeader asks raft to confirm this member's leadership, and ignores the result. The call may block while the
+// local disk is stalled, so it has a goroutine, but only one at a time. That ends when raft shuts down.
 func (n *Node) verifyLeader() {
-	if n.opened.Load() {
-		go n.raft.VerifyLeader()
+	if n.opened.Load() && !n.verifying.Swap(true) {
+		go func() {
+			defer n.verifying.Store(false)
+			n.raft.VerifyLeader()
+		}()
 	}
 }
 
-// answer waits for a raft future with a timeout, because raft does not resolve it while the disk is
-// stalled.
-func (n *Node) answer(f raft.Future) error { return within(n.gate.limit, f.Error) }
+var errTooSlow = errors.New("no reply in time")
 
+// within calls wait, and returns errTooSlow if that takes longer than limit.
 func within(limit time.Duration, wait func() error) error {
 	answered := make(chan error, 1)
 	go func() { answered <- wait() }()
@@ -229,7 +250,7 @@ func within(limit time.Duration, wait func() error) error {
 	case err := <-answered:
 		return err
 	case <-time.After(limit):
-		return errStalled
+		return errTooSlow
 	}
 }
 
@@ -237,8 +258,7 @@ func leaderError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost),
-		errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrRaftShutdown):
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown):
 		return fmt.Errorf("%w (%w)", ErrNotLeader, err)
 	}
 	return fmt.Errorf("raft: %w", err)
@@ -260,23 +280,11 @@ func (n *Node) Leader() string {
 // Term returns the current raft term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
-// StepDown hands the leadership to another member. It does nothing on a follower.
-func (n *Node) StepDown() error {
-	if !n.IsLeader() {
-		return nil
-	}
-	return n.answer(n.raft.LeadershipTransfer())
-}
+// leadsIn reports whether this member is the leader of the given term.
+func (n *Node) leadsIn(term uint64) bool { return n.opened.Load() && n.IsLeader() && n.Term() == term }
 
-// Transfer hands the leadership to the member with that ID. It returns when that member leads, or an error
-// if that takes longer than an election.
-func (n *Node) Transfer(id string) error {
-	for _, m := range n.Members() {
-		if m.ID == id {
-			return leaderError(n.answer(n.raft.LeadershipTransferToServer(raft.ServerID(m.ID), raft.ServerAddress(m.Addr))))
-		}
-	}
-	return fmt.Errorf("raft: %q is not a member of the sentinels' cluster, so it cannot become the leader: see SENTINEL RAFT LIST", id)
+func (n *Node) replicatesTo(m Member, term uint64) bool {
+	return n.leadsIn(term) && (slices.Contains(n.Members(), m) || slices.Contains(n.Joining(), m))
 }
 
 // Close stops the member, and returns when its goroutines have ended and its files are closed.
@@ -301,6 +309,7 @@ func (n *Node) release() {
 	n.opened.Store(false)
 	n.stop()
 	if n.gate != nil {
+		n.heartbeats.stop()
 		n.notices.stop()
 		n.gate.close()
 	}

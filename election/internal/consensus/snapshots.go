@@ -54,15 +54,45 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, member
 	if err != nil {
 		return nil, err
 	}
-	sink, err := writer.Create(v, index, term, members, membersIndex, t)
+	created, err := writer.Create(v, index, term, members, membersIndex, t)
 	if err != nil {
+		s.removeUnfinished(fmt.Sprintf(snapshotPrefix, term, index))
 		return nil, err
 	}
+	sink := tidySink{created, s}
 	sum := metaChecksum(&raft.SnapshotMeta{Version: v, Configuration: members, ConfigurationIndex: membersIndex})
 	if err := conf.WriteAtomic(filepath.Join(s.folder(), sink.ID()+".tmp", metaChecksumFile), sum, 0o600); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return sink, nil
+}
+
+// removeUnfinished deletes the unfinished snapshots whose names have the prefix. After most errors raft leaves them
+// behind, so each attempt would take more of a full disk (hashicorp/raft issue 714). What cannot be deleted now is
+// tried again at the next start.
+func (s snapshotFiles) removeUnfinished(prefix string) {
+	entries, _ := os.ReadDir(s.folder())
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) && filepath.Ext(e.Name()) == ".tmp" {
+			_ = os.RemoveAll(filepath.Join(s.folder(), e.Name()))
+		}
+	}
+}
+
+// tidySink leaves nothing of a snapshot that could not be finished.
+type tidySink struct {
+	raft.SnapshotSink
+	files snapshotFiles
+}
+
+func (s tidySink) Close() error {
+	defer s.files.removeUnfinished(s.ID())
+	return s.SnapshotSink.Close()
+}
+
+func (s tidySink) Cancel() error {
+	defer s.files.removeUnfinished(s.ID())
+	return s.SnapshotSink.Cancel()
 }
 
 // metaChecksumFile is next to meta.json, to which raft lets nobody add a field. Snapshots of 0.4.0 have none.

@@ -149,14 +149,15 @@ func (n *Node) askMember(ctx context.Context, m Member, own Identity) Identity {
 // listIndex finds the index of the log entry with the current list of members, which raft does not tell.
 type listIndex struct {
 	mu         sync.Mutex
-	first      uint64 // the log's first index when inSnapshot was read
+	from       uint64 // the first index that was searched when inSnapshot was read
 	inSnapshot uint64
 }
 
 func (x *listIndex) of(s *store) uint64 {
 	first, _ := s.FirstIndex() // the log is in memory
 	last, _ := s.LastIndex()
-	for i := last; i >= max(first, 1); i-- {
+	from := max(first, s.base.position().index+1)
+	for i := last; i >= from; i-- {
 		var e raft.Log
 		if s.GetLog(i, &e) == nil && e.Type == raft.LogConfiguration {
 			return i
@@ -164,9 +165,9 @@ func (x *listIndex) of(s *store) uint64 {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.first != first || x.inSnapshot == 0 {
+	if x.from != from || x.inSnapshot == 0 {
 		if taken, err := s.snapshots.List(); err == nil && len(taken) > 0 {
-			x.first, x.inSnapshot = first, taken[0].ConfigurationIndex
+			x.from, x.inSnapshot = from, taken[0].ConfigurationIndex
 		}
 	}
 	return x.inSnapshot

@@ -15,6 +15,7 @@ type store struct {
 	*writeBehind
 	file      boltFile
 	snapshots raft.SnapshotStore
+	base      logBase
 }
 
 // initialSize is the initial size of raft.db in bytes; the file is sparse. A generous size avoids
@@ -34,6 +35,7 @@ func openStore(ctx context.Context, cfg *Config, waitFor func([]*raft.Log) diskW
 		d = cfg.wrapDisk(d)
 	}
 	s.writeBehind = &writeBehind{LogStore: raft.NewInmemStore(), writer: newWriter(d, cfg.Logger), ctx: ctx, waitFor: waitFor, voted: make(chan struct{})}
+	s.base.log = s.writeBehind
 	if err := s.load(cfg); err != nil {
 		db.Close()
 		return nil, err
@@ -53,6 +55,7 @@ func (s *store) load(cfg *Config) error {
 	if err := snapshots.prepare(); err != nil {
 		cfg.Logger.Warn("Cannot make the snapshots private: other local users may be able to read the passwords in the raft snapshots directory", "error", err.Error())
 	}
+	snapshots.removeUnfinished("")
 	if err := cfg.syncNames(len(values) == 0); err != nil {
 		return err
 	}
@@ -62,7 +65,10 @@ func (s *store) load(cfg *Config) error {
 		s.writer.add(lazyWriteDelay, nil)
 	}
 	s.values, s.snapshots = values, syncedSnapshots{snapshots, s.writeBehind, cfg}
-	return s.LogStore.StoreLogs(entries)
+	if err := s.LogStore.StoreLogs(entries); err != nil {
+		return err
+	}
+	return s.base.restore(snapshots)
 }
 
 func openFile(cfg *Config) (*bbolt.DB, error) {

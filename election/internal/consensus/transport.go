@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	poolPerMember = 3 // idle connections kept to each member
+	poolPerMember = maxUnderWay + 2 // idle connections kept to each member: for heartbeats, entries and a commit notice
 	// rpcTimeout is the timeout for a raft request to another sentinel. It is long because that
 	// sentinel may have to finish two writes to a slow disk before it replies.
 	rpcTimeout = 8 * time.Second

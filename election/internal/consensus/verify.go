@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -10,26 +11,38 @@ import (
 // Verify returns nil if a majority of the voters has recognized this member as the leader since the call
 // began.
 //
-// The raft library's check does not suffice, because it also counts the replies of non-voters. A replaced
-// leader that reaches only a joining member would pass it, and go on granting leases.
+// The raft library's check is of no use. It counts the replies of non-voters, replies that were sent before the call,
+// and members that are merely in contact (see heartbeats). A replaced leader would pass it, and go on granting leases.
 func (n *Node) Verify() error {
-	term := n.Term()
-	check, done := n.gate.hurry()
-	defer done()
-	if err := n.answer(n.raft.VerifyLeader()); err != nil { // this also sends a heartbeat to each member
-		return leaderError(err)
+	term, check := n.Term(), n.gate.confirmations.checks.Add(1)
+	if !n.leadsIn(term) {
+		return ErrNotLeader
 	}
-	for deadline := time.Now().Add(n.gate.limit); n.IsLeader() && n.Term() == term && time.Now().Before(deadline); {
+	n.heartbeats.hurry(term, n.otherVoters())
+	for deadline := time.Now().Add(n.gate.limit); n.leadsIn(term) && time.Now().Before(deadline); {
 		confirmed, changed := n.gate.confirmations.majority(n.Members(), n.cfg.ID, confirmation{term, check})
 		if confirmed {
 			return nil
 		}
 		select {
 		case <-changed:
-		case <-time.After(n.cfg.Timeout / heartbeats): // raft may have stepped down
+		case <-time.After(n.cfg.Timeout / batchesPerTimeout): // raft may have stepped down
 		}
 	}
 	return leaderError(raft.ErrLeadershipLost)
+}
+
+// HearsMajority reports whether a majority of the voters, counting this member, has replied within an election timeout.
+// A leader that is cut off stays for much longer (see heartbeats), although the others replace it after that time.
+// Unlike Verify it does not wait, and proves nothing.
+func (n *Node) HearsMajority() bool {
+	voters, limit, heard := n.Members(), n.timeouts.current(), 0
+	for _, m := range voters {
+		if m.ID == n.cfg.ID || time.Since(n.gate.heard(m.ID)) <= limit {
+			heard++
+		}
+	}
+	return heard > len(voters)/2
 }
 
 // confirmation says that a member accepted a request from the leader of term, and that the leader sent the
@@ -38,6 +51,8 @@ type confirmation struct{ term, check uint64 }
 
 // confirmations holds the newest confirmation from each member.
 type confirmations struct {
+	checks atomic.Uint64 // the number of leadership checks begun
+
 	mu      sync.Mutex
 	newest  map[string]confirmation // by member ID
 	changed chan struct{}           // closed when newest changes

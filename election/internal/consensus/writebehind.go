@@ -90,9 +90,16 @@ func (s *writeBehind) append(entries []*raft.Log) error {
 	return s.LogStore.StoreLogs(entries)
 }
 
+// DeleteRange deletes the entries that the log has in a range. Raft also compacts an empty log, from index 0 on, after
+// which the log in memory would take 2^64-1 for its last index.
 func (s *writeBehind) DeleteRange(first, last uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	oldest, _ := s.FirstIndex() // the log is in memory
+	newest, _ := s.LastIndex()
+	if first, last = max(first, oldest, 1), min(last, newest); first > last {
+		return nil
+	}
 	s.writer.add(lazyWriteDelay, nil, logChange{first: first, last: last})
 	return s.LogStore.DeleteRange(first, last)
 }

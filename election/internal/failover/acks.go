@@ -99,7 +99,7 @@ func (s *step) ackWaitFor(addr string) ackWait {
 	return ackWait{}
 }
 
-func (s *step) overdue(addr string) bool { return s.ackWaitFor(addr).waited >= overdueAfter }
+func (s *step) overdue(addr string) bool { return s.ackWaitFor(addr).waited >= overdueAfter+s.trips(1) }
 
 func (s *step) acksLate(addr string) bool {
 	return s.ackWaitFor(addr).waited >= s.g.Settings.DownAfter+ackPace || s.overdue(addr) && s.isClogged(addr)

@@ -144,7 +144,7 @@ func (n *node) refusal(command protocol.Command, epoch, version uint64) error {
 
 // ask probes a node whose answer Step is waiting for.
 func (s *step) ask(addr string) {
-	if s.inPhase() > askFast {
+	if s.inPhase() > askFast+s.trips(connectTrips) {
 		s.askEvery(addr, askSlowly)
 	} else {
 		s.askEvery(addr, askPace)

@@ -23,6 +23,7 @@ type Answers struct {
 	// address has such checks. They tell which of two machines is at fault, since a witness takes part in them.
 	Clogged []string
 
+	RoundTrip   time.Duration // to the farthest node that is up (distance.go)
 	ForgetAfter time.Duration // how long a node must be gone before it is removed from the group; 0: never
 
 	// Versions has the versions of the other sentinels, and of the proxies that differ from their sentinel, by names

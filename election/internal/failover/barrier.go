@@ -19,7 +19,7 @@ import (
 //     full resync, and at most down-after for a holder to connect and catch up. If fewer than N holders
 //     are left, the failover restarts with a lower N, which the +write-acks-degraded event announces.
 //     The time limit does not apply while a slow read delays the holder or the master (reading.go).
-//     If the master is to blame, another one is tried first (stream.go).
+//     Both limits grow with the round trip (distance.go). If the master is to blame, another one is tried first (stream.go).
 //  3. These rules do not affect which nodes must answer before a master is chosen (see choose). That
 //     depends only on the holders of the old master.
 //  4. A returning replica becomes a holder only when it has nearly caught up. Otherwise every write
@@ -62,7 +62,7 @@ func (s *step) fewer(epoch uint64) int {
 
 // barrierOverdue reports whether the replicas have had enough time to connect to the chosen master and catch up.
 func (s *step) barrierOverdue() bool {
-	return s.inPhase() > min(s.g.Settings.FailoverTimeout, max(s.g.Settings.DownAfter, time.Second)) && !s.a.node(s.g.Master.Addr).reading()
+	return s.inPhase() > min(s.g.Settings.FailoverTimeout, max(s.g.Settings.DownAfter, time.Second))+s.trips(connectTrips) && !s.a.node(s.g.Master.Addr).reading()
 }
 
 // awaited counts the replicas that may still acknowledge the newly chosen master's first replication
@@ -78,7 +78,7 @@ func (s *step) awaited() int {
 	if s.barrierOverdue() {
 		count = s.nextHolders(union(s.caughtUp(), s.readers()))
 	}
-	if s.inPhase() <= grace {
+	if s.inPhase() <= grace+s.trips(connectTrips) {
 		count += loading
 	}
 	return count

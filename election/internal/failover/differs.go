@@ -60,7 +60,7 @@ func (n sealedNode) hasAcknowledgedOf(g *group.Group, a *Answers, sealed []seale
 // candidate is gone.
 func (s *step) fallback(gone bool) (to group.Master, found bool) {
 	differs := func(addr string) bool { p := s.a.node(addr).probe; return p != nil && p.Differs }
-	late := s.a.drained.epoch == s.g.Epoch && s.inPhase() > drainLimit(s.g)/2
+	late := s.a.drained.epoch == s.g.Epoch && s.inPhase() > s.drainLimit()/2
 	if s.g.Attempt.Named || !gone && !late || !slices.ContainsFunc(s.g.Others(), differs) {
 		return to, false
 	}

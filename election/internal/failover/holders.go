@@ -105,7 +105,7 @@ func (s *step) mayReturn(addr string) bool {
 // the replica.
 func (s *step) away(addr string) bool {
 	n := s.a.node(addr)
-	silent := n.down || s.acksStopped(addr) || !n.onlineAt.IsZero() && s.now.Sub(n.onlineAt) >= s.g.Settings.DownAfter
+	silent := n.down || s.acksStopped(addr) || !n.onlineAt.IsZero() && s.now.Sub(n.onlineAt) >= s.connectLimit()
 	return silent && !slices.ContainsFunc(s.heard(), func(r protocol.Replica) bool { return r.RunID == s.runID(addr) })
 }
 
@@ -172,7 +172,7 @@ func (s *step) up(addr string) bool {
 	if n.onlineAt.IsZero() {
 		n.onlineAt = s.now
 	}
-	return was.Up && was.RunID == p.RunID && (s.now.Sub(n.onlineAt) < s.g.Settings.DownAfter || n.reading())
+	return was.Up && was.RunID == p.RunID && (s.now.Sub(n.onlineAt) < s.connectLimit() || n.reading())
 }
 
 // settled reports whether this leader knows the status of every node: each has replied to a probe, is
@@ -230,7 +230,7 @@ func (s *step) runID(addr string) string {
 // and which nodes are up.
 func (s *step) see() {
 	busy := s.g.Phase == group.Promoting || s.g.Phase == group.Switching // record nothing in these phases: the raft entry that ends the failover (group.Open) records which nodes are up
-	if busy || s.a.Committing || s.g.Phase == group.Sealing && s.inPhase() < sealGrace {
+	if busy || s.a.Committing || s.g.Phase == group.Sealing && s.inPhase() < sealGrace+s.trips(2) {
 		return
 	}
 	var seen []group.Node

@@ -107,11 +107,11 @@ func (s *step) sealing() {
 		s.call(addr, protocol.Request{Command: protocol.Seal})
 		waiting = waiting || n.maySealSoon(s.g.Epoch)
 	}
-	if left := sealGrace - s.inPhase(); waiting && left > 0 {
+	if left := sealGrace + s.trips(1) - s.inPhase(); waiting && left > 0 {
 		s.wake(left)
 		return
 	}
-	if left := drainDeadline - s.inPhase(); left > 0 && (s.awaitsCandidate() || s.g.Attempt.Named && s.awaitsParty()) {
+	if left := drainDeadline + s.trips(1) - s.inPhase(); left > 0 && (s.awaitsCandidate() || s.g.Attempt.Named && s.awaitsParty()) {
 		s.wake(left)
 		return
 	}
@@ -315,10 +315,10 @@ func (s *step) odown() bool {
 		*r, s.remark = recheck{}, disputedText(g)
 		return false
 	}
-	if r.runID != g.Master.RunID || s.now.Sub(r.at) > recheckFor {
+	if r.runID != g.Master.RunID || s.now.Sub(r.at) > recheckFor+s.trips(1) {
 		*r = recheck{runID: g.Master.RunID, at: s.now, down: map[string]bool{}}
 		s.plan.Actions = append(s.plan.Actions, Recheck{Addr: g.Master.Addr, RunID: g.Master.RunID})
-		s.wake(recheckFor)
+		s.wake(recheckFor + s.trips(1))
 		return true
 	}
 	again := g.Votes(func(id string) bool { return r.down[id] })
@@ -410,7 +410,7 @@ func (s *step) follows(addr string) bool {
 // explain commits a message that tells operators what the group is waiting for. It does so only after
 // the current phase has lasted explainAfter.
 func (s *step) explain(reason string) {
-	if left := explainAfter - s.inPhase(); left > 0 {
+	if left := s.explainLeft(); left > 0 {
 		s.wake(left)
 		return
 	}
@@ -419,8 +419,11 @@ func (s *step) explain(reason string) {
 	}
 }
 
+// explainLeft leaves a phase the time for its round trips, because the entry with the message would delay the next one.
+func (s *step) explainLeft() time.Duration { return explainAfter + s.trips(connectTrips) - s.inPhase() }
+
 func (s *step) explainWait(reason string) {
-	if s.inPhase() > explainAfter {
+	if s.explainLeft() < 0 {
 		s.explain(reason)
 	}
 }

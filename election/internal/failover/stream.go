@@ -62,7 +62,7 @@ func (s *step) starves(unfed []string, h group.Holders) bool {
 func (s *step) several() int {
 	// Perhaps only the leader reaches a master that was down. That counts once, because there may be no other choice.
 	wasDown := s.g.Phase == group.Promoting && s.g.Attempt.ODown && s.g.Master.RunID == s.g.Opened.RunID && s.g.Stall == nil
-	if wasDown || s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting && s.inPhase() > trialFor+s.g.Settings.DownAfter {
+	if wasDown || s.isClogged(s.g.Master.Addr) || s.g.Settings.Strict && s.g.Phase == group.Promoting && s.inPhase() > trialFor+s.connectLimit() {
 		return 1
 	}
 	return 2
@@ -87,7 +87,7 @@ func (s *step) streamLost() *stall {
 	}
 	gone := slices.DeleteFunc(slices.Clone(unfed), func(addr string) bool { return !s.away(addr) })
 	f := &stall{kind: group.Unreachable, clogged: true, slow: s.a.onTrial && g.Settings.Strict, reached: g.Others(), reason: s.unfedText(unfed),
-		unproved: len(gone) < s.several() || s.now.Sub(*since) < g.Settings.DownAfter}
+		unproved: len(gone) < s.several() || s.now.Sub(*since) < s.connectLimit()}
 	if s.a.onTrial && !g.Settings.Strict {
 		f.obstacle = "the previous master failed alike"
 	}

@@ -108,7 +108,7 @@ func (s *step) switching() {
 		to, gone = other, false
 	}
 	refused := protocol.RefusalOf(m.refusal(protocol.Drain, g.Epoch, 0)) != ""
-	if gone || refused || s.inPhase() > drainLimit(g) {
+	if gone || refused || s.inPhase() > s.drainLimit() {
 		prefer := g.Master.Addr
 		if g.Stall != nil && !gone && mayGoUndrained(g, g.Stall.Kind) {
 			prefer = to.Addr
@@ -116,7 +116,7 @@ func (s *step) switching() {
 		s.seal(max(g.Epoch, s.promised())+1, group.ForAbort, prefer, 0)
 		return
 	}
-	s.wake(drainLimit(g) - s.inPhase() + time.Millisecond)
+	s.wake(s.drainLimit() - s.inPhase() + time.Millisecond)
 	s.lease() // keep renewing the master's lease, which it needs to send the remaining replies
 	if s.a.drained.epoch != g.Epoch {
 		s.call(g.Master.Addr, protocol.Request{Command: protocol.Drain})
@@ -143,11 +143,12 @@ func (s *step) awaitsCandidate() bool {
 // drainLimit returns how long a switchover waits for the replicas to catch up with the master. The
 // wait is shorter if the master is unreachable and replicas must acknowledge its writes. Such a master
 // often cannot reach its replicas either, and giving up early loses no acknowledged write.
-func drainLimit(g *group.Group) time.Duration {
+func (s *step) drainLimit() time.Duration {
+	g, travel := s.g, s.trips(4) // DRAIN, the last writes, and the probes that show them
 	if g.Stall != nil && g.Stall.Kind == group.Unreachable && g.Holders.N > 0 {
-		return drainDeadline / 10
+		return drainDeadline/10 + travel
 	}
-	return drainDeadline
+	return drainDeadline + travel
 }
 
 // confirmed reports whether the switchover candidate, and as many replicas as a write requires, have

@@ -3,6 +3,7 @@
 package fsm
 
 import (
+	"encoding/json"
 	"sync"
 	"sync/atomic"
 
@@ -59,8 +60,16 @@ func (m *Machine) Apply(entry []byte, replay bool) error {
 	return nil
 }
 
+// snapshot is the JSON structure of a raft snapshot: the state's fields, and the history.
+type snapshot struct {
+	*group.State
+	History json.RawMessage `json:"history,omitempty"`
+}
+
 // Snapshot implements consensus.Machine.
-func (m *Machine) Snapshot() ([]byte, error) { return m.state.Load().Marshal() }
+func (m *Machine) Snapshot() ([]byte, error) {
+	return json.Marshal(snapshot{m.state.Load(), m.history.Export()})
+}
 
 // Restore implements consensus.Machine.
 func (m *Machine) Restore(b []byte) error {
@@ -68,6 +77,9 @@ func (m *Machine) Restore(b []byte) error {
 	if err != nil {
 		return err
 	}
+	var rest struct{ History json.RawMessage }
+	_ = json.Unmarshal(b, &rest) // b is valid JSON
+	m.history.Import(rest.History)
 	m.state.Store(s)
 	m.publish(group.NewState(), s)
 	return nil

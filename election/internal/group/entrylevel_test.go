@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/json"
 	"errors"
 	"testing"
 )
@@ -16,7 +17,7 @@ func TestRaise(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := next.Marshal()
+	b, err := json.Marshal(next)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/json"
 	"errors"
 	"reflect"
 	"strings"
@@ -213,7 +214,7 @@ func TestForgetKeepsWhatMayHoldWrites(t *testing.T) {
 func TestSnapshotAndDeterminism(t *testing.T) {
 	s := born(t)
 	s.do(&Join{Sentinel: Sentinel{ID: "s1", Addr: "h:26379", RunID: "q"}}, &Change{Epoch: 1, RunID: "r1", Version: 1, N: 1, Members: []string{"i2"}})
-	b, err := s.s.Marshal()
+	b, err := json.Marshal(s.s)
 	if err != nil {
 		t.Fatal(err)
 	}

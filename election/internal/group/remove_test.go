@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
@@ -14,7 +15,7 @@ func TestRemoveAndMonitorAgain(t *testing.T) {
 	if said := s.said(); s.s.Groups["m"] != nil || !slices.Equal(said, []string{"-monitor master m h 1"}) {
 		t.Errorf("said %v, and has %v", said, s.s.Groups["m"])
 	}
-	b, err := s.s.Marshal()
+	b, err := json.Marshal(s.s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/json"
 	"reflect"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ func TestSet(t *testing.T) {
 	if g.Holders.N != 1 || g.Next != nil {
 		t.Error("write-acks took effect without a change of the holders")
 	}
-	b, err := s.s.Marshal()
+	b, err := json.Marshal(s.s)
 	if err != nil {
 		t.Fatal(err)
 	}

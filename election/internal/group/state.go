@@ -47,10 +47,7 @@ func (s *State) SentinelAddrs() (addrs []string) {
 	return addrs
 }
 
-// Marshal writes the state as JSON, for a raft snapshot.
-func (s *State) Marshal() ([]byte, error) { return json.Marshal(s) }
-
-// Unmarshal reads what Marshal wrote.
+// Unmarshal reads the state from the JSON of a raft snapshot.
 func Unmarshal(b []byte) (*State, error) {
 	s := NewState()
 	if err := json.Unmarshal(b, s); err != nil {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -30,15 +31,15 @@ func TestLifeOfAToken(t *testing.T) {
 		{time.Hour, &Redeem{"one.B", "h", "first"}, "<nil>"},
 		{time.Hour, &Redeem{"one.B", "h", "second"}, "<nil>"},
 	} {
-		before, _ := s.Marshal()
+		before, _ := json.Marshal(s)
 		next, _, err := s.Apply(Encode("g", expires.Add(step.after), step.cmd))
 		if got := fmt.Sprint(next.Groups["g"].TokenIDs(), next.Groups["g"].TokensVersion, err); !strings.Contains(got, step.want) {
 			t.Fatalf("step %d: got %q, want %q", i, got, step.want)
 		}
-		if after, _ := s.Marshal(); string(after) != string(before) || s.MissingLevel("g", step.cmd) != protocol.Release030Level {
+		if after, _ := json.Marshal(s); string(after) != string(before) || s.MissingLevel("g", step.cmd) != protocol.Release030Level {
 			t.Fatalf("step %d has changed the previous state, or is not gated", i)
 		}
-		snapshot, _ := next.Marshal()
+		snapshot, _ := json.Marshal(next)
 		if s, err = Unmarshal(snapshot); err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,7 @@
 // Package history records the failovers and other events of the monitored groups and keeps them across restarts.
 //
 // Failovers are derived from the state changes that raft entries cause, so they need no entries of their
-// own. All sentinels have the same history, except for failovers that a sentinel missed and received only
-// as a snapshot.
+// own. All sentinels have the same failovers, because a snapshot carries them too.
 //
 // The history is a small file in the sentinel's dir. It is written in the background, so a slow disk never
 // delays a failover. Records lost in a crash are rebuilt when the raft log is replayed.

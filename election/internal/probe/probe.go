@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/internal/pipeline"
 )
 
 // Kind is the type of a Report.
@@ -20,8 +21,8 @@ type Kind int
 const (
 	Connected Kind = iota // a connection was made; sets Control, IP and Hello (nil for plain Redis, or if AuthRejected is set)
 	Lost                  // the dial failed or the connection ended; sets Refused, Broken and Err
-	Replied               // the node answered PING; sets Text
-	Probed                // the node answered PROBE; sets Probe or Err
+	Replied               // the node answered PING; sets Text and Took
+	Probed                // the node answered PROBE; sets Took, and Probe or Err
 	Informed              // the node answered INFO; sets Text
 	Answered              // a request queued with Send has completed; sets Token, Value and Err
 	Stopped               // the node has said that it stops on purpose
@@ -41,6 +42,7 @@ type Report struct {
 	Broken       bool   // the other end closed or reset the connection
 	Probe        *protocol.ProbeReply
 	Text         string
+	Took         time.Duration // from the request to the reply
 	Token        any
 	Value        resp.Value
 	Err          error
@@ -81,6 +83,7 @@ const (
 	infoPeriod          = 10 * time.Second // sentinel.c, SENTINEL_INFO_PERIOD
 	infoPeriodInTrouble = time.Second      // INFO interval while the node is down or its group is not stable
 	maxRequests         = 16               // maximum number of queued requests; further requests fail immediately
+	maxOpen             = maxRequests + 3  // requests without a reply: the orders, two pings and INFO
 )
 
 // errNotConnected is the outcome of a request to a node without a connection.
@@ -113,6 +116,11 @@ type Probe struct {
 	control      string // the newest known address of the control port
 	native       bool
 	hello        protocol.HelloReply // the node's HELLO reply
+	line         *pipeline.Pipeline  // on conn, while watch runs
+	lastAsk      *protocol.Request   // the value of inPlaceOfPing in the last ping
+	pingDue      bool                // a ping follows the reply to the open one
+	refusal      error               // of the last PROBE
+	infoOpen     bool
 	lastInfo     time.Time
 	rechecked    time.Time
 }
@@ -177,7 +185,6 @@ func (p *Probe) Run(ctx context.Context) {
 		if err == nil {
 			dials = 0
 			err = p.watch(ctx)
-			p.conn.Close()
 			p.conn = nil
 		}
 		if ctx.Err() != nil {
@@ -222,46 +229,70 @@ func (p *Probe) pause(ctx context.Context, dials int) {
 }
 
 // watch sends periodic probes and queued requests over the current connection, until it fails or ctx
-// ends.
-func (p *Probe) watch(ctx context.Context) error {
+// ends. It then closes the connection.
+func (p *Probe) watch(ctx context.Context) (err error) {
 	tick := pace.NewTimer(p.tuningInUse.Interval)
 	defer tick.Stop()
 	tick.Set(p.tuningInUse.Interval, p.tuningInUse.Phase)
-	p.lastInfo = time.Time{}
 	ended := p.conn.Ended()
-	if err := p.ping(ctx); err != nil {
-		return err
-	}
-	if err := p.info(ctx); err != nil {
-		return err
-	}
+	p.line, p.refusal, p.lastInfo = pipeline.New(ctx, p.conn, maxOpen), nil, time.Time{}
+	defer p.line.Close()
+	p.ping()
+	p.info()
 	p.lastInfo = time.Time{} // read INFO again at the first tick, because a node that was just found is about to get a role
-	for {
-		var err error
+	for err == nil {
+		requests := p.requests
+		if p.line.Open() >= maxRequests {
+			requests = nil
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-ended:
-			rest, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
-			_, _ = p.conn.Receive(rest) // a push frame may precede the end
-			cancel()
-			return errEnded
-		case q := <-p.requests:
-			err = p.request(ctx, q)
+			return p.readRest(ctx)
+		case r := <-p.line.Replies():
+			err = p.takeReply(ctx, r)
+		case q := <-requests:
+			p.request(q)
 		case <-p.probeNow:
-			err = p.ping(ctx)
+			p.ping()
 		case <-p.tuningChanged:
 			err = p.applyTuning(ctx, tick)
 		case <-tick.C:
 			tick.Next()
-			if err = p.ping(ctx); err == nil {
-				err = p.info(ctx)
-			}
-		}
-		if err != nil {
-			return err
+			p.ping()
+			p.info()
 		}
 	}
+	return err
+}
+
+// takeReply reports a reply, and then does what has waited for it.
+func (p *Probe) takeReply(ctx context.Context, r pipeline.Reply) error {
+	if err := p.line.Take(r); err != nil {
+		return err
+	}
+	if err := p.retryLogin(ctx); err != nil {
+		return err
+	}
+	if err := p.recheck(ctx); err != nil {
+		return err
+	}
+	if p.pingDue {
+		p.ping()
+	}
+	return nil
+}
+
+// readRest reads what the node has sent before the connection ended. A request that times out also ends it.
+func (p *Probe) readRest(ctx context.Context) error {
+	if err := p.line.Drain(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
+	defer cancel()
+	_, _ = p.conn.Receive(ctx) // a push frame may precede the end
+	return errEnded
 }
 
 // applyTuning applies the settings last passed to Tune. It returns an error, which causes a reconnect,
@@ -278,9 +309,13 @@ func (p *Probe) applyTuning(ctx context.Context, tick *pace.Timer) error {
 	p.tuningInUse = t
 	tick.Set(t.Interval, t.Phase)
 	if outdated {
+		if err := p.line.Drain(); err != nil {
+			return err
+		}
 		if err := p.declare(ctx); err != nil {
 			return err
 		}
+		p.ping() // one may have waited for the drained replies
 	}
 	return p.hello.CheckGroup(p.opt.Addr, t.Group)
 }

@@ -331,3 +331,22 @@ func TestChangedDownAfterIsDeclared(t *testing.T) {
 		t.Errorf("it took %d connections", node.connections())
 	}
 }
+
+// The node answers nothing but HELLO, so its first ping stays open.
+func TestOrdersAndNewsDoNotWaitForAPing(t *testing.T) {
+	control := listenAt(t, "127.0.0.1:0", map[string]string{})
+	control.answers["HOLDFAST HELLO"] = helloReply(control.number())
+	p, reports := run(t, Options{Addr: control.addr(), Control: control.addr()})
+	testkit.Eventually(t, "a ping is open", func() bool { return control.asked("PING") == 1 })
+	p.Send(protocol.Request{Command: protocol.Seal, Group: "g", Epoch: 1}, "seal")
+	p.SendInPlaceOfPing(&protocol.Request{Command: protocol.Probe, Group: "g", Epoch: 1})
+	p.ProbeNow()
+	testkit.Eventually(t, "both have arrived", func() bool { return control.asked("HOLDFAST SEAL") == 1 && control.asked("HOLDFAST PROBE") == 1 })
+	if n := control.asked("PING"); n != 1 {
+		t.Errorf("%d PINGs were open at once", n)
+	}
+	control.close()
+	if r := next(t, reports, Answered); r.Token != "seal" || r.Err == nil {
+		t.Errorf("the open order ended with %+v", r)
+	}
+}

@@ -23,6 +23,9 @@ func (p *Probe) retryLogin(ctx context.Context) error {
 		return nil
 	}
 	p.rechecked = time.Now()
+	if err := p.line.Drain(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
 	defer cancel()
 	if _, err := p.askHello(ctx, p.conn); err != nil || p.authRejected != "" {
@@ -35,8 +38,8 @@ func (p *Probe) retryLogin(ctx context.Context) error {
 // A stale DNS record may have led to that node, and a sentinel that does not know its group ID yet
 // cannot detect this when it connects. So recheck dials the address again. If the address no longer
 // leads to that node, it returns an error, which makes the probe reconnect.
-func (p *Probe) recheck(ctx context.Context, refused error) error {
-	r := protocol.RefusalOf(refused)
+func (p *Probe) recheck(ctx context.Context) error {
+	r := protocol.RefusalOf(p.refusal)
 	if r != protocol.WrongGroup && r != protocol.OtherSentinels || time.Since(p.rechecked) < recheckPeriod {
 		return nil
 	}

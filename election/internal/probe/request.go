@@ -2,70 +2,80 @@ package probe
 
 import (
 	"cmp"
-	"context"
 	"time"
 
 	"holdfast/backend/protocol"
+	"holdfast/election/internal/pipeline"
 )
 
-// ping sends PING and reports the reply. A Holdfast node is sent the request set by SendInPlaceOfPing
-// instead, if there is one.
-func (p *Probe) ping(ctx context.Context) error {
+// ping sends PING, and later reports the reply. A Holdfast node is sent the request set by SendInPlaceOfPing instead,
+// if there is one. While a ping is open, only news is sent at once. A repetition follows the reply.
+func (p *Probe) ping() {
 	ask := p.inPlaceOfPing.Load()
+	open := p.line.Pings()
+	p.pingDue = open > 1 || open == 1 && ask == p.lastAsk
+	if p.pingDue {
+		return
+	}
+	p.lastAsk = ask
 	if ask == nil || !p.native {
-		v, _, broken := p.do(ctx, []string{"PING"})
-		if broken != nil {
-			return broken
-		}
-		p.report(Report{Kind: Replied, Text: v.Text})
-		return p.retryLogin(ctx)
+		p.line.Send([]string{"PING"}, p.tuningInUse.Timeout, pipeline.Exchange{IsPing: true, Take: p.takePong})
+	} else {
+		p.line.Send(ask.Args(p.hello), p.tuningInUse.Timeout, pipeline.Exchange{IsPing: true, Take: p.takeProbe})
 	}
-	v, refused, broken := p.do(ctx, ask.Args(p.hello))
-	if broken != nil {
-		return broken
-	}
-	r := Report{Kind: Probed, Err: refused}
-	if refused == nil {
-		r.Probe, r.Err = protocol.ParseProbeReply(v)
-	}
-	if r.Probe != nil {
-		r.RunID = r.Probe.RunID
-	}
-	p.report(r)
-	return p.recheck(ctx, refused)
 }
 
-// info sends INFO and reports the reply, if the polling interval has passed.
-func (p *Probe) info(ctx context.Context) error {
+func (p *Probe) takePong(r pipeline.Reply) error {
+	if r.Broken == nil {
+		p.refusal = nil
+		p.report(Report{Kind: Replied, Text: r.Value.Text, Took: r.Took})
+	}
+	return r.Broken
+}
+
+func (p *Probe) takeProbe(r pipeline.Reply) error {
+	if r.Broken != nil {
+		return r.Broken
+	}
+	p.refusal = r.Refused
+	report := Report{Kind: Probed, Err: r.Refused, Took: r.Took}
+	if r.Refused == nil {
+		report.Probe, report.Err = protocol.ParseProbeReply(r.Value)
+	}
+	if report.Probe != nil {
+		report.RunID = report.Probe.RunID
+	}
+	p.report(report)
+	return nil
+}
+
+// info sends INFO if the polling interval has passed, and later reports the reply.
+func (p *Probe) info() {
 	period := cmp.Or(p.tuningInUse.InfoPeriod, infoPeriod)
 	if p.infoOften.Load() {
 		period = min(period, infoPeriodInTrouble)
 	}
-	if time.Since(p.lastInfo) < period {
-		return nil
+	if p.infoOpen || time.Since(p.lastInfo) < period {
+		return
 	}
-	p.lastInfo = time.Now()
+	p.lastInfo, p.infoOpen = time.Now(), true
 	args := []string{"INFO"}
 	if p.native { // Redis takes several sections only from 7.0 on
 		args = append(args, "default", "journal")
 	}
-	v, refused, broken := p.do(ctx, args)
-	if broken != nil {
-		return broken
-	}
-	if refused == nil {
-		p.report(Report{Kind: Informed, Text: v.Text})
-	}
-	return nil
+	p.line.Send(args, p.tuningInUse.Timeout, pipeline.Exchange{Take: func(r pipeline.Reply) error {
+		p.infoOpen = false
+		if r.Broken == nil && r.Refused == nil {
+			p.report(Report{Kind: Informed, Text: r.Value.Text})
+		}
+		return r.Broken
+	}})
 }
 
-// request sends one request that was queued by Send, and reports its outcome.
-func (p *Probe) request(ctx context.Context, q request) error {
-	v, refused, broken := p.do(ctx, q.r.Args(p.hello))
-	err := refused
-	if broken != nil {
-		err = broken
-	}
-	p.report(Report{Kind: Answered, Token: q.token, Value: v, Err: err})
-	return broken
+// request sends one request that was queued by Send, and later reports its outcome.
+func (p *Probe) request(q request) {
+	p.line.Send(q.r.Args(p.hello), p.tuningInUse.Timeout, pipeline.Exchange{Take: func(r pipeline.Reply) error {
+		p.report(Report{Kind: Answered, Token: q.token, Value: r.Value, Err: cmp.Or(r.Broken, r.Refused)})
+		return r.Broken
+	}})
 }

@@ -5,7 +5,7 @@
 //
 //  1. A proxy is live while any sentinel hears it, and gone after goneAfter without that.
 //  2. A gone proxy stays until SENTINEL RESET, until its machine is removed or its token revoked, or until another
-//     proxy has its address. A token's proxy replaces only those of its token.
+//     proxy has its address. A token's proxy replaces only those of its token. SENTINEL RESET spares a running machine's.
 //  3. A gone sidecar is forgotten after sidecarFor, unless no proxy is live.
 //  4. A proxy without a lasting ID is listed only while it is live.
 //  5. A new leader continues with every proxy that the committed records or any sentinel's copy have. An old copy
@@ -109,8 +109,12 @@ func (r *Roster) Lead(state *group.State, g *group.Group, term uint64, heard []L
 // Pardon makes the leader disregard how long proxies have been missing so far.
 func (r *Roster) Pardon() { clear(r.missing) }
 
-// Reset makes the leader forget the proxies that are not live.
-func (r *Roster) Reset() { r.held = r.live }
+// Reset makes the leader forget the proxies that are not live. It keeps those of machines that run, or the group would
+// seem whole without them.
+func (r *Roster) Reset(runs func(machine string) bool) {
+	missed := r.live.lacks(r.held).where(func(p group.Proxy) bool { return runs(p.Machine) })
+	r.held = Bounded(slices.Concat(r.live, missed))
+}
 
 // Votes returns the number of votes among which the leader needs a majority for an outage.
 func (r *Roster) Votes() int { return r.live.Votes() }

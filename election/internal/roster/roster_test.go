@@ -99,12 +99,25 @@ func TestChangeOfLeaderLosesNoProxy(t *testing.T) {
 	lead(&first, 1, "a c", "a b c") // cut off
 	lead(&restarted, 2, "a d", "a b d", &follower)
 	lead(&restarted, 2, "a", "a b c d", &first, &follower)
-	restarted.Reset()
+	restarted.Reset(func(string) bool { return false })
 	lead(&restarted, 2, "a", "a", &first, &follower)
 	g.Proxies = proxies("e").byID() // committed, but in no copy yet
 	lead(&follower, 3, "a", "a e", &first)
 	if got := ids(first.View(g, proxies("e f"), start.Add(copyFor))); got != "e f -a" {
 		t.Errorf("without a leader: %q", got)
+	}
+}
+
+func TestResetKeepsTheProxyOfARunningMachine(t *testing.T) {
+	state, g := group.NewState(), new(group.Group)
+	var r Roster
+	r.Lead(state, g, 1, []List{proxies("a b,running c,lost d")}, start)
+	r.Lead(state, g, 1, []List{proxies("a")}, start)
+	now := start.Add(goneAfter)
+	r.Lead(state, g, 1, []List{proxies("a")}, now)
+	r.Reset(func(machine string) bool { return machine == "running" })
+	if got := ids(r.View(g, nil, now)); got != "a -b" {
+		t.Errorf("the list is %q", got)
 	}
 }
 
