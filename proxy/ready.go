@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func (r *readiness) check(p *Proxy) error {
 	case r.leaving.Load():
 		return errLeaving
 	case p.engine.Sessions().IsCutOff():
-		return errIsolated
+		return cmp.Or(*r.tested.Load(), errIsolated) // a proxy that has never reached a master knows a better reason
 	}
 	return *r.tested.Load()
 }

@@ -108,7 +108,7 @@ func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
 	set := a.client.queues
 	rights := &set.rights
 	switch {
-	case rights.fresh(set.loop.engine):
+	case set.knowsRights():
 		return rights.all, true
 	case a.client.pending > 0, a.queryUnanswered, set.anyMaster().isDown():
 		return rights.all || rights.askedAt == 0, true
@@ -121,8 +121,8 @@ func (a *access) mayDoEverything(urgent bool) (yes, known bool) {
 func (a *access) askRights(urgent bool) {
 	set := a.client.queues
 	eng := set.loop.engine
-	changes := eng.userChanges.Load()
 	by := set.rightsAsker()
+	changes, askersChanges := set.userChanges(), by.userChanges()
 	a.client.ask(by.anyMaster(), urgent, func(frame []byte) {
 		rights, answered := parseRights(frame)
 		switch rights.askedAt, rights.userChanges = eng.clock.now(), changes; {
@@ -132,6 +132,7 @@ func (a *access) askRights(urgent bool) {
 			set.rights = rights
 			a.applyLoginRule(rights.needsNoPassword)
 		default:
+			rights.userChanges = askersChanges
 			by.rights = rights
 			if by == set && rights.notLoggedIn {
 				a.applyLoginRule(false)
@@ -229,8 +230,7 @@ func (a *access) isAdministrator() bool {
 	if !a.authenticated || set.rights.known && !set.rights.all {
 		return false
 	}
-	lately := probedRight{askedAt: set.rights.askedAt, userChanges: set.rights.userChanges}.isFresh(eng)
-	return set.rights.all && lately || set.key.cred == eng.own && eng.own.Login && eng.own.Ordinary().UserName() == "default"
+	return set.rights.all && set.askedRightsWithin(askAgainAfter) || set.key.cred == eng.own && eng.own.Login && eng.own.Ordinary().UserName() == "default"
 }
 
 // standIn returns a replica that can test a user's rights while the master is down, or else the master.

@@ -129,6 +129,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				c.isCheck = c.isCheck && continuesCheck(args)
 			}
 			c.access.queryUnanswered = false
+			c.reads.waitingSince = 0
 			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
 				c.lookup.release()
 				c.lookup = nil

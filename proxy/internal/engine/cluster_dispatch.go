@@ -104,9 +104,7 @@ func (r *router) forward(cmd *command.Command, args [][]byte, frame []byte) bool
 	if noReplica != nil {
 		return c.loop.waitingReads.add(noReplica, c)
 	}
-	if k == route.Read {
-		c.reads.waitingSince = 0
-	} else if k == route.Scan {
+	if k == route.Scan {
 		q.onReply = tagCursorOfSlot(r, slot, args)
 	}
 	q.muted = c.muted()

@@ -39,7 +39,6 @@ func splitBySlot(c *client, cmd *command.Command, args [][]byte, frame []byte) b
 			return c.loop.waitingReads.add(noReplica, c)
 		}
 	}
-	c.reads.waitingSince = 0
 	muted, collect := c.muted(), collectParts(r, split, len(parts))
 	var buffer []byte
 	for i, part := range parts {

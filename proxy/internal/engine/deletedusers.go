@@ -38,10 +38,13 @@ func (nq *nodeQueue) watchesUser() bool {
 	return nq.login.MayTry(eng.clock.now())
 }
 
-// watchUser applies rule 1 to a set that a session has joined.
-func (s *queueSet) watchUser() {
+// watchUser applies rule 1 to a set that a session has joined. from is the session's previous set, or nil.
+func (s *queueSet) watchUser(from *queueSet) {
 	if !s.hasDeletableUser() {
 		return
+	}
+	if from != nil && from.key.cred.User == s.key.cred.User {
+		s.unchecked = s.unchecked || from.unchecked || from.generation != s.generation
 	}
 	if s.sessions == 1 { // no client is left from before a connection was lost
 		for _, p := range s.pools {
@@ -64,15 +67,15 @@ func (h *handshake) askGeneration(qc *queueConn) {
 }
 
 // compareGenerations applies rule 3 when a connection has opened. A replica may lag, so only the master's
-// generation is recorded.
+// generation is recorded. A failover opens a connection for each user, so the clients are visited only if need be.
 func (qc *queueConn) compareGenerations() {
 	nq, now := qc.nodeQueue, qc.handshake.generation
 	set := nq.set
-	if !set.hasDeletableUser() || nq != nq.pool.master && now <= set.generation {
+	if !set.hasDeletableUser() || nq != nq.pool.master && now <= set.generation || now == set.generation && !set.unchecked {
 		return
 	}
 	if nq.leadsToMaster() {
-		set.generation = now
+		set.generation, set.unchecked = now, false
 	}
 	for c := range nq.loop.clients.Values {
 		switch {
@@ -91,6 +94,7 @@ func (s *queueSet) loginGeneration() generation {
 	if s.to(s.loop.anyShard()).master.ready() {
 		return s.generation
 	}
+	s.unchecked = true
 	return 0
 }
 
@@ -103,7 +107,7 @@ func (s *queueSet) adoptGeneration(c *client, had generation) {
 		c.leaving = true
 		s.loop.io.Post(c.conn.Close) // after the rest of its state has been adopted
 	default:
-		s.generation = had
+		s.generation, s.unchecked = had, true
 	}
 }
 

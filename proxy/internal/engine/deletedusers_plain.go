@@ -33,7 +33,7 @@ func (eng *Engine) noticeDeletion(request []byte) *extra {
 		if reply[0] == ':' && len(words) > 2 {
 			eng.eachLoop(closeClients)
 		}
-	})
+	}, usersNamedBy(request)...)
 }
 
 // askDeletionCount adds the handshake step for rule 2. The connection must still be logged in as the proxy's own user.

@@ -25,23 +25,57 @@ func (nq *nodeQueue) dial() {
 		nq.connect(addr, ticket, func() {})
 		return
 	}
-	dials := &nq.loop.nodeAt(addr).dials
-	dials.add(func() bool {
-		wanted := ticket == nq.attempts.ticket && !nq.closed
-		if wanted {
-			nq.connect(addr, ticket, dials.done)
+	nq.awaitTurn(addr, ticket)
+}
+
+// awaitTurn puts the attempt of a dedicated node queue into the node's dialQueue. Lost subscriptions go first, because
+// publishers wait for them, and the master keeps their messages only for a while.
+func (nq *nodeQueue) awaitTurn(addr string, ticket int) {
+	dials, clock := &nq.loop.nodeAt(addr).dials, nq.loop.engine.clock
+	nq.attempts.enterQueue(clock.now())
+	dials.add(nq.restorer.Missing() && nq.hasSubscribers(), func() bool {
+		if ticket != nq.attempts.ticket || nq.closed {
+			return false
 		}
-		return wanted
+		nq.excuseQueueing()
+		nq.attempts.noteQueued(0)
+		began := clock.now()
+		nq.connect(addr, ticket, func() {
+			if nq.conn != nil && nq.conn.open && ticket == nq.attempts.ticket {
+				dials.noteOpened(clock.now(), clock.since(began))
+			}
+			dials.done()
+		})
+		return true
 	})
+}
+
+// maxExcuse limits rule 6 of hold.go, because urgent attempts could keep overtaking the others.
+const maxExcuse = 2 * time.Minute
+
+// excuseQueueing applies rule 6 of hold.go.
+func (nq *nodeQueue) excuseQueueing() {
+	from := nq.attempts.queuedAt
+	if from == 0 {
+		return
+	}
+	to := min(nq.loop.nodeAt(nq.attempts.addr).dials.openedAt, nq.attempts.excusedUntil)
+	if to <= from {
+		return
+	}
+	nq.attempts.noteQueued(to)
+	for _, e := range nq.fifo.unsentEntries {
+		if held := int64(to - e.heldSince); e.heldSince != 0 && held > 0 {
+			e.heldSince += min(uint64(held), to-from)
+		}
+	}
 }
 
 // connect dials the node at addr and starts the handshake. It calls ended() exactly once: when the
 // attempt fails, when the handshake finishes, or when the handshake has run for the duration
 // maxSlotHold.
 func (nq *nodeQueue) connect(addr string, ticket int, ended func()) {
-	cfg := nq.loop.engine.cfg
-	opts := netio.DialOptions{Timeout: cfg.ConnectTimeout, Unacknowledged: cfg.TCPUserTimeout, TLS: nq.loop.engine.nodes.TLS}
-	nq.loop.io.Dial(addr, opts, func(conn *netio.Conn, err error) netio.Session {
+	nq.loop.nodeAt(addr).early.dial(nq.loop, addr, func(conn *netio.Conn, err error) netio.Session {
 		current := nq.attempts.end(ticket) && !nq.closed
 		if err != nil || !current {
 			ended()

@@ -4,24 +4,45 @@ import (
 	"time"
 )
 
-// maxDials is how many single-client connections one event loop may be opening to one node at the same
-// time. Further attempts wait in a dialQueue.
-const maxDials = 32
+const (
+	// maxDials is how many single-client connections one event loop may be opening to a nearby node at the same
+	// time. Further attempts wait in a dialQueue.
+	maxDials = 32
+	// An attempt at a distant node mostly waits for the network. So maxDials counts once for each nearbyDial that the
+	// quickest attempt has taken, up to maxDialFactor times.
+	nearbyDial    = 25 * time.Millisecond
+	maxDialFactor = 8
+)
 
 // dialQueue limits how many single-client connections an event loop opens to one node at the same
 // time. After a failover, thousands of them must be reopened. If all their TLS handshakes ran at once,
 // none would finish within connect-timeout, and they would also delay the connections that clients
 // share.
 type dialQueue struct {
-	running int
-	waiting []func() (started bool)
+	running         int
+	urgent, waiting []func() (started bool)
+
+	openedAt uint64        // when an attempt last succeeded, on the proxy's clock; 0 if none has
+	quickest time.Duration // of the successful attempts; load only ever adds to it
 }
 
-// add calls dial as soon as fewer than maxDials connection attempts are running. If dial returns true,
+// add calls dial as soon as there is room for another attempt. Urgent attempts go first. If dial returns true,
 // the caller must call q.done when that attempt ends.
-func (q *dialQueue) add(dial func() (started bool)) {
-	q.waiting = append(q.waiting, dial)
+func (q *dialQueue) add(urgent bool, dial func() (started bool)) {
+	if urgent {
+		q.urgent = append(q.urgent, dial)
+	} else {
+		q.waiting = append(q.waiting, dial)
+	}
 	q.advance()
+}
+
+// noteOpened records that an attempt has succeeded.
+func (q *dialQueue) noteOpened(now uint64, took time.Duration) {
+	if q.openedAt == 0 || took < q.quickest {
+		q.quickest = took
+	}
+	q.openedAt = now
 }
 
 // done records that a connection attempt has ended, and starts the next waiting attempt.
@@ -30,10 +51,18 @@ func (q *dialQueue) done() {
 	q.advance()
 }
 
+func (q *dialQueue) limit() int {
+	return maxDials * min(max(int(q.quickest/nearbyDial), 1), maxDialFactor)
+}
+
 func (q *dialQueue) advance() {
-	for q.running < maxDials && len(q.waiting) > 0 {
-		dial := q.waiting[0]
-		q.waiting[0], q.waiting = nil, q.waiting[1:]
+	for q.running < q.limit() && len(q.urgent)+len(q.waiting) > 0 {
+		line := &q.urgent
+		if len(q.urgent) == 0 {
+			line = &q.waiting
+		}
+		dial := (*line)[0]
+		(*line)[0], *line = nil, (*line)[1:]
 		if dial() {
 			q.running++
 		}

@@ -235,7 +235,6 @@ func (c *client) read(pool *queuePool, spec *commandSpec, args [][]byte, frame [
 	if pool.rounds != nil && nq.node != nil && !pool.rounds.admit(c, nq, spec.slow) {
 		return false
 	}
-	c.reads.waitingSince = 0
 	return c.send(nq, spec, route.Read, keys, frame)
 }
 

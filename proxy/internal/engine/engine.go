@@ -94,7 +94,7 @@ type Engine struct {
 	hubs           atomic.Int32  // number of hubs in all loops
 	lookupGates    sync.Map      // *lookupGate by shard index
 	scripts        scripts.Table // the scripts that clients have sent to a plain Redis
-	userChanges    atomic.Uint64 // how many requests that change users (ACL SETUSER …) were answered through this proxy
+	userChanges    userChanges   // how many requests that change users (ACL SETUSER …) were answered through this proxy
 	doubted        atomic.Uint64 // clock time of the last sign that the master may reject commands (an OOM error or a configuration change); 0 if none
 
 	directFanouts   chan struct{} // has one element for each running fanout.askDirectly
@@ -117,7 +117,10 @@ func New(s Shared) *Engine {
 	}
 	eng.masters.serving, eng.masters.changed = map[int]*topology.Topology{}, map[int]bool{}
 	eng.rounds = eng.policy != route.MasterOnly && cfg.Consistency == "fresh"
-	eng.sessions = proxysession.NewKeeper(proxysession.Options{Balanced: cfg.LoadBalanced, Group: s.Group, Nodes: s.Nodes, Loops: eng, Confirm: s.Monitor.Confirm, Log: s.Log})
+	eng.sessions = proxysession.NewKeeper(proxysession.Options{
+		Balanced: cfg.LoadBalanced, HasSentinels: len(cfg.Sentinels) > 0,
+		Group: s.Group, Nodes: s.Nodes, Loops: eng, Confirm: s.Monitor.Confirm, Log: s.Log,
+	})
 	eng.leases = readlease.NewKeeper(s.Nodes, link.NewID(""))
 	if eng.policy != route.MasterOnly && !eng.eventual && !eng.rounds {
 		eng.fresh = freshness.NewTable()

@@ -53,6 +53,9 @@ func (e *entry) requests() uint64 {
 
 // answer gives the client of e, which has left its queue, a reply that the proxy has made.
 func (e *entry) answer(reply []byte) {
+	if e.extra != nil && e.extra.aborted {
+		reply = errAborted
+	}
 	e.answerAs(reply, e.failsWith(reply) || e.kind == kindLocalReply && e.failsWith(e.extra.reply)) // a hook may have hidden the error
 }
 
@@ -106,6 +109,7 @@ type extra struct {
 	prerequisite  bool                                              // later requests depend on this one (prerequisite.go)
 	isCheck       bool                                              // the request comes from sendCheck: any master of a cluster can answer it
 	lastOnly      bool                                              // only the last reply is forwarded, as for a transaction
+	aborted       bool                                              // it only shows the master an aborted transaction, so its failure changes no reply
 	replies       int32                                             // total number of replies, for an entry that expects several
 	asking        bool                                              // the first of the replies answers ASKING
 	askingDenied  bool                                              // the user may not run ASKING

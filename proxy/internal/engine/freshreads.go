@@ -105,7 +105,7 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 	switch nq := r.choose(c, spec, covered); {
 	case nq == pool.master, covered && (round.failed || c.reads.token(pool.shard).Epoch != pool.shard.topology.Epoch):
 	case nq != nil && spec.class == route.Read && !spec.slow && spec.isNewerRead == nil: // chooseReader has nothing to add
-		c.reads.waitingSince, c.reads.replicaChecked = 0, false
+		c.reads.replicaChecked = false
 		return false, r.admit(c, nq, false) && c.send(nq, spec, route.Read, freshness.NoKeys, frame)
 	case covered:
 		return true, false
@@ -118,7 +118,6 @@ func (r *readRounds) screen(c *client, spec *commandSpec, frame []byte) (pass, d
 			return false, c.loop.waitingReads.add(pool, c)
 		}
 	}
-	c.reads.waitingSince = 0
 	return false, c.current == nil && c.send(pool.master, spec, route.Read, freshness.NoKeys, frame)
 }
 

@@ -22,6 +22,8 @@ import (
 //  4. When a client leaves, or sends no more, its unsent requests are dropped.
 //  5. In a cluster, one shard gets at most as much of those limits as is still free, so a shard that
 //     stays down leaves room for the others.
+//  6. The time for which a connection waits in a dialQueue does not count toward hold-timeout, as long as the
+//     attempts ahead of it succeed. There is a master then, and a crowd may need long to reach it (maxExcuse).
 
 // holdBudget counts and limits the requests that are waiting for a master, across all event loops.
 type holdBudget struct {
@@ -82,6 +84,7 @@ func (nq *nodeQueue) hold() {
 		v.rerouteHeld(nq)
 	}
 	limitSilence(nq)
+	nq.excuseQueueing()
 	nq.expire()
 	if nq.fifo.len() == 0 { // nothing waits for an outcome, and the queue may never connect again
 		nq.loop.receipts.noteEnded(nq.lostReceipt)

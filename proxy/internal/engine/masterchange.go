@@ -37,7 +37,7 @@ func (nq *nodeQueue) followMaster() {
 		nq.disconnect(link.Dropped, masterChanged)
 		return
 	case nq.graceTimer == nil:
-		nq.graceTimer = nq.loop.io.After(nq.shard.grace(), nq.endGrace)
+		nq.graceTimer = nq.loop.io.After(nq.shard.replyGrace(), nq.endGrace)
 		qc.recallBlocked()
 	}
 	nq.settleSoon()

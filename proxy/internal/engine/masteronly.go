@@ -61,7 +61,7 @@ func (eng *Engine) noticeFor(cmd *command.Command, k route.Class, request []byte
 	case cmd == delUserCommand:
 		return eng.noticeDeletion(request)
 	case k == route.Users:
-		return eng.changesUsers(func([]byte) {})
+		return eng.changesUsers(func([]byte) {}, usersNamedBy(request)...)
 	case cmd != nil && (cmd == pauseCommand || cmd == unpauseCommand):
 		return eng.changesPause(cmd, request)
 	}

@@ -289,7 +289,9 @@ func (t *transaction) execAborted() bool {
 	if !asks {
 		return c.reply(errAborted)
 	}
-	x := &extra{replies: 2, lastOnly: true, onReply: func(frame []byte) ([]byte, bool) { return errAborted, frame[0] != '-' }}
+	x := &extra{replies: 2, lastOnly: true, aborted: true, onReply: func(frame []byte) ([]byte, bool) {
+		return errAborted, frame[0] != '-' || isOwnError(frame)
+	}}
 	c.enqueue(nq, entry{client: c, cmd: multiCommand, repliesLeft: 2, kind: kindRead, extra: x, noReply: c.muted()}, emptyTransaction)
 	return true
 }

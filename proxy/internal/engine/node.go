@@ -25,6 +25,7 @@ type node struct {
 	retryAt      uint64              // earliest time to reconnect after a failure; 0 if none
 	failures     int                 // consecutive connection failures
 	dials        dialQueue
+	early        earlyConns
 
 	role *discovery.RoleCheck // nil unless the node has been the master as a plain Redis outside a cluster
 

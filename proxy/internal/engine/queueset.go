@@ -15,9 +15,11 @@ type queueSet struct {
 	pools     []*queuePool // the node connections for each shard, by shard index
 	sessions  int
 	rights    userRights
+	userSlot  userSlot
 	idleSince uint64 // when the set was first found to have no sessions, in ms since the proxy started; 0 while it has some
 
 	generation   generation  // of the user, as the master last reported it
+	unchecked    bool        // a client of the user may have another generation, or none
 	describing   probedRight // for COMMAND INFO; only a denial is recorded
 	scripting    probedRight // for EVAL
 	transactions probedRight // for MULTI and EXEC; a denial is not recorded
@@ -91,7 +93,7 @@ func (s *queuePool) dryRunQueue() *nodeQueue {
 func (l *loop) queueSetFor(key sessionKey) *queueSet {
 	s := l.queueSets.Get(key)
 	if s == nil {
-		s = &queueSet{loop: l, key: key}
+		s = &queueSet{loop: l, key: key, userSlot: slotOfUser(key.cred.UserName())}
 		l.queueSets.Put(key, s)
 		if l.queueSets.Len() > maxUnusedLogins {
 			l.io.Post(l.limitUnusedSets)

@@ -182,7 +182,6 @@ func (w *waitingReads) add(pool *queuePool, c *client) bool {
 		r.waitingSince = eng.clock.now()
 	}
 	if eng.clock.since(r.waitingSince) >= eng.cfg.HoldTimeout {
-		r.waitingSince = 0
 		c.loop.stats.Unavailable++
 		why := "was fresh enough for this read"
 		if slices.ContainsFunc(pool.replicas, func(nq *nodeQueue) bool { return nq.rights.Differs() }) {

@@ -147,6 +147,35 @@ func TestPolicyReplicaServesWhoWaits(t *testing.T) {
 	}
 }
 
+// A read that waits for a replica may end up at the master. Its wait must not count for the next read.
+func TestEachReadHasItsOwnWaitForAReplica(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, "--read-policy", "replica", "--event-loops", "1")
+	c := connect(t, g.addr)
+	c.want("OK", "SET", "k", "1")
+	monitors := &g.p.allLoops()[0].engine.masterOnly.monitors
+	waits := func(l *loop) bool { return len(l.waitingReads.clients) == 1 }
+	c.post("GET k")
+	awaitLoop(t, g, "the read waits", waits)
+	monitors.Add(1)
+	if got := c.receive(); got != "1" {
+		t.Fatal(got)
+	}
+	monitors.Add(-1)
+	awaitLoop(t, g, "hold-timeout has passed", func(l *loop) bool {
+		if r := &nthClient(l, 1).reads; r.waitingSince != 0 {
+			r.waitingSince -= uint64(g.p.cfg.HoldTimeout.Milliseconds())
+		}
+		return true
+	})
+	c.post("GET k")
+	awaitLoop(t, g, "the next read is dispatched", func(l *loop) bool { return waits(l) || l.stats.Unavailable > 0 })
+	g.b.set(func() { g.b.data["k"], g.b.offset = "1", 1000 })
+	if got := c.receive(); got != "1" {
+		t.Error(got)
+	}
+}
+
 func TestPlainReplicas(t *testing.T) {
 	testkit.Long(t)
 	master := redistest.Start(t)

@@ -97,12 +97,13 @@ func (c *client) changeSession(key sessionKey, ask []string, then func()) bool {
 
 // moveTo switches the session to another set of node queues, after a change of its protocol, user or database.
 func (s *session) moveTo(set *queueSet) {
-	if s.queues != nil {
-		s.queues.sessions--
+	from := s.queues
+	if from != nil {
+		from.sessions--
 	}
 	s.queues, s.numbers = set, s.numbers[:0]
 	set.sessions, set.idleSince = set.sessions+1, 0
-	set.watchUser()
+	set.watchUser(from)
 }
 
 // selectState adds the handshake steps that switch the connection to the session's protocol version

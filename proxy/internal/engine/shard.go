@@ -22,6 +22,7 @@ type shard struct {
 	serves         bool               // the topology has a master that accepts requests, and the proxy is not cut off
 	cutOff         cutOff
 	planned        bool               // the latest change of master began as a planned switchover, not as a failover
+	failoverAt     uint64             // when the sentinels began to choose a master, on the proxy's clock; 0 while one serves
 	swapped        bool               // at the latest change, a working plain master became a replica without a failover
 	resubscription *resubscription    // after a change of master, delays publishing until subscribers have subscribed at the new master; usually nil
 	newMaster      *newMaster         // nil unless the master has changed lately
@@ -81,6 +82,10 @@ func (sh *shard) setTopology(t *topology.Topology) {
 	if t.Planned && sh.topology != nil && t.Epoch == sh.topology.Epoch+1 {
 		sh.planned = true
 	}
+	if old := sh.topology; old != nil && old.Phase != topology.Failover && t.Phase == topology.Failover && t.GroupID != "" {
+		sh.failoverAt = sh.loop.engine.clock.now()
+		sh.dialEarly(t)
+	}
 	sh.followTerm(t)
 	sh.followNewMaster()
 	sh.topology, sh.master = t, sh.loop.nodeAt(t.Master.Addr)
@@ -89,6 +94,9 @@ func (sh *shard) setTopology(t *topology.Topology) {
 	sh.loop.reserveHolders()
 	for p := range sh.pools {
 		p.follow(t)
+	}
+	if t.Serves() {
+		sh.failoverAt = 0
 	}
 }
 
@@ -147,6 +155,14 @@ func (sh *shard) grace() time.Duration {
 		return plannedGrace
 	}
 	return switchGrace
+}
+
+// replyGrace is grace, but counts from the beginning of a failover, since when the old master has had time to reply.
+func (sh *shard) replyGrace() time.Duration {
+	if sh.failoverAt == 0 || sh.planned {
+		return sh.grace()
+	}
+	return max(sh.grace()-sh.loop.engine.clock.since(sh.failoverAt), 0)
 }
 
 // hasMastersOrder reports whether a replica scans keys in the same order as the master, so that SCAN

@@ -22,7 +22,7 @@ import (
 // userRights caches one user's permissions, as reported by the master's reply to ACL GETUSER.
 type userRights struct {
 	askedAt         uint64 // when the master answered, in ms on the proxy's clock; 0 if never
-	userChanges     uint64 // the value of Engine.userChanges before the query, to detect later ACL changes
+	userChanges     uint64 // the value of queueSet.userChanges before the query, to detect later ACL changes
 	known           bool   // the user's permissions are known; false if the master denied ACL GETUSER
 	notLoggedIn     bool   // ACL GETUSER was denied with NOAUTH
 	all             bool   // the user may do everything
@@ -37,20 +37,25 @@ const (
 	askAgainAfter = 60_000
 )
 
-func (a *userRights) fresh(eng *Engine) bool {
-	limit := uint64(rightsValidFor)
-	if !a.known {
-		limit = askAgainAfter
+// knowsRights reports whether the set's cached rights are still valid.
+func (s *queueSet) knowsRights() bool {
+	if s.rights.known {
+		return s.askedRightsWithin(rightsValidFor)
 	}
-	return a.askedAt != 0 && eng.clock.now()-a.askedAt <= limit && a.userChanges == eng.userChanges.Load()
+	return s.askedRightsWithin(askAgainAfter)
 }
 
-// changesUsers returns a reply hook for a request that may change ACLs. When the reply arrives, the
-// hook shows it to see, and invalidates the permissions that the event loops have cached.
-func (eng *Engine) changesUsers(see func(reply []byte)) *extra {
+func (s *queueSet) askedRightsWithin(ms uint64) bool {
+	a := &s.rights
+	return a.askedAt != 0 && s.loop.engine.clock.now()-a.askedAt <= ms && a.userChanges == s.userChanges()
+}
+
+// changesUsers returns a reply hook for a request that may change the ACLs of these users, or of any if there are none.
+// When the reply arrives, the hook shows it to see, and invalidates the permissions that the event loops have cached.
+func (eng *Engine) changesUsers(see func(reply []byte), users ...string) *extra {
 	return &extra{onReply: observe(func(reply []byte) {
 		see(reply)
-		eng.userChanges.Add(1)
+		eng.userChanges.add(users)
 		eng.doubtMaster()
 	})}
 }
@@ -94,13 +99,13 @@ func (s *queueSet) rightsAsker() *queueSet {
 }
 
 // mayNotAsk reports whether the user that these connections log in as was recently denied ACL GETUSER.
-func (s *queueSet) mayNotAsk() bool { return !s.rights.known && s.rights.fresh(s.loop.engine) }
+func (s *queueSet) mayNotAsk() bool { return !s.rights.known && s.knowsRights() }
 
 // noteRefusedAsker records that this set's user may not run ACL GETUSER, if the parsed reply shows a
 // denial. The proxy then tries the command as another user.
 func (s *queueSet) noteRefusedAsker(a userRights) {
 	if !a.known {
-		a.askedAt, a.userChanges = s.loop.engine.clock.now(), s.loop.engine.userChanges.Load()
+		a.askedAt, a.userChanges = s.loop.engine.clock.now(), s.userChanges()
 		s.rights = a
 	}
 }
@@ -109,7 +114,7 @@ func (s *queueSet) noteRefusedAsker(a userRights) {
 // It starts a new comparison if the last one is outdated.
 func (nq *nodeQueue) hasMastersRights() bool {
 	now := max(1, nq.loop.engine.clock.coarse())
-	if nq.rights.Due(nq.loop.engine.userChanges.Load(), now) {
+	if nq.rights.Due(nq.set.userChanges(), now) {
 		nq.compareRights(now)
 	}
 	return nq.rights.Allows(now) || !nq.rights.Differs() && nq.pool.master.isDown()

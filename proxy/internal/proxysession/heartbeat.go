@@ -22,7 +22,7 @@ var errOlderMaster = errors.New("the master is not a Holdfast node of 0.5.0 or l
 // sendHeartbeats sends the heartbeats that are due to the current master, until ctx is done.
 func (k *Keeper) sendHeartbeats(ctx context.Context) {
 	for await(ctx, k.beatDue) {
-		if t := k.Group.Current(); t != nil && t.Master.Addr != "" {
+		if t := k.Group.Current(); namesMaster(t) {
 			whileMaster(ctx, k.Group, t.Master, func(ctx context.Context) { k.follow(ctx, t.Master.Addr) })
 		}
 		k.denied.Store(false)

@@ -28,12 +28,13 @@ type Loops interface {
 
 // Options are what a Keeper works with.
 type Options struct {
-	Balanced bool
-	Group    *topology.Watch
-	Nodes    *nodeconn.Dialer
-	Loops    Loops
-	Confirm  func(context.Context) error // asks the master for the second proof of package contact
-	Log      *slog.Logger
+	Balanced     bool
+	HasSentinels bool // sentinels name the master
+	Group        *topology.Watch
+	Nodes        *nodeconn.Dialer
+	Loops        Loops
+	Confirm      func(context.Context) error // asks the master for the second proof of package contact
+	Log          *slog.Logger
 }
 
 // Keeper keeps the session of one proxy. It is safe for concurrent use.
@@ -146,6 +147,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		helpers.Go(func() { k.closeEnded(ctx) })
 		helpers.Go(func() { k.visitLoops(ctx) })
 		helpers.Go(func() { k.confirmMaster(ctx) })
+		helpers.Go(func() { k.awaitFirstMaster(ctx) })
 		k.renew(ctx)
 		return
 	}
@@ -169,13 +171,34 @@ func (k *Keeper) visitLoops(ctx context.Context) {
 	}
 }
 
+// confirmMaster asks for the proofs that are due. A query does not wait for the previous one: each opens a connection,
+// and one lost SYN delays that for almost as long as a session lasts.
 func (k *Keeper) confirmMaster(ctx context.Context) {
-	for await(ctx, k.proofDue) {
-		if asked := time.Now(); k.Confirm(ctx) == nil {
-			k.noteContact(asked)
-		}
+	var askers sync.WaitGroup
+	defer askers.Wait()
+	for range protocol.SessionLimit / protocol.AliveInterval {
+		askers.Go(func() {
+			for await(ctx, k.proofDue) {
+				if asked := time.Now(); k.Confirm(ctx) == nil {
+					k.noteContact(asked)
+				}
+			}
+		})
 	}
 }
+
+// awaitFirstMaster counts the first news of a master as a proof. The others are asked for only after it, and the
+// session could end before they arrive.
+func (k *Keeper) awaitFirstMaster(ctx context.Context) {
+	for t, changed := k.Group.Next(); !namesMaster(t); t, changed = k.Group.Next() {
+		if !await(ctx, changed) {
+			return
+		}
+	}
+	k.noteContact(time.Now())
+}
+
+func namesMaster(t *topology.Topology) bool { return t != nil && t.Master.Addr != "" }
 
 // renew shows that the process runs, and sets the pace of the goroutines that wait for the network.
 func (k *Keeper) renew(ctx context.Context) {
@@ -190,8 +213,11 @@ func (k *Keeper) renew(ctx context.Context) {
 
 // countEchoes renews the session by the latest answers of a majority of the sentinels, and returns their age.
 func (k *Keeper) countEchoes() time.Duration {
-	now := time.Now()
-	age := k.echoes.Age(k.Group.Current(), now)
+	t, now := k.Group.Current(), time.Now()
+	if k.HasSentinels && !namesMaster(t) { // the proxy may have been cut off since its start
+		return contact.Limit
+	}
+	age := k.echoes.Age(t, now)
 	if age < protocol.SessionLimit {
 		k.noteContact(now.Add(-age))
 	}

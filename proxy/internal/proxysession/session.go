@@ -5,7 +5,7 @@
 //
 //  1. A session ends when the process has been frozen or isolated for protocol.SessionLimit, or an event loop has been
 //     busy for busyLimit. The proofs of package contact tell isolation from a failover. The master's answer alone would
-//     not: it may be on this machine.
+//     not: it may be on this machine. A proxy that has yet to learn of a master from its sentinels counts as isolated.
 //  2. A session also ends when the master refuses it (backend/internal/clients/proxysession).
 //  3. The next session begins at once, so a proxy that remains cut off closes its clients again and again.
 //  4. A connection that has waited to be accepted belongs to the session in which its client has opened it.

@@ -56,6 +56,9 @@ type Report struct {
 func (r *Report) Info() string {
 	var b strings.Builder
 	b.WriteString("# Proxy\r\nbackend:" + r.backEnd() + "\r\nproxy_version:" + conf.Version + "\r\n")
+	if r.backEnd() == "holdfast" {
+		b.WriteString(r.Source.Whereabouts().InfoLine())
+	}
 	for i, s := range r.Monitor.Shards() {
 		fmt.Fprintf(&b, "shard%d:id=%d,master=%s,serving=%d,slots=%d,moving=%d,replicas=%s,replicas_down=%s\r\n",
 			i, s.Index, s.Master.Addr, zeroOrOne(s.Trouble == nil), s.Slots, s.Moving,

@@ -25,7 +25,7 @@ func TestOutlook(t *testing.T) {
 		{"no permission", "redis-sentinel", func(s *Snapshot) { s.Sentinels = []Sentinel{{Up: true, quorum: "NOPERM no"}} }, "unknown", "sentinel-user"},
 		{"no master", "redis-sentinel", func(s *Snapshot) { s.Trouble = "down" }, "unknown", "no master"},
 		{"no candidate", "redis-sentinel", func(s *Snapshot) { s.Nodes[1].Syncing, s.Nodes[2].NeverMaster = true, true }, "no", "No replica"},
-		{"no sentinel", "unknown", func(s *Snapshot) { s.judge(verdict.Facts{}) }, "no", "no quorum"},
+		{"no sentinel", "unknown", func(s *Snapshot) { s.judge(verdict.Facts{}) }, "unknown", "no sentinel answers"},
 		{"fixed", "master", func(*Snapshot) {}, "no", "fixed"},
 		{"healthy", "cluster", func(*Snapshot) {}, "yes", "Every shard"},
 		{"no layout", "cluster", func(s *Snapshot) { s.Shards = nil }, "unknown", "no shard"},
