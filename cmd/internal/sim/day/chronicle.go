@@ -57,6 +57,7 @@ func (d *day) startChronicles() {
 		for ; ; time.Sleep(glanceEvery) {
 			for _, c := range d.chronicles {
 				d.report(c.group.CheckEpochs())
+				d.report(c.group.CheckLeaders())
 				c.glanceAtMembers()
 				c.glance(d.sites.choose(false))
 				if d.isBalanced() {

@@ -47,6 +47,11 @@ func (e *evening) takeSnapshots() error {
 }
 
 func (e *evening) run() error {
+	for _, g := range e.groups {
+		if err := g.RenewUsersFiles(); err != nil {
+			return err
+		}
+	}
 	for range 1 + e.r.IntN(2) {
 		if err := e.survive(oneOf(e.r, disasters...), e.choose(oneIn(e.r, 2))); err != nil {
 			return err

@@ -3,6 +3,7 @@ package main
 import (
 	"time"
 
+	"holdfast/cmd/internal/sim/deploy"
 	"holdfast/cmd/internal/sim/kernel"
 )
 
@@ -57,13 +58,26 @@ func cutOneWay(s *strike) (end func()) {
 }
 
 // cutLink separates two machines, both of which the others still reach.
-func cutLink(s *strike) (end func()) {
-	if len(s.peers()) == 0 {
+func cutLink(s *strike) (end func()) { return s.cutLinkTo(s.group.Machines(), nil) }
+
+// spareLinkCut strikes a link that the group may not need until it loses its master.
+var spareLinkCut = &kind{"cut spare link", 0, oneMachine, silences, func(s *strike) func() {
+	return s.cutLinkTo(except(s.group.Machines(), s.group.Master()), nil)
+}}
+
+// spareRaftCut closes only the raft ports on such a link. If the master's sentinel leads, no traffic of the group needs them.
+var spareRaftCut = &kind{"cut spare raft link", 0, oneMachine, silences, func(s *strike) func() {
+	s.noticedWithin = 5 * time.Second
+	return s.cutLinkTo(except(s.group.Machines(), s.group.Master()), []uint16{deploy.RaftPort})
+}}
+
+func (s *strike) cutLinkTo(ends []*deploy.Machine, ports []uint16) (end func()) {
+	if ends = except(ends, s.machine); len(ends) == 0 {
 		return nil
 	}
-	s.farEnd = oneOf(s.r, except(s.group.Machines(), s.machine)...)
+	s.farEnd = oneOf(s.r, ends...)
 	s.describe("to %s", s.farEnd.Name)
-	return s.impair([]*kernel.Machine{s.farEnd.Machine}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{})
+	return s.impair([]*kernel.Machine{s.farEnd.Machine}, s.chooseDirection(inward, outward, bothWays), kernel.Impairment{Ports: ports})
 }
 
 // cutClients cuts a machine off from the clients' network, in which the other machines reach its proxy too. The group has

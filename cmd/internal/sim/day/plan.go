@@ -27,6 +27,8 @@ type round struct {
 	siege     bool          // see drawSiege
 	blackout  bool          // see addBlackout
 	absence   bool          // see addAbsences
+	scene     string        // see addScene
+	audit     verdict       // that is tested once the events have begun
 	downAfter time.Duration // during an absence
 	pause     time.Duration // before it
 	events    []event
@@ -49,6 +51,7 @@ type event struct {
 	atStandby    bool
 	joblessAfter time.Duration // if set, commuters use the victim, whose proxy must take no job from then on
 	inFailover   bool          // the gap begins when the group has no master, and not with the previous event
+	lasts        bool          // until the round's audit has ended, unless the fault is erratic
 	gap, length  time.Duration // only a storm uses the length
 	r            *rand.Rand
 }
@@ -84,6 +87,10 @@ func drawPlan(seed uint64) plan {
 	p.addBlackout(fork(r))
 	p.addComparisons(fork(r))
 	p.addLongCommands(fork(r))
+	p.addFailedHandovers(fork(r))
+	p.addStalledElection(fork(r))
+	p.addRollback(fork(r))
+	p.addAudit(fork(r))
 	return p
 }
 
@@ -176,7 +183,7 @@ func (p *plan) keepOnly(numbers []string) {
 	p.rounds = slices.DeleteFunc(p.rounds, func(r round) bool { return len(r.events) == 0 })
 }
 
-// String describes the features, the faults that last, resets, and the faults of disks, absences, sieges, coups and bundles.
+// String describes the features, the faults that last, resets, and the faults of disks, absences, sieges, coups, scenes and bundles.
 func (p plan) String() string {
 	w := new(strings.Builder)
 	fmt.Fprintf(w, "plan: machines=%d witness=%t zones=%d floating=%t visitors=%t calm=%t standby=%d backup=%t password=%t latency=%v buffers=%d\n",
@@ -195,6 +202,8 @@ func (p plan) String() string {
 		for _, e := range r.events {
 			if r.siege {
 				fmt.Fprintf(w, "plan: siege by %s\n", e.kind.name)
+			} else if r.scene != "" {
+				fmt.Fprintf(w, "plan: %s with %s\n", r.scene, e.kind.name)
 			} else if r.blackout {
 				fmt.Fprintf(w, "plan: blackout with %s\n", e.kind.name)
 			} else if e.kind == longRead || e.kind == stuckScript {

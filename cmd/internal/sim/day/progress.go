@@ -110,8 +110,7 @@ func strictAcks(g *deploy.Group) int {
 }
 
 func policyAllowsWrites(g *deploy.Group, nodes []*deploy.Machine) bool {
-	spansZones := slices.ContainsFunc(nodes, func(m *deploy.Machine) bool { return m.Zone != nodes[0].Zone })
-	return strictAcks(g) == 0 || len(nodes) > strictAcks(g) && (g.Spec.Zones == 0 || spansZones)
+	return strictAcks(g) == 0 || len(nodes) > strictAcks(g) && (g.Spec.Zones == 0 || deploy.SpanZones(nodes))
 }
 
 // forAll runs a check for all cases at once.

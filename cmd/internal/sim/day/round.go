@@ -8,7 +8,7 @@ import (
 
 // play lets the events of a round happen, and returns when all have ended.
 func (d *day) play(r round) {
-	if r.style != storm {
+	if r.style != storm || r.scene != "" {
 		d.awaitTrustedDisks(r)
 		d.awaitWhole()
 	}
@@ -36,6 +36,9 @@ func (d *day) play(r round) {
 		if r.style == outage && oneIn(r.r, 2) { // the patient clients get errors, and then find a master again
 			time.Sleep(time.Until(strikes[0].from.Add(d.holdTimeout + between(r.r, time.Second, 8*time.Second))))
 		}
+	}
+	if r.audit != noVerdict && len(strikes) > 0 {
+		d.report(d.audit(r, strikes))
 	}
 	close(checked)
 	running.Wait()

@@ -67,12 +67,14 @@ type silence []*strike
 func (c *chronicle) glanceAtSessions(strikes []*strike) {
 	now := silence(slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { return !c.isFelt(s) }))
 	g := c.group
-	sentinels := slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return now.hides(m, m.Sentinel) })
+	sentinels := slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return now.hides(m, m.Sentinel) || !m.SentinelIsReady })
 	nodes := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool { return now.hides(m, m.Node) || !m.HasRole() })
 	resyncs := slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { // each keeps one replica from confirming
 		return s.group != g || s.kind.name != fullResync || !s.to.IsZero()
 	})
-	confirmed := slices.Contains(nodes, g.Master()) && g.Master().Leads() && g.WriteAcks() > 0 && len(nodes)-len(resyncs) > g.WriteAcks()
+	lacksZone := deploy.SpanZones(servers(g)) && !deploy.SpanZones(nodes) // the master's own zone cannot confirm it
+	hasQuorum := g.WriteAcks() > 0 && len(nodes)-len(resyncs) > g.WriteAcks() && !lacksZone
+	confirmed := slices.Contains(nodes, g.Master()) && g.Master().Leads() && hasQuorum
 	everywhere := len(sentinels) <= len(g.Machines())/2 && !confirmed || slices.ContainsFunc(now, (*strike).deafensMaster)
 	for _, m := range c.members {
 		extendIf(everywhere || now.hides(m.Machine, m.Proxy), &m.hindered)

@@ -19,19 +19,19 @@ func (d *day) checkStatus(r round, strikes []*strike) error {
 		return fmt.Errorf("status: it gives no verdict: %w", err)
 	}
 	say("status: serving=%t quorum=%t failover=%t whole=%t", v.Serving, v.Quorum, v.Failover, v.Whole)
-	for _, verdict := range []struct {
-		name    string
+	for _, claim := range []struct {
+		name    verdict
 		claimed bool
 		refute  func() error
 	}{
-		{"whole", v.Whole, func() error { return findMissing(g) }},
+		{whole, v.Whole, func() error { return findMissing(g) }},
 		{"quorum", v.Quorum, func() error { return countSentinels(g) }},
 		{"serving", v.Serving && steady, func() error { return tryWrites(g) }},
-		{"failover possible", v.Failover && steady, func() error { return d.loseMaster(g, judged, r) }},
+		{failoverPossible, v.Failover && steady, func() error { return d.loseMaster(g, judged, r) }},
 	} {
-		if verdict.claimed {
-			if err := verdict.refute(); err != nil {
-				return fmt.Errorf("status: it says %q, but %w\n%s", verdict.name+": yes", err, v.Text)
+		if claim.claimed {
+			if err := claim.refute(); err != nil {
+				return refuted(claim.name, v, err)
 			}
 		}
 	}
@@ -67,12 +67,16 @@ func (d *day) loseMaster(g *deploy.Group, judged *deploy.Machine, r round) error
 		return nil
 	}
 	before := len(g.MasterChanges())
-	s := d.begin(event{kind: &kind{name: machineCrash, harm: powerLoss, begin: crashMachine}, role: master, r: r.r}, r.style)
-	defer s.finish()
+	defer d.crashMaster(r).finish()
 	for began := time.Now(); len(g.MasterChanges()) == before; time.Sleep(visitEvery) {
 		if time.Since(began) > recoveryLimit {
 			return errors.New("no master has followed when the master's machine crashed")
 		}
 	}
 	return nil
+}
+
+// crashMaster cuts the power of the master's machine until the strike is finished.
+func (d *day) crashMaster(r round) *strike {
+	return d.begin(event{kind: &kind{name: machineCrash, harm: powerLoss, begin: crashMachine}, role: master, lasts: r.audit != noVerdict, r: r.r}, r.style)
 }

@@ -41,6 +41,8 @@ const (
 	resident // the machine whose proxy all clients but the visitors use
 	previous // the machine of the previous event
 	unharmed // a machine with a node and without a fault; in a failover, often the next master
+	follower // a machine whose sentinel does not lead
+	imaged   // a machine whose disk has a snapshot
 )
 
 // strike is an event that happens, with its victim.
@@ -60,7 +62,7 @@ type strike struct {
 	end       func()
 
 	lingers       time.Duration // for which what it has delayed may wait beyond its end
-	noticedWithin time.Duration // by the manual, if status may take longer than progressLimit to show the fault
+	noticedWithin time.Duration // by the manual, if status may take longer than usual to show the fault
 }
 
 // begin starts an event. It returns nil if that cannot happen now.
@@ -77,6 +79,7 @@ func (d *day) begin(e event, st style) *strike {
 	if s.end = e.kind.begin(s); s.end == nil {
 		return nil
 	}
+	s.lasts = s.lasts && !s.erratic
 	d.strikes = append(d.strikes, s)
 	say("event %d: %s: %s %v%s%s", e.number, e.kind.name, s.machine.Name, roles, s.detail, s.duration())
 	if e.role == resident && oneIn(e.r, 2) {
@@ -93,7 +96,7 @@ func (d *day) stirClients(r *rand.Rand) {
 
 // last ends a fault after its length or the round's checks, or performs an action.
 func (s *strike) last(checked <-chan struct{}) {
-	if s.style != storm {
+	if s.style != storm || s.lasts {
 		<-checked
 	} else if s.kind.scope != action {
 		time.Sleep(s.length)
@@ -122,6 +125,12 @@ func (s *strike) victim() *deploy.Machine {
 	}
 	if rest := slices.DeleteFunc(servers(g), s.day.isStruck); len(rest) > 0 {
 		byRole[unharmed] = oneOf(s.r, rest...)
+	}
+	if followers := except(g.Machines(), g.Leader()); s.role == follower && len(followers) > 0 {
+		byRole[follower] = oneOf(s.r, followers...)
+	}
+	if i := slices.IndexFunc(all, (*deploy.Machine).HasSnapshot); i >= 0 {
+		byRole[imaged] = all[i]
 	}
 	if s.role == resident && g == s.day.sites.choose(false) {
 		byRole[resident] = s.day.home()
@@ -168,6 +177,9 @@ func (s *strike) roles() (names []string) {
 func (s *strike) duration() string {
 	if s.kind.scope == action {
 		return ""
+	}
+	if s.lasts {
+		return ", in an audit"
 	}
 	return map[style]string{storm: ", for " + s.length.String(), outage: ", in an outage", ailment: ", in an ailment"}[s.style]
 }

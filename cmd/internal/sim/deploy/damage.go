@@ -33,6 +33,18 @@ func (m *Machine) Damage(file string, how kernel.Damage, r *rand.Rand) bool {
 	return true
 }
 
+// Snapshot takes a snapshot of the machine's whole disk.
+func (m *Machine) Snapshot() { m.rollBack = m.Machine.Snapshot() }
+
+// HasSnapshot reports whether Snapshot was called.
+func (m *Machine) HasSnapshot() bool { return m.rollBack != nil }
+
+// RollBack cuts the power, returns the disk to its snapshot, and notes what the checks can no longer expect.
+func (m *Machine) RollBack() {
+	m.rollBack()
+	m.node, m.promised, m.group.lostVotes = nil, 0, true
+}
+
 // Stop runs `systemctl stop`.
 func (m *Machine) Stop() {
 	m.unit.terminate()

@@ -62,7 +62,8 @@ type Group struct {
 	users     changeLog
 	settings  changeLog
 
-	inventedIDs []string // see IsInvented
+	inventedIDs []string    // see IsInvented
+	revocation  *Revocation // see Revoke
 }
 
 // Start boots the machines of a new group, and does not wait for them. The tools run on the operator's machine.

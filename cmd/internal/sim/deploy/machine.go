@@ -22,7 +22,7 @@ const (
 	proxyPort    = 6380
 	controlPort  = 16379
 	sentinelPort = 26379
-	raftPort     = 27379
+	RaftPort     = 27379
 )
 
 // Machine is one machine of a group.
@@ -32,6 +32,7 @@ type Machine struct {
 	Node, Sentinel, Proxy *Component // a witness has only a sentinel
 	Released              time.Time  // when its proxy last gave up the floating address
 	OwnChange             time.Time  // when Group.WriteDirectly took effect at its replica; the caller sets it
+	SentinelIsReady       bool       // its latest sentinel has begun to serve; with a damaged log, that waits for the others
 	hiddenUntil           time.Time  // see agent
 
 	group      *Group
@@ -44,6 +45,7 @@ type Machine struct {
 	repair     process  // see Repair
 	damaged    []string // the files that Damage has changed
 	torn       []string // the files that had a gap when the node started
+	rollBack   func()   // see Snapshot
 
 	// The latest instances, which may have ended.
 	node        *backend.Node
@@ -54,7 +56,7 @@ type Machine struct {
 func newMachine(g *Group, host *kernel.Machine, witness bool) *Machine {
 	m := &Machine{Machine: host, group: g, unit: endedProcess(host)}
 	m.repair = m.unit
-	m.Sentinel = m.addComponent("sentinel", m.runSentinel, sentinelPort, raftPort)
+	m.Sentinel = m.addComponent("sentinel", m.runSentinel, sentinelPort, RaftPort)
 	if !witness {
 		m.Node = m.addComponent("node", m.runNode, nodePort, controlPort)
 		m.Proxy = m.addComponent("proxy", m.runProxy, proxyPort)

@@ -53,8 +53,8 @@ func (g *Group) remove(m *Machine) error {
 	return err
 }
 
-// finishRemoval continues a removal that has failed, as docs/maintenance.md says.
-func (g *Group) finishRemoval() error {
+// FinishRemoval continues a removal that has failed, as docs/maintenance.md says.
+func (g *Group) FinishRemoval() error {
 	m := g.find(func(m *Machine) bool { return m.leaving })
 	switch {
 	case m == nil:

@@ -91,8 +91,8 @@ func (g *Group) Master() *Machine {
 func (g *Group) Leader() (leader *Machine) {
 	var highest uint64
 	for _, m := range g.machines {
-		if m.Sentinel.Running() && m.sentinel != nil && m.sentinel.LeadingTerm() > highest {
-			leader, highest = m, m.sentinel.LeadingTerm()
+		if term := m.leadingTerm(); term > highest {
+			leader, highest = m, term
 		}
 	}
 	return leader

@@ -37,7 +37,7 @@ func (m *Machine) runNode(ctx context.Context) error {
 }
 
 func (m *Machine) runSentinel(ctx context.Context) error {
-	m.sentinel = nil
+	m.sentinel, m.SentinelIsReady = nil, false
 	settings, err := conf.Load[conf.SentinelConfig](m.Sentinel.file(), nil)
 	if err != nil {
 		return err
@@ -47,6 +47,7 @@ func (m *Machine) runSentinel(ctx context.Context) error {
 		return err
 	}
 	m.sentinel = any(s).(observedSentinel)
+	s.OnReady(func() { m.SentinelIsReady = true })
 	go m.sentinel.Observe(GroupName, m.group.seen.see, m.group.seen.seeEvent)
 	return s.Run(ctx)
 }

@@ -62,10 +62,17 @@ func (g *Group) ChangeSetting(r *rand.Rand) error {
 // CheckSetup checks that the acknowledged changes of users and settings are in force everywhere in a whole group,
 // and each of the others either everywhere or nowhere.
 func (g *Group) CheckSetup() error {
+	return g.checkSpread(func(ctx context.Context) error {
+		return cmp.Or(g.checkUsers(ctx), g.checkFileUsers(ctx), g.checkSettings(ctx))
+	})
+}
+
+// checkSpread repeats a check until it holds, or a change has had the time to reach every component.
+func (g *Group) checkSpread(check func(context.Context) error) error {
 	return g.Operate(time.Minute, func(ctx context.Context) error {
 		spreading, cancel := context.WithTimeout(ctx, spreadLimit)
 		defer cancel()
-		return poll.Until(spreading, time.Second, func() error { return cmp.Or(g.checkUsers(ctx), g.checkSettings(ctx)) })
+		return poll.Until(spreading, time.Second, func() error { return check(ctx) })
 	})
 }
 

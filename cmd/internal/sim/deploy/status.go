@@ -46,10 +46,10 @@ func (g *Group) Status() (Verdicts, error) {
 func (g *Group) AwaitWhole(limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	for {
-		pause, missing := pollEvery, errors.Join(g.finishRemoval(), g.replenish(), g.checkMembers())
+		pause, missing := pollEvery, errors.Join(g.FinishRemoval(), g.replenish(), g.checkMembers())
 		if late := time.Now().After(deadline); missing == nil || late {
 			v, err := g.Status()
-			if missing == nil && g.isBest(v) {
+			if missing == nil && g.IsBest(v) {
 				return nil
 			}
 			if late {
@@ -64,8 +64,8 @@ func (g *Group) AwaitWhole(limit time.Duration) error {
 // notWholeForStrict matches the last of the reasons that `holdfast status` looks for.
 var notWholeForStrict = regexp.MustCompile(`(?m)^  whole: no \(.* would .*write-acks-policy strict( needs( \d+)?)?\)$`)
 
-// isBest reports whether every verdict is yes that can be with the group's layout.
-func (g *Group) isBest(v Verdicts) bool {
+// IsBest reports whether every verdict is yes that can be with the group's layout.
+func (g *Group) IsBest(v Verdicts) bool {
 	whole := v.Whole || slices.ContainsFunc(g.servers(), g.isIndispensable) && notWholeForStrict.MatchString(v.Text)
 	master := g.Master()
 	if master == nil || !whole || !v.Serving || !v.Quorum {
@@ -77,10 +77,11 @@ func (g *Group) isBest(v Verdicts) bool {
 // isIndispensable reports whether write-acks-policy strict allows no writes without a machine.
 func (g *Group) isIndispensable(lost *Machine) bool {
 	rest := without(g.servers(), lost)
-	return g.Spec.Settings["write-acks-policy"] == "strict" && (len(rest) <= g.Spec.writeAcks() || spanZones(g.servers()) && !spanZones(rest))
+	return g.Spec.Settings["write-acks-policy"] == "strict" && (len(rest) <= g.Spec.writeAcks() || SpanZones(g.servers()) && !SpanZones(rest))
 }
 
-func spanZones(machines []*Machine) bool {
+// SpanZones reports whether the machines are in more than one zone.
+func SpanZones(machines []*Machine) bool {
 	return slices.ContainsFunc(machines, func(m *Machine) bool { return m.Zone != machines[0].Zone })
 }
 

@@ -68,6 +68,11 @@ func (m *Machine) runUnit(ctx context.Context) error {
 	if m.Node == nil {
 		return m.runWitness(ctx)
 	}
+	if m.group.hasUsersFile() {
+		if err := writeIfMissing(UsersFile, m.group.usersFile()); err != nil {
+			return err
+		}
+	}
 	out, err := os.Create("/serve.out")
 	if err != nil {
 		return err
@@ -109,6 +114,9 @@ func (m *Machine) serveArgs() (args []string) {
 	if flags["read-policy"] == "replica" && (spec.Machines < 3 || spec.Witness) { // one failure would block all reads
 		delete(flags, "read-policy")
 	}
+	if m.group.hasUsersFile() { // a node takes its users from only one source
+		delete(flags, "node.user")
+	}
 	for _, key := range slices.Sorted(maps.Keys(flags)) {
 		args = append(args, "--"+key, flags[key])
 	}
@@ -148,7 +156,7 @@ func (m *Machine) witnessConfig() string {
 	if m.group.Spec.Password != "" {
 		text += fmt.Sprintf("password-file = %q\n", PasswordFile)
 	}
-	return text + fmt.Sprintf("[raft]\nid = \"witness\"\nadvertise = %q\n", m.at(raftPort))
+	return text + fmt.Sprintf("[raft]\nid = %q\nadvertise = %q\n", witnessID, m.at(RaftPort))
 }
 
 func writeIfMissing(file, text string) error {

@@ -197,6 +197,25 @@ func TestDamageSurvivesABoot(t *testing.T) {
 	}
 }
 
+func TestRollBackRestoresNamesContentsAndInodes(t *testing.T) {
+	onMachine(t, "snapshot", func(t *testing.T, s shell) {
+		s.reset("a")
+		s.append("/d/f", "b")
+		file, rollBack := *s.disk.inodeAt("/d/f"), s.Snapshot()
+		s.append("/d/f", "c")
+		s.rename("/d/f", "/d/g")
+		s.Sync()
+		s.append("/d/h", "d")
+		rollBack()
+		if got := s.show(); got != "f=ab" || s.On() {
+			t.Fatalf("the files are %q, and on=%t", got, s.On())
+		}
+		if now := s.disk.inodeAt("/d/f"); now.number != file.number || !now.born.Equal(file.born) {
+			t.Error("the inode has changed")
+		}
+	})
+}
+
 func TestIOErrors(t *testing.T) {
 	onMachine(t, "read", func(t *testing.T, s shell) {
 		s.reset("a")

@@ -55,6 +55,7 @@ type Impairment struct {
 	LargerThan int           // in bytes
 	Percent    int           // the share of the matching packets that it affects
 	Delay      time.Duration // without a delay, they are dropped
+	Rejects    bool          // the destination answers them with resets instead
 }
 
 var impairments []*Impairment
@@ -85,7 +86,7 @@ func transit(from, to *Machine, p *packet) (delay time.Duration, arrives bool) {
 	}
 	delay = Latency/2 + rand.N(Latency)
 	for _, i := range impairments {
-		if i.affects(from, to, p) {
+		if !i.Rejects && i.affects(from, to, p) {
 			if i.Delay == 0 {
 				return 0, false
 			}
@@ -122,7 +123,11 @@ func (m *Machine) send(p packet) {
 	p.delay = max(delay, lastArrival[to].Sub(now)+1)
 	lastArrival[to] = now.Add(p.delay)
 	after(p.delay, func() {
-		if to.Responds() && to.HasAddress(p.to.Addr()) {
+		switch {
+		case !to.Responds() || !to.HasAddress(p.to.Addr()):
+		case slices.ContainsFunc(impairments, func(i *Impairment) bool { return i.Rejects && i.affects(m, to, &p) }):
+			to.reject(p)
+		default:
 			record(&p)
 			to.receive(p)
 		}

@@ -46,6 +46,22 @@ func (m *Machine) Start(name string, main func()) *Process {
 // Run starts a process, and waits until it has ended.
 func (m *Machine) Run(name string, main func()) { <-m.Start(name, main).done }
 
+// Run calls f in a new goroutine of the process, like the handler of a signal. It waits until f or the process has ended.
+func (p *Process) Run(f func()) {
+	returned := make(chan struct{})
+	caller := scheduler.Enter(p.group)
+	go func() {
+		scheduler.Checkpoint()
+		f()
+		close(returned)
+	}()
+	scheduler.Enter(caller)
+	select {
+	case <-returned:
+	case <-p.done:
+	}
+}
+
 func currentProcess() *Process { return scheduler.Owner().(*Process) }
 
 // ID returns what getpid returns in the process.

@@ -18,7 +18,13 @@ func (m *Machine) receive(p packet) {
 		c.receive(p)
 	case p.kind == syn && m.listener(p.to) != nil:
 		m.listener(p.to).spawn(f).receive(p)
-	case p.kind != reset:
+	default:
+		m.reject(p)
+	}
+}
+
+func (m *Machine) reject(p packet) {
+	if p.kind != reset {
 		m.send(packet{kind: reset, from: p.to, to: p.from})
 	}
 }

@@ -22,7 +22,6 @@ var moduleEdits = []Edit{
 	// For netio.Knobs.
 	variable("backend/internal/repl/replycache/cache.go", "maxLinks"),
 	variable("backend/internal/repl/replycache/cache.go", "maxBytes"),
-	{File: "backend/internal/repl/replycache/release.go", Old: "maxBytes / maxLinks", New: "maxBytesDefault / maxLinksDefault"},
 	variable("proxy/internal/engine/receipts.go", "receiptBytes"),
 	{File: "proxy/internal/engine/receipts.go", Old: "receiptBytes/256", New: "receiptBytes/receiptLinks"},
 	variable("proxy/internal/engine/bundles.go", "joinAfter"),

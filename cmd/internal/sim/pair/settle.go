@@ -41,6 +41,14 @@ func (p *Pair) AwaitMasters() error {
 
 // repair takes the next step, and returns nil if none is left.
 func (p *Pair) repair() error {
+	for _, s := range []site{p.primary, p.standby} {
+		if s.master() != nil {
+			continue
+		}
+		if err := s.FinishRemoval(); err != nil { // the site may wait for the removed machine's node
+			return fmt.Errorf("the repeated holdfast remove fails: %w", err)
+		}
+	}
 	if err := p.undoForgottenSwitch(); err != nil {
 		return fmt.Errorf("holdfast promote --force fails: %w", err)
 	}
@@ -87,6 +95,8 @@ func (p *Pair) noteStuck() bool {
 	stuck := n != nil && n.Site.State == protocol.SiteStuck
 	if stuck && p.stuckAt.IsZero() {
 		p.stuckAt = time.Now()
+	} else if n != nil && n.Site.State == protocol.SiteFollowing { // as after the loss of the stuck copy
+		p.stuckAt = time.Time{}
 	}
 	return stuck
 }

@@ -65,14 +65,12 @@ func (r *Record) observe() {
 	r.observeFaults()
 	m := r.group.Master()
 	if m == nil || m.Backend() == nil {
+		r.observeFormerMaster()
 		return
 	}
 	n := m.Backend()
-	origin, end, size := extent(n)
-	d := duty{at: time.Now(), origin: origin, master: m, uploaded: n.Stream.Stamps().Uploaded()}
-	if r.group.Spec.Settings["repl-backlog-max-size"] != "" { // the drawn values are tiny, and no day reaches the default
-		d.released = end - min(end, size)
-	}
+	origin, _, _ := extent(n)
+	d := duty{at: time.Now(), origin: origin, released: r.released(n), master: m, uploaded: n.Stream.Stamps().Uploaded()}
 	for _, a := range n.Stream.History().Ancestors() {
 		if r.group.IsInvented(a.ID) { // it was promoted before its resync, and nobody else knows that ID
 			d.released = max(d.released, a.Until+1)
@@ -81,6 +79,26 @@ func (r *Record) observe() {
 	d.covered = r.loadOf(m).covered
 	r.duties = append(r.duties, d)
 	r.observeLoads(m)
+}
+
+// observeFormerMaster covers a master that still takes writes although a failover has begun.
+func (r *Record) observeFormerMaster() {
+	if len(r.duties) == 0 {
+		return
+	}
+	last := r.duties[len(r.duties)-1]
+	if n := last.master.Backend(); n != nil && n.SharedRole.Load().Serving {
+		r.duties = append(r.duties, duty{at: time.Now(), released: r.released(n), master: last.master, uploaded: last.uploaded})
+	}
+}
+
+// released returns up to where repl-backlog-max-size lets a node release its stream.
+func (r *Record) released(n *backend.Node) uint64 {
+	if r.group.Spec.Settings["repl-backlog-max-size"] == "" { // the drawn values are tiny, and no day reaches the default
+		return 0
+	}
+	_, end, size := extent(n)
+	return end - min(end, size)
 }
 
 func extent(n *backend.Node) (origin, end, size uint64) {

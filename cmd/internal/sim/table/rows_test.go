@@ -14,6 +14,7 @@ const root = "../../../.."
 // elsewhere lists the files of docs/reference/data-directory.md that have no row, and the tests that take their place.
 var elsewhere = []struct{ files, reason, pkg, test string }{
 	{"backup-copied", "it is empty, and only a copied directory has it", "backend", "TestCopiedDiskIsRememberedUntilKept"},
+	{"user-versions", "it matters only to an edit of the users in a file, and the table makes none", "backend", "TestDamagedVersionsMakeTheFilesOld"},
 	{"removed serve.waiting serve.confirmed", "a machine that has one is neither master nor replica", "cmd/internal/serve", "TestContentOfMarkersAndLocksIsIgnored"},
 	{"discovery.json", "serve gives its sentinel a member list", "election/internal/discovery", "TestDamagedVoteIsRefused"},
 	{"proxy-….sentinels", "only a proxy outside serve has it", "proxy/internal/discovery", "TestDamagedSentinelsAreNotFollowed"},

@@ -98,9 +98,24 @@ func (s *search) takeAny(ready []*step, now state, optional bool) bool {
 
 func (s *search) outcomes(st *step, now state) []state {
 	if st.op == nil {
-		return s.past[st]
+		return s.likeliestFirst(s.past[st])
 	}
 	return now.outcomes(st, s.evicts)
+}
+
+// likeliestFirst returns the states in a new order: first those that explain the next reply. After a wrong choice for one
+// loss, the search would try all combinations of the later losses and the requests without a reply.
+func (s *search) likeliestFirst(states []state) []state {
+	next := slices.IndexFunc(s.steps, func(st *step) bool { return !st.taken && !st.optional && st.op != nil })
+	var likely, others []state
+	for _, past := range states {
+		if next >= 0 && len(past.outcomes(s.steps[next], s.evicts)) > 0 {
+			likely = append(likely, past)
+		} else {
+			others = append(others, past)
+		}
+	}
+	return append(likely, others...)
 }
 
 // take continues after st has led to the state next. Optional steps that had to precede it are omitted.
