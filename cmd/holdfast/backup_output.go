@@ -44,7 +44,7 @@ func (r *backupRestore) toFile(cmd *cobra.Command, target check.Target, now time
 	if r.scope.dryRun {
 		result, err = "Dry run: would write %s with %v.\n", fill(io.Discard)
 	} else {
-		_, err = cli.Save(r.output, cmd.OutOrStdout(), check.WarnOfDisputes(fill, cmd.ErrOrStderr()))
+		_, err = cli.Save(r.output, os.Stdout, check.WarnOfDisputes(fill, cmd.ErrOrStderr()))
 	}
 	if err == nil {
 		fmt.Fprintln(out, "The snapshot also holds that moment's users, functions and settings. A node that has served its group with 0.4.0 or later takes only the data.")

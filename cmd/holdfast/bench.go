@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/reach"
 )
 
@@ -96,7 +97,7 @@ func bench(ctx context.Context, o *benchOptions, flags *pflag.FlagSet) error {
 		if ctx.Err() != nil {
 			return exitStatus(130) // as a shell reports an interrupted program
 		}
-		o.print(os.Stdout, title(ops), res)
+		o.print(printable.Writer(os.Stdout), title(ops), res)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/backend"
 	"holdfast/cmd/internal/cli"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/reach"
 	"holdfast/conf"
 )
@@ -69,7 +70,7 @@ func (f *cliFlags) reportError(err error) error {
 	if text := err.Error(); !strings.HasPrefix(text, "Could not connect") && !strings.HasPrefix(text, "Error: ") {
 		return err
 	}
-	fmt.Fprintln(os.Stderr, err)
+	fmt.Fprintln(os.Stderr, printable.Text(err.Error()))
 	return exitStatus(1)
 }
 
@@ -94,7 +95,7 @@ func (f *cliFlags) run(ctx context.Context, flags *pflag.FlagSet, args []string)
 
 // runMode executes the first of cliModes that is given.
 func (f *cliFlags) runMode(ctx context.Context, flags *pflag.FlagSet, server reach.Server, args []string) error {
-	c := cli.New(f.options(server), os.Stdout, os.Stderr)
+	c := cli.New(f.options(server), os.Stdout, printable.Writer(os.Stderr))
 	defer c.Close()
 	scan := cli.ScanOptions{Pattern: f.scope.pattern, Type: f.kind, Count: f.count, Samples: f.samples}
 	interval := f.every(time.Second)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/internal/argv"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/restore"
 )
@@ -49,7 +50,7 @@ func (f *restoreFlags) options(flags *pflag.FlagSet, server reach.Server) (resto
 	o := restore.Options{
 		Server: clientOptions(server), Scope: restore.Scope{OneDB: server.NamesDB, DB: server.DB, Pattern: f.pattern},
 		Replace: f.replace, KeepExisting: f.keepExisting, Users: f.users, Functions: f.functions, Settings: f.settings,
-		DryRun: f.dryRun, Timeout: restoreTimeout, Out: os.Stdout, Progress: os.Stderr,
+		DryRun: f.dryRun, Timeout: restoreTimeout, Out: printable.Writer(os.Stdout), Progress: os.Stderr,
 	}
 	if flags.Changed("pattern") && f.pattern == "" { // probably an unset shell variable
 		return o, errors.New("--pattern is empty: give a pattern, or leave the flag out to restore all keys. Nothing was changed")

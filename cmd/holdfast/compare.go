@@ -45,27 +45,20 @@ Before --repair, read docs/recovery.md#copies-that-differ: the master's data may
 	return cmd
 }
 
-// findMaster asks the sentinels for the current master, or else a proxy.
+// findMaster asks the sentinels for the current master.
 func findMaster(ctx context.Context, g *view.Group) (string, error) {
-	if g.Err != nil {
-		return "", g.Err
+	if err := status.Unseen(g); err != nil {
+		return "", err
 	}
-	if g.Topology != nil {
-		t, err := view.AskTopology(ctx, g.Answering(), g.Name)
-		if err != nil {
-			return "", err
-		}
-		if t.Master.Addr == "" {
-			return "", errors.New("the group has no master; see holdfast status")
-		}
-		return t.Master.Addr, nil
+	if g.Topology == nil {
+		return "", errors.New("only a group with Holdfast's sentinels compares its copies: name one of its components")
 	}
-	for _, p := range g.Proxies {
-		if p = view.DescribeProxy(ctx, p.Addr); p.Err != nil {
-			return "", p.Err
-		} else if p.BackEnd == "holdfast" && len(p.Shards) == 1 {
-			return p.Shards[0].Master, nil
-		}
+	t, err := view.AskTopology(ctx, g.Answering(), g.Name)
+	if err != nil {
+		return "", err
 	}
-	return "", errors.New("only a group with Holdfast's sentinels compares its copies: name one of its sentinels or proxies")
+	if t.Master.Addr == "" {
+		return "", errors.New("the group has no master; see holdfast status")
+	}
+	return t.Master.Addr, nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 
@@ -35,7 +36,7 @@ It finds the group as "holdfast status" does, and exits 1 if a component does no
 		if err == nil && len(r.Missing()) > 0 {
 			return status.ErrUnhealthy
 		}
-		return err
+		return cmp.Or(err, status.Unseen(g))
 	})
 	cmd.AddCommand(configResetCommand())
 	return cmd

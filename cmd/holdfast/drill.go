@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,19 +110,19 @@ func connectDrillToMachine(ctx context.Context, o *drill.Options, named *reach.G
 func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {
 	row := func(out *drill.Outcome) {
 		if out.Run == 1 {
-			drill.PrintHead(os.Stdout)
+			drill.PrintHead(cmd.OutOrStdout())
 		}
-		drill.PrintRow(os.Stdout, out)
+		drill.PrintRow(cmd.OutOrStdout(), out)
 	}
 	if asJSON {
-		row = func(out *drill.Outcome) { json.NewEncoder(os.Stdout).Encode(out) }
+		row = func(out *drill.Outcome) { json.NewEncoder(cmd.OutOrStdout()).Encode(out) }
 	}
 	o.Waits = func(missing error) {
-		fmt.Fprintf(os.Stderr, "waiting until the group is fully available: %v\n", missing)
+		fmt.Fprintf(cmd.ErrOrStderr(), "waiting until the group is fully available: %v\n", missing)
 	}
 	all, err := drill.Run(cmd.Context(), *o, row)
 	if !asJSON {
-		drill.PrintSummary(os.Stdout, all)
+		drill.PrintSummary(cmd.OutOrStdout(), all)
 	}
 	if errors.Is(err, drill.ErrDirty) {
 		return exitStatus(1) // the summary has the details

@@ -64,12 +64,12 @@ The flags for those are for this group, which is selected as for "holdfast statu
 // runOnPair is like runOnGroup for a command that also connects to the group's source.
 func runOnPair(cmd *cobra.Command, run func(context.Context, *sites.Pair, []string) error) {
 	runOnGroup(cmd, false, func(o status.Options, args []string) error {
-		name, sentinels, access, err := o.FindGroup()
+		name, sentinels, access, err := o.FindGroup(cmd.Context())
 		if err != nil {
 			return err
 		}
 		// A proxy must not seem to select one group while the command changes this machine's.
-		if len(sentinels) == 0 || cmd.Flags().Changed("proxy") {
+		if len(sentinels) == 0 || len(o.Sentinels) == 0 && o.OnlyProxies || cmd.Flags().Changed("proxy") {
 			return seeHelp(cmd, errors.New("name the group with --dir, --file or --sentinel, not by a proxy"))
 		}
 		// The files of a cloned machine name the original's sentinels. A trial there must not switch the real sites.

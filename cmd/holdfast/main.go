@@ -21,6 +21,7 @@ import (
 	"holdfast/cmd/internal/argv"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/journal"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/successor"
 	"holdfast/conf"
 )
@@ -48,7 +49,8 @@ func run(args []string) int {
 func execute(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
-	root.SetErr(journal.At(os.Stderr, slog.LevelWarn))
+	root.SetOut(printable.Writer(os.Stdout)) // a tool that prints data, such as a snapshot, uses os.Stdout
+	root.SetErr(printable.Writer(journal.At(os.Stderr, slog.LevelWarn)))
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return checkIdleFlags(cmd, args) }
 	cmd, err := root.ExecuteContextC(ctx)
 	var status exitStatus
@@ -59,7 +61,7 @@ func execute(ctx context.Context, args []string) int {
 		return int(status)
 	}
 	text := regexp.MustCompile(`hf1_[\w-]{20,}`).ReplaceAllString(err.Error(), "hf1_…") // a token in the place of a file or a name
-	switch text = conf.HideURLPasswords(text); cmd.Name() {
+	switch text = printable.Text(conf.HideURLPasswords(text)); cmd.Name() {
 	case "node", "sentinel", "proxy", "serve", "up", addressagent.Command:
 		printFatal(text)
 	default: // a tool waits for its reader, which may be a pager

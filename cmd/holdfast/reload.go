@@ -23,7 +23,8 @@ proxy hands its clients to a new process. If that fails, the component continues
 before, and this command prints the reason and exits with status 1. Otherwise it
 prints the changes that are not applied, such as those that need a restart, and exits
 with status 0. If a command overrides the edit of a user, all else is applied, and it
-prints the command that applies that edit and exits with status 1.
+prints the command that applies that edit and exits with status 1. It also exits with
+status 1 if the group ignores such an edit, or a restarted node cannot tell that yet.
 
 Run it on the component's machine or in its container, as root or as its user.`,
 		Args: oneArgument("process id"),

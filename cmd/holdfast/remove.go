@@ -30,7 +30,7 @@ Run it on any machine of the group, or elsewhere with --sentinel and the passwor
 				return err
 			}
 			selectGroup(&o, named, cmd.Flags())
-			group, sentinels, access, err := o.FindGroup()
+			group, sentinels, access, err := o.FindGroup(cmd.Context())
 			if err == nil {
 				err = serve.Remove(view.WithAccess(cmd.Context(), access), args[0], group, sentinels, cmd.OutOrStdout())
 			}

@@ -20,7 +20,8 @@ func reportCommand() *cobra.Command {
 		Short: "Write an archive about a group for a bug report",
 		Long: `Report writes the versions, settings, verdicts, events and metrics of a group to a new
 .tar.gz file, without passwords, keys, values or logs. It finds the group as status does,
-takes what the running components tell, and lists what it could not get.`,
+takes what the running components tell, and lists what it could not get. If it
+cannot see the group at all, it still writes the file, and exits 1.`,
 		Args: optionalAddress,
 	}
 	output := cmd.Flags().StringP("output", "o", "", "`file` to create; default: holdfast-report-TIME.tar.gz")
@@ -32,11 +33,15 @@ takes what the running components tell, and lists what it could not get.`,
 		}
 		var r incident.Report
 		r.Add("version.txt", "the version of this program", func(w io.Writer) { fmt.Fprintln(w, versionText()) })
-		r.Lacks("the group", status.Gather(cmd.Context(), o, &r))
+		unseen := status.Gather(cmd.Context(), o, &r)
+		r.Lacks("the group", unseen)
 		if err := errors.Join(cmd.Context().Err(), r.Write(file), file.Close()); err != nil {
 			return errors.Join(err, os.Remove(name))
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "wrote %s:\n%s", name, r.Summary())
+		if unseen != nil {
+			return status.ErrUnhealthy
+		}
 		return nil
 	})
 	return cmd

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"time"
@@ -23,7 +24,7 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [ADDR]",
 		Short: "Show the state of a group's nodes, sentinels and proxies",
-		Long: `Status shows the roles, epochs and offsets of a group, what each component is waiting for,
+		Long: `Status shows the roles, epochs, offsets and memory of a group, what each component waits for,
 and how to resolve it. It gives four verdicts, each with its reason:
 
   serving            a write through each proxy that it queries succeeds; at a standby, a read
@@ -45,16 +46,18 @@ write-acks, refused writes, members, changed users and settings. One sentinel mu
 
 By default it queries the first of these: the group that "holdfast up" or "holdfast serve"
 runs in this directory, that of the systemd unit holdfast, and that of ` + proxyFile + `.
-Use --dir, --file, --sentinel or the address of a sentinel or proxy to select another
-group, and --proxy to include more proxies. In a proxy's container, it queries that
-proxy's group.
+Use --dir, --file, --sentinel or ADDR to select another group, and --proxy to include more
+proxies. In a proxy's container, it queries that proxy's group.
+
+ADDR is any proxy, node or sentinel of the group, or its floating address. Status goes on
+from there to all sentinels and nodes. If it cannot, it says why and exits 1.
 
 For a Redis or Valkey Cluster, Redis Sentinel or a fixed master, it shows the shards as the
-proxy sees them, and exits 0 if all slots are served. Select the proxy with --file or --proxy.`,
+proxy sees them, and exits 0 if all slots are served. Select the proxy with ADDR or --file.`,
 		Example: `  holdfast status
   holdfast status --wait 1m
   holdfast status --history
-  holdfast status --proxy 127.0.0.1:6380
+  holdfast status 10.0.0.1:6380 --password-file password
   holdfast status --sentinel 10.0.0.1:26379,10.0.0.2:26379,10.0.0.3:26379`,
 		Args: optionalAddress,
 	}
@@ -108,6 +111,7 @@ func runOnGroup(cmd *cobra.Command, byAddress bool, run func(o status.Options, a
 func selectGroup(o *status.Options, g *reach.GroupFlags, flags *pflag.FlagSet) {
 	o.Dir, o.DirGiven, o.FileGiven = g.Dir, flags.Changed("dir"), flags.Changed("file")
 	o.Sentinels, o.Proxies, o.OnlyProxies = g.Sentinels, g.Proxies, g.Elsewhere && !o.DirGiven && !o.FileGiven
+	o.Entrance = g.Entrance
 	switch named := len(o.Sentinels) > 0; {
 	case named && o.FileGiven:
 		warn("--file has no effect with the address of a sentinel")
@@ -116,7 +120,7 @@ func selectGroup(o *status.Options, g *reach.GroupFlags, flags *pflag.FlagSet) {
 	case !named && flags.Changed("group"):
 		warn("--group has no effect without --sentinel")
 	}
-	if g.Group != "" && !flags.Changed("group") {
-		o.Group = g.Group
+	if !flags.Changed("group") {
+		o.Group = cmp.Or(g.Group, g.SoleGroup, o.Group)
 	}
 }

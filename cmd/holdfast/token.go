@@ -18,7 +18,6 @@ import (
 	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
-	"holdfast/conf"
 )
 
 func tokenCommand() *cobra.Command {
@@ -105,13 +104,17 @@ func tokenRequest(cmd *cobra.Command) func(args []string) (resp.Value, error) {
 	f.StringVar(&o.Group, "group", up.Group, "name of the group, with --sentinel")
 	named.Register(f)
 	return func(args []string) (v resp.Value, _ error) {
-		if err := named.Resolve(cmd.Context(), conf.Sentinel); err != nil {
+		if err := named.Resolve(cmd.Context(), 0); err != nil {
 			return v, err
 		}
 		selectGroup(&o, named, f)
-		group, sentinels, access, err := o.FindGroup()
+		group, sentinels, access, err := o.FindGroup(cmd.Context())
+		ctx := view.WithAccess(cmd.Context(), access)
+		if err == nil && cmd.Name() == "list" {
+			sentinels, err = findLeader(ctx, group, sentinels)
+		}
 		if err == nil {
-			v, err = askAnySentinel(view.WithAccess(cmd.Context(), access), sentinels, append([]string{"SENTINEL", "TOKEN", cmd.Name(), group}, args...))
+			v, err = askAnySentinel(ctx, sentinels, append([]string{"SENTINEL", "TOKEN", cmd.Name(), group}, args...))
 		}
 		if err == nil && cmd.Name() == "create" && access.Nodes.Password+access.Sentinels.Password == "" {
 			warn("unless the nodes require a password, the token's host can read, write and administer them")
@@ -120,10 +123,24 @@ func tokenRequest(cmd *cobra.Command) func(args []string) (resp.Value, error) {
 	}
 }
 
+// findLeader returns the address of the leading sentinel alone. Another one may be cut off, and list revoked tokens.
+func findLeader(ctx context.Context, group string, sentinels []string) ([]string, error) {
+	g := view.AskGroup(ctx, group, nil, sentinels)
+	if g.Err != nil {
+		return nil, fmt.Errorf("%w (%s)", g.Err, tokenAdvice)
+	}
+	if leader := g.Leader(); leader != "" {
+		return []string{leader}, nil
+	}
+	return nil, errors.New("no leading sentinel answers, and another one's list may be out of date: see holdfast status")
+}
+
+const tokenAdvice = "run this on a machine of the group, or give --sentinel, the password and --tls-group-ca"
+
 // askAnySentinel tries the next sentinel only if the request has certainly not been carried out.
 func askAnySentinel(ctx context.Context, sentinels, request []string) (resp.Value, error) {
 	const dialWait, replyWait = 3 * time.Second, 10 * time.Second
-	failures := errors.New("no sentinel takes the request (run this on a machine of the group, or give --sentinel, the password and --tls-group-ca)")
+	failures := errors.New("no sentinel takes the request (" + tokenAdvice + ")")
 	for _, addr := range sentinels {
 		dialing, cancel := context.WithTimeout(ctx, dialWait)
 		c, err := view.DialSentinel(dialing, addr)

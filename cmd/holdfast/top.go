@@ -19,6 +19,7 @@ func topCommand() *cobra.Command {
 		Use:   "top [ADDR]",
 		Short: "Show the busiest users, clients and keys, and the largest replies",
 		Long: `Top measures the load at all proxies of a group; with another back end, at one proxy.
+The address of a node or sentinel stands for the proxy on its machine.
 In a terminal it repeats that until you type q or Ctrl-C. Otherwise, and with --json, it
 prints one measurement, and exits 1 if a proxy is missing from it.
 
@@ -36,6 +37,7 @@ The user needs the right to run SLOWLOG GET.`,
 				return err
 			}
 			ctx := cmd.Context()
+			server = flags.Endpoint(ctx, server)
 			if fd := int(os.Stdout.Fd()); term.IsTerminal(fd) && !o.JSON {
 				o.Screen = func() (int, int, error) { return term.GetSize(fd) }
 				var stop func()
@@ -44,7 +46,7 @@ The user needs the right to run SLOWLOG GET.`,
 			}
 			login := clientOptions(server)
 			login.Check = true
-			c := cli.New(login, os.Stdout, os.Stderr)
+			c := cli.New(login, os.Stdout, cmd.ErrOrStderr())
 			defer c.Close()
 			return server.Explain(ctx, c.Top(ctx, o))
 		},

@@ -20,6 +20,7 @@ import (
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/printable"
 )
 
 // Options holds the connection, authentication and output settings.
@@ -223,6 +224,9 @@ func (c *Client) connect(ctx context.Context) error {
 // print writes the reply to a command. Human-readable text, such as INFO, is written verbatim in every output format.
 func (c *Client) print(command []string, v resp.Value) {
 	if readable(command) && v.Err() == nil && !v.Null && !isAggregate(v.Kind) {
+		if c.opts.Output == ForPeople && !strings.EqualFold(command[0], "lolwut") { // that one draws with colors
+			v.Text = printable.Text(v.Text)
+		}
 		_, _ = io.WriteString(c.out, v.Text)
 		return
 	}
@@ -235,7 +239,7 @@ func (c *Client) print(command []string, v resp.Value) {
 	case JSON, QuotedJSON:
 		text = asJSON(v, c.opts.Output == QuotedJSON) + "\n"
 	default:
-		text = Format(v)
+		text = printable.Text(Format(v)) // Format quotes only bulk strings
 	}
 	_, _ = io.WriteString(c.out, text)
 }

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/poll"
+	"holdfast/cmd/internal/view"
 )
 
 // Stat prints a line about the server's load at every interval until ctx is done.
@@ -50,21 +51,9 @@ func (c *Client) statLine(info string, before int64, first bool) (requests int64
 	case f["aof_rewrite_in_progress"] == "1":
 		child = "AOF"
 	}
-	fmt.Fprintf(c.out, "%-11d%-9s%-8d%-8d%-20s%-12d%s\n", f.KeyCount(), human(f.Int("used_memory")), f.Int("connected_clients"),
+	fmt.Fprintf(c.out, "%-11d%-9s%-8d%-8d%-20s%-12d%s\n", f.KeyCount(), view.Size(f.Int("used_memory")), f.Int("connected_clients"),
 		f.Int("blocked_clients"), fmt.Sprintf("%d (+%d)", requests, delta), f.Int("total_connections_received"), child)
 	return requests
-}
-
-// human prints bytes as redis-cli does.
-func human(bytes int64) string {
-	v, units := float64(bytes), []string{"B", "K", "M", "G", "T"}
-	for len(units) > 1 && v >= 1024 {
-		v, units = v/1024, units[1:]
-	}
-	if units[0] == "B" {
-		return strconv.FormatInt(bytes, 10) + "B"
-	}
-	return fmt.Sprintf("%.2f%s", v, units[0])
 }
 
 // Latency measures PING latency 100 times a second until ctx is done, starting a new line after each window

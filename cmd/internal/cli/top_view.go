@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/view"
 )
 
 // topScreen returns what replaces the terminal's contents. It does not use the alternate screen, so the last view stays
@@ -33,14 +34,14 @@ func topTables(t protocol.Top, rows, width int) string {
 	seconds := cmp.Or(t.Seconds, 1)
 	name := func(text protocol.TopText) string { return clip(word(text), width) }
 	rates := func(r protocol.TopRow) string {
-		return fmt.Sprintf("%.1f\t%s", float64(r.Requests)/seconds, human(int64(float64(r.Bytes)/seconds)))
+		return fmt.Sprintf("%.1f\t%s", float64(r.Requests)/seconds, view.Size(int64(float64(r.Bytes)/seconds)))
 	}
 	who := func(c *protocol.TopClient) string {
 		c = cmp.Or(c, &protocol.TopClient{})
 		return fmt.Sprintf("%d\t%s\t%s\t%s\t%s", c.ID, name(cmp.Or(c.Name, "-")), name(c.User), word(c.Addr), word(c.Proxy))
 	}
 	const whoHeading = "CLIENT ID\tNAME\tUSER\tADDR\tPROXY"
-	fmt.Fprintf(w, "%.0f requests/s and %s/s over %.1f s; proxies: %d\n", float64(t.Requests)/seconds, human(int64(float64(t.Bytes)/seconds)), t.Seconds, t.Proxies)
+	fmt.Fprintf(w, "%.0f requests/s and %s/s over %.1f s; proxies: %d\n", float64(t.Requests)/seconds, view.Size(int64(float64(t.Bytes)/seconds)), t.Seconds, t.Proxies)
 	for _, proxy := range t.Missing {
 		fmt.Fprintf(w, "NOT COUNTED: %s\n", strings.Trim(quote(proxy), `"`))
 	}
@@ -62,7 +63,7 @@ func topTables(t protocol.Top, rows, width int) string {
 		for _, arg := range r.Command {
 			words = append(words, word(arg))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", human(r.Bytes), clip(strings.Join(words, " "), width), who(r.Client))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", view.Size(r.Bytes), clip(strings.Join(words, " "), width), who(r.Client))
 	}
 	w.Flush()
 	return b.String()

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -181,7 +182,7 @@ func (h History) Print(w io.Writer) {
 		if (e.Text == "down" || e.Kind == "writes") && len(e.SeenBy) == 1 {
 			e.Text += " (seen only by " + e.SeenBy[0] + ")"
 		}
-		fmt.Fprintf(w, "%s  %-*s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), width, e.Kind, strings.TrimPrefix(e.Subject+": "+e.Text, ": "))
+		fmt.Fprintf(w, "%s  %-*s  %s\n", e.At.UTC().Format("2006-01-02 15:04:05.000Z"), width, e.Kind, strings.TrimPrefix(printable.Name(e.Subject)+": "+e.Text, ": "))
 	}
 	for _, why := range h.Missing {
 		fmt.Fprintln(w, "events may be missing from", why)

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/inforce"
+	"holdfast/cmd/internal/printable"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
@@ -28,7 +29,7 @@ type file struct{ name, text string }
 func (r *Report) Add(name, about string, print func(io.Writer)) {
 	var b strings.Builder
 	print(&b)
-	r.files = append(r.files, file{name, b.String()})
+	r.files = append(r.files, file{name, printable.Text(b.String())})
 	r.contents += fmt.Sprintf("  %-13s %s\n", name, about)
 }
 

@@ -77,7 +77,7 @@ func Proxies(ctx context.Context, g *view.Group) (all []Component) {
 	}
 	if !relayed && len(g.Sentinels) > 0 {
 		for _, listed := range g.Judge().Upgrade.Proxies {
-			add(listed.Names(), "no proxy has passed the request on: name one that serves with --proxy", nil)
+			add(listed.Names(), "no proxy has passed the request on: give the address of an endpoint that serves, or name its plain port with --proxy", nil)
 		}
 	}
 	return all

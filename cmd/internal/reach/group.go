@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -22,7 +23,9 @@ type GroupFlags struct {
 	Flags
 	Sentinels, Proxies []string // lists as typed; Resolve turns them into host:port
 	Group              string   // set by Resolve if all that is named belongs to this machine's group
-	Elsewhere          bool     // set by Resolve if -h, -p, -u or the argument name a proxy outside that group
+	Elsewhere          bool     // set by Resolve if -h, -p, -u or the argument name a proxy or node outside that group
+	Entrance           string   // set by Resolve to the address that they name, unless a directory stands for it
+	SoleGroup          string   // set by Resolve if they name a sentinel outside that group, which monitors only this one
 
 	nodes, sentinels view.Login
 	common           name // the login and scheme of a URI
@@ -41,7 +44,8 @@ func (g *GroupFlags) Register(s *pflag.FlagSet) {
 }
 
 // Resolve reads the lists, and adds the server that the flags or the argument name as one of the given kind. With
-// kind 0 it finds out whether that is a sentinel or a proxy.
+// kind 0 that may be any component. A node of this machine's group then stands for the machine's directory, and another
+// node is listed among the proxies.
 func (g *GroupFlags) Resolve(ctx context.Context, kind conf.Part, args ...string) error {
 	m, _ := g.machine() // status also reports on a group that has stopped
 	sentinels, proxies := conf.SplitAddresses(g.Sentinels...), conf.SplitAddresses(g.Proxies...)
@@ -93,22 +97,42 @@ func (g *GroupFlags) addNamed(ctx context.Context, m *machine, kind conf.Part, a
 		return err
 	}
 	s, err := g.resolve(ctx, m, n, cmp.Or(kind, conf.Proxy), g.Port)
-	switch asSentinel := (view.Access{Sentinels: over(g.sentinels, s.Login), TLS: s.TLS}); {
+	switch {
 	case err != nil:
 		return err
-	case kind == 0 && s.port != nil && s.port.kind == conf.Node:
-		n.port, kind = "", conf.Sentinel // the sentinel of the node's machine
-	case kind == 0 && s.port != nil:
-		kind = s.port.kind
-	case kind == 0 && (n.port == "26379" || view.AskSentinel(view.WithAccess(ctx, asSentinel), s.Addr).ID != ""):
-		kind = conf.Sentinel
+	case kind != 0:
+	case s.port == nil:
+		kind = g.kindOf(ctx, s)
+	case s.port.kind == conf.Proxy:
+		g.Dir = m.dir
+	case g.set.Changed("group") || g.set.Changed("file"): // the directory's group may not be the one that is meant
+		if kind = conf.Sentinel; s.port.kind == conf.Node {
+			n.port = "" // the sentinel of the node's machine
+		}
+	case s.port.kind == conf.Sentinel:
+		if kind = conf.Sentinel; m.defaultPort(conf.Proxy, false) != "" { // this machine's proxy counts, as it does for the directory
+			err = g.add(ctx, m, name{}, conf.Proxy)
+		}
+	default:
+		g.Dir, g.common.user, g.common.password = m.dir, n.user, n.password
+		return nil
 	}
-	if kind == conf.Sentinel {
-		return g.add(ctx, m, n, kind)
+	if g.Entrance = s.Addr; kind == conf.Sentinel {
+		return cmp.Or(err, g.add(ctx, m, n, kind))
 	}
 	g.common.user, g.common.password, g.tls = n.user, n.password, false // TLS at the endpoint says nothing about the nodes
 	g.Proxies, g.named[s.Addr], g.Elsewhere = []string{s.Addr}, s, s.port == nil
 	return nil
+}
+
+// kindOf tells a sentinel, which has its own login, from a proxy or a node.
+func (g *GroupFlags) kindOf(ctx context.Context, s Server) conf.Part {
+	told := view.AskSentinel(view.WithAccess(ctx, view.Access{Sentinels: over(g.sentinels, s.Login), TLS: s.TLS}), s.Addr)
+	if told.ID == "" && !strings.HasSuffix(s.Addr, ":26379") {
+		return conf.Proxy
+	}
+	g.SoleGroup = told.SoleGroup()
+	return conf.Sentinel
 }
 
 func (g *GroupFlags) add(ctx context.Context, m *machine, n name, kind conf.Part) error {

@@ -26,7 +26,7 @@ type machine struct {
 	command    string // serve or up
 	dir, group string
 	admin      string      // the proxy's admin address
-	members    []string    // hosts
+	members    []string    // hosts, and the floating address
 	access     view.Access // for nodes and sentinels
 	ports      []*port     // the proxy's first, and a plain one before one with TLS
 }
@@ -92,6 +92,9 @@ func readMachine(dir string) (*machine, error) {
 	for _, addr := range serve.Sentinels(dir) {
 		host, _, _ := net.SplitHostPort(addr)
 		m.members = append(m.members, host)
+	}
+	if floating := proxies[0].FloatingAddress; floating != "" {
+		m.members = append(m.members, floating)
 	}
 	for _, c := range proxies {
 		login := m.access.Nodes

@@ -3,6 +3,8 @@ package restore
 import (
 	"fmt"
 	"strings"
+
+	"holdfast/cmd/internal/printable"
 )
 
 // Count returns a number with a noun, to which it adds an s unless the number is 1.
@@ -16,10 +18,11 @@ func Count[N int | int64](n N, noun string) string {
 // list names up to ten things.
 func list(names []string) string {
 	const shown = 10
+	text := printable.Name(strings.Join(names[:min(shown, len(names))], ", "))
 	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+		return fmt.Sprintf("%s and %d more", text, len(names)-shown)
 	}
-	return strings.Join(names, ", ")
+	return text
 }
 
 func inKeys(n int64) string { return Count(n, "key") }

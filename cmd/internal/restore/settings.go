@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/backend/resp"
+	"holdfast/cmd/internal/printable"
 	"holdfast/conf"
 )
 
@@ -36,7 +37,7 @@ func (j *job) planSettings(ctx context.Context) error {
 	plan := &j.setup.settings
 	for _, p := range settings {
 		if why := j.server.reasonToLeave(p); why != "" {
-			j.setup.note("Left out the setting %s %q, because %s", p.Name, p.Value, why)
+			j.setup.note("Left out the setting %s %q, because %s", printable.Name(p.Name), p.Value, why)
 			continue
 		}
 		j.setup.note("Will set %s to %q (now %q)", p.Name, p.Value, j.server.settings[p.Name])

@@ -34,6 +34,14 @@ func TestUsers(t *testing.T) {
 	s.refuses(snapshot, o, "ACL SETUSER", "NOPERM")
 }
 
+func TestNamesOfUsersAreText(t *testing.T) {
+	s, rights := startNode(t), rules("then", "+get")
+	snapshot := handmade(setupField("user|jürgen|"+rights, "user|a\x1b[2Jb|"+rights))
+	s.restores(snapshot, Options{}, `(jürgen, a\x1b[2Jb); --users`)
+	s.restores(snapshot, Options{Users: true}, `these users: jürgen, a\x1b[2Jb`)
+	connect(t, s.addr).do("AUTH jürgen then; AUTH a\x1b[2Jb then")
+}
+
 func TestKeepsAccess(t *testing.T) {
 	const all = " ~* &* +@all"
 	for _, c := range []struct {

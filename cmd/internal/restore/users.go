@@ -11,6 +11,7 @@ import (
 	"holdfast/backend/acl"
 	"holdfast/backend/command"
 	"holdfast/backend/protocol"
+	"holdfast/cmd/internal/printable"
 )
 
 // A restore deletes no user, and locks out neither the operator nor the group's components:
@@ -39,7 +40,7 @@ func (j *job) planUsers(ctx context.Context) error {
 	}
 	for _, u := range users {
 		if why := j.reasonToLeave(u.Name, current[u.Name], u.Value); why != "" {
-			j.setup.note("Left out the user %s, because %s; change it with ACL SETUSER", u.Name, why)
+			j.setup.note("Left out the user %s, because %s; change it with ACL SETUSER", printable.Name(u.Name), why)
 		} else {
 			j.setup.users = append(j.setup.users, u)
 		}
@@ -120,9 +121,9 @@ func (j *job) restoreUsers(ctx context.Context) (failed error) {
 			return err
 		case v.Err() == nil:
 		case strings.Contains(v.Text, protocol.PhraseFirstSet): // rule 3
-			j.say("Left out the user %s: %s", u.Name, v.Text)
+			j.say("Left out the user %s: %s", printable.Name(u.Name), printable.Name(v.Text))
 		default:
-			failed = errors.Join(failed, fmt.Errorf("cannot restore the user %s: %s", u.Name, v.Text))
+			failed = errors.Join(failed, fmt.Errorf("cannot restore the user %s: %s", printable.Name(u.Name), printable.Name(v.Text)))
 		}
 	}
 	return failed

@@ -52,12 +52,25 @@ type fileID struct {
 }
 
 // idOf returns the zero value for a missing file.
-func idOf(file string) (id fileID) {
+func idOf(file string) fileID { return idFrom(markOf(file)) }
+
+func markOf(file string) conf.FileMark {
 	m, _ := conf.MarkOf(file)
+	return m
+}
+
+func idFrom(m conf.FileMark) (id fileID) {
 	if id.Inode = m.Inode; !m.Born.IsZero() {
 		id.Born = m.Born.UnixNano()
 	}
 	return id
+}
+
+// showsCopy reports whether a file that has stored id, and now has the mark own, is not the original. If the file system
+// cannot tell, it counts as the original: otherwise a single machine would wait for a confirmation at every start.
+func (id fileID) showsCopy(own conf.FileMark, renumbered bool) bool {
+	cannotTell := renumbered && own.BornIn1970() && id.Born == 0
+	return id != idFrom(own) && !cannotTell
 }
 
 // copiedPart returns the directory of the sentinel or the node if it is a copy, or else "".
@@ -74,7 +87,7 @@ func copiedPart(dir string) string {
 // sentinelIsCopy reports whether the sentinel's directory is a copy.
 func sentinelIsCopy(dir string) bool {
 	if o := readOrigin(dir); o.File != (fileID{}) {
-		return o.Copied || o.File != idOf(originFile(dir))
+		return o.Copied || o.File.showsCopy(markOf(originFile(dir)), backend.RenumbersInodes())
 	}
 	return timesShowCopy(dir, time.Now())
 }

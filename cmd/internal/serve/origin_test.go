@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/conf"
 )
 
 // 0.2.0 reads and writes the origin: its fields must not change. It ignores the checksum.
@@ -35,5 +38,25 @@ func TestOriginHasTheReleasedFormat(t *testing.T) {
 	must(t, os.WriteFile(file, []byte(`{"file":{"inode":131,"born":1773353021520000000}}`+"\n"), 0o600))
 	if !sentinelIsCopy(dir) {
 		t.Error("the origin of another file counts as an original")
+	}
+}
+
+func TestOriginShowsACopyWhereTheFileSystemCan(t *testing.T) {
+	born, never := time.Unix(1773353021, 0), time.Unix(0, 0)
+	for name, tc := range map[string]struct {
+		stored, own conf.FileMark
+		copied      bool
+	}{
+		"the same file":                  {conf.FileMark{Inode: 1, Born: born}, conf.FileMark{Inode: 1, Born: born}, false},
+		"a copy":                         {conf.FileMark{Inode: 1, Born: born}, conf.FileMark{Inode: 1, Born: born.Add(1)}, true},
+		"a copy without a creation time": {conf.FileMark{Inode: 1}, conf.FileMark{Inode: 2}, true},
+		"a copy, created in 1970":        {conf.FileMark{Inode: 1, Born: never}, conf.FileMark{Inode: 2, Born: never}, true},
+		"a restart in gVisor":            {conf.FileMark{Inode: 1, Born: never}, conf.FileMark{Inode: 2, Born: never}, false},
+		"a copy into gVisor":             {conf.FileMark{Inode: 1, Born: born}, conf.FileMark{Inode: 1, Born: never}, true},
+		"a copy out of gVisor":           {conf.FileMark{Inode: 1, Born: never}, conf.FileMark{Inode: 1, Born: born}, true},
+	} {
+		if got := idFrom(tc.stored).showsCopy(tc.own, strings.Contains(name, "gVisor")); got != tc.copied {
+			t.Errorf("%s counts as a copy: %v", name, got)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/cmd/internal/view"
 )
@@ -16,7 +17,18 @@ import (
 // can describe the back end.
 type endpointStatus []view.Proxy
 
-var errNoShards = errors.New("it is not a Holdfast proxy, or runs a release that does not describe its back end")
+// The back ends that a proxy does not describe by itself.
+const (
+	holdfastBackEnd = "holdfast"
+	unknownBackEnd  = "unknown" // no sentinel has answered the proxy yet
+)
+
+var (
+	errNoShards    = errors.New("it is not a Holdfast proxy or a node of a group, or runs a release that does not say so")
+	errNoSentinels = errors.New("it serves a Holdfast group, but has not named the sentinels, as releases up to 0.5.0 do not: " +
+		"run the command on a machine of the group, or name them with --sentinel")
+	errJustFound = errors.New("it serves a Holdfast group, but did not name the sentinels when it was first asked: run the command again")
+)
 
 // askEndpoint queries the proxies at addrs.
 func askEndpoint(ctx context.Context, addrs []string) endpointStatus {
@@ -25,11 +37,20 @@ func askEndpoint(ctx context.Context, addrs []string) endpointStatus {
 		if p.Err == nil && p.BackEnd != "cluster" { // only in a cluster does an idle proxy poll every master
 			p = view.InspectProxy(ctx, addr)
 		}
-		if p.Err == nil && p.BackEnd == "" {
-			p.Err, p.Version = errNoShards, ""
-		}
-		return p
+		return checkBackEnd(p)
 	})
+}
+
+// checkBackEnd gives p an error unless it is a proxy that can describe its back end.
+func checkBackEnd(p view.Proxy) view.Proxy {
+	switch {
+	case p.Err != nil:
+	case p.BackEnd == "":
+		p.Err, p.Version = errNoShards, ""
+	case p.BackEnd == holdfastBackEnd: // it has found its group since it was asked for it, or the floating address has moved
+		p.Err = errJustFound
+	}
+	return p
 }
 
 // followsRedisSentinel reports whether one of the proxies follows redis-sentinel, and none of the sentinels
@@ -41,8 +62,8 @@ func followsRedisSentinel(ctx context.Context, proxies, sentinels []string) bool
 }
 
 // reportEndpoint prints the back end as the proxies see it, after waiting for it to be fully available.
-func reportEndpoint(ctx context.Context, proxies []string, o Options, w io.Writer) error {
-	missing := await(ctx, o.Wait, func() error { return askEndpoint(ctx, proxies).missing() })
+func reportEndpoint(ctx context.Context, proxies []string, wait time.Duration, o Options, w io.Writer) error {
+	missing := await(ctx, wait, func() error { return askEndpoint(ctx, proxies).missing() })
 	r := askEndpoint(ctx, proxies).report()
 	switch err := r.write(w, o); {
 	case err != nil:
@@ -96,7 +117,7 @@ func (e endpointStatus) report() *report {
 		return r
 	}
 	r.BackEnd, r.Shards, r.State = e[first].BackEnd, e[first].Shards, "impaired"
-	if len(r.Problems) == 0 {
+	if len(r.Problems) == 0 && r.BackEnd != unknownBackEnd {
 		r.Healthy, r.State = true, "serving"
 	}
 	if len(r.Shards) == 1 {

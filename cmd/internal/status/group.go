@@ -40,7 +40,9 @@ func askGroup(ctx context.Context, t target) *groupStatus {
 	})
 	g := view.AskGroup(ctx, t.group, up.Addrs(t.state.Nodes), up.Addrs(t.state.Sentinels))
 	asked.Wait()
-	g.Proxies = append(own, named...)
+	if g.Proxies = append(own, named...); len(g.Proxies) == 0 {
+		g.Proxies = askProxyBeside(ctx, &g, t.entrance)
+	}
 	return &groupStatus{Group: g, verdicts: g.Judge()}
 }
 
@@ -99,7 +101,7 @@ func (p *groupStatus) summary() (state, waits string) {
 func (p *groupStatus) report(state *up.State) *report {
 	r := newReport(p.findings())
 	r.Latency = p.verdicts.Latency
-	r.Verdicts, r.Healthy, r.BackEnd, r.Group, r.LastFailover = &p.verdicts, p.verdicts.Healthy, "holdfast", p.Name, p.lastFailover
+	r.Verdicts, r.Healthy, r.BackEnd, r.Group, r.LastFailover = &p.verdicts, p.verdicts.Healthy, holdfastBackEnd, p.Name, p.lastFailover
 	if t := p.Topology; p.Err == nil {
 		r.Group, r.Epoch, r.Master, r.WriteAcks, r.Degraded = t.Group, t.Epoch, t.Master.Addr, t.WriteAcks, t.Degraded && !r.Healthy
 		r.State, r.Waits = p.summary()
@@ -121,8 +123,14 @@ func (p *groupStatus) report(state *up.State) *report {
 
 func (p *groupStatus) explainNoTopology(r *report) {
 	r.Error = p.Err.Error()
-	if !slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) || whyExpired(s.Err) != "" }) {
-		r.Waits = "no sentinel answers, so no failover is possible: start the sentinels again, each with its own file and dir"
+	switch {
+	case slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil || isRefused(s.Err) || whyExpired(s.Err) != "" }):
+	case slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return isUntrusted(s.Err) }):
+		r.Waits = "the sentinels and this command do not accept each other's certificates: run it on a machine of the group, " +
+			"or give --tls-group-ca, or --cacert, --cert and --key for the sentinels"
+	default:
+		r.Waits = "no sentinel answers; if they are down, no failover is possible: start the sentinels again, each with its own file and dir; " +
+			"if they run, this host does not reach them: run the command on a machine of the group"
 	}
 	if slices.ContainsFunc(p.Sentinels, func(s view.Sentinel) bool { return s.Err == nil && s.ID == "" }) {
 		r.Notes.addf("backend", "behind Redis Sentinel, status needs a running proxy: name one with --proxy")

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,20 +20,24 @@ func History(ctx context.Context, o Options, w io.Writer) error {
 		return reportFailure(w, o, err)
 	}
 	if len(g.Sentinels) == 0 {
-		return reportFailure(w, o, errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379"))
+		return reportFailure(w, o, cmp.Or(Unseen(g), errors.New("only Holdfast's sentinels keep a history: name one with --sentinel HOST:26379")))
 	}
 	h := incident.AskHistory(ctx, g)
 	if len(h.Events) == 0 && g.Err != nil {
 		return reportFailure(w, o, fmt.Errorf("the history needs one running sentinel of the group: %w", g.Err))
 	}
 	if o.JSON {
-		return json.NewEncoder(w).Encode(h)
+		err = json.NewEncoder(w).Encode(h)
+	} else {
+		h.Print(w)
 	}
-	h.Print(w)
-	return nil
+	if len(h.Missing) == len(g.Sentinels) {
+		return errors.New("no sentinel has told its events: the history needs one that runs, and admits this user")
+	}
+	return err
 }
 
-// Gather adds to r what it can learn about the group that o selects. It fails only if it finds no configuration.
+// Gather adds to r what it can learn about the group that o selects. It fails if that is too little, as Unseen defines it.
 func Gather(ctx context.Context, o Options, r *incident.Report) error {
 	loggedIn, g, err := Components(ctx, o)
 	if err != nil {
@@ -48,5 +53,5 @@ func Gather(ctx context.Context, o Options, r *incident.Report) error {
 	r.Add("proxy.txt", "the metrics of this machine's proxy only", func(w io.Writer) {
 		r.Lacks("the proxy's metrics", exporter.Print(ctx, t.proxyAdmin, w))
 	})
-	return nil
+	return Unseen(g)
 }

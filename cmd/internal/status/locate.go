@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"time"
 
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/up"
@@ -21,6 +22,9 @@ type target struct {
 	state  *up.State
 	access view.Access // from a proxy's configuration, if one was read
 
+	entrance string // the address that the user has named in place of the group, or ""
+	groupID  string // of the entrance's group, if known
+
 	// These proxies describe the back end if it has no Holdfast sentinels.
 	proxies     []string
 	proxyAccess view.Access
@@ -28,6 +32,20 @@ type target struct {
 
 	ownProxy string // address of the proxy whose configuration was read; "" if none was, or it has no TCP port
 	required bool   // ownProxy must run: `holdfast serve` starts it, whereas a package installs its file everywhere
+}
+
+// find turns whatever the options name into the group, or into the proxies of another back end. It waits up to o.Wait
+// for those that are starting.
+func (o *Options) find(ctx context.Context) (target, error) {
+	began := time.Now()
+	t, err := o.awaitTarget(ctx)
+	if err == nil {
+		t, err = o.complete(t)
+	}
+	if err != nil {
+		return t, err
+	}
+	return t.enter(ctx, o.waitLeft(began))
 }
 
 // awaitTarget is like locate, but waits up to o.Wait for a group that is starting, and may have no files yet.
@@ -47,7 +65,7 @@ func (o *Options) awaitTarget(ctx context.Context) (target, error) {
 
 // locate finds the components that the options select.
 func (o *Options) locate() (target, error) {
-	fromFlags := target{group: o.Group, state: &up.State{Sentinels: processes(o.Sentinels)}, proxies: o.Proxies}
+	fromFlags := target{group: o.Group, state: &up.State{Sentinels: processes(o.Sentinels)}, proxies: o.Proxies, entrance: o.Entrance}
 	if len(o.Sentinels) > 0 || o.OnlyProxies {
 		return fromFlags, nil
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -73,18 +74,22 @@ func ownNode(dir string) []up.Process {
 	return processes([]string{net.JoinHostPort(cfg.ReplicaAnnounceIP, strconv.Itoa(port))})
 }
 
-// FindGroup returns the name, sentinels and credentials of the group that o.Sentinels selects, or else
+// FindGroup returns the name, sentinels and credentials of the group that an address selects, or else
 // of the group that `holdfast serve` runs on this machine. With o.File it looks in all the places that Run does.
-func (o *Options) FindGroup() (group string, sentinels []string, access view.Access, err error) {
+func (o *Options) FindGroup(ctx context.Context) (group string, sentinels []string, access view.Access, err error) {
 	if len(o.Sentinels) == 0 && o.File == "" && o.MachineDir() == "" {
 		return "", nil, access, fmt.Errorf("holdfast serve has no readable files in %s: name its directory with --dir, or a sentinel with --sentinel HOST:26379", o.Dir)
 	}
-	t, err := o.locate()
+	t, err := o.find(ctx)
 	if err != nil {
 		return "", nil, access, err
 	}
-	access, err = o.Access(t.access)
-	return t.group, up.Addrs(t.state.Sentinels), access, err
+	sentinels = up.Addrs(t.state.Sentinels)
+	if t.groupID != "" {
+		g := view.AskGroup(view.WithAccess(ctx, t.access), t.group, nil, sentinels)
+		err = t.checkGroup(&g)
+	}
+	return t.group, sentinels, t.access, err
 }
 
 // NodeConfig returns the settings of this machine's node, or the defaults if it has none. The packages and the

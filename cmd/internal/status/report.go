@@ -41,7 +41,7 @@ type report struct {
 // newReport returns a report that knows only some findings. Its lists are empty, because a script cannot iterate over null.
 func newReport(found findings) *report {
 	return &report{
-		Digest: verdict.NewDigest(found, time.Now()), At: time.Now().UTC(), BackEnd: "unknown", State: "unknown",
+		Digest: verdict.NewDigest(found, time.Now()), At: time.Now().UTC(), BackEnd: unknownBackEnd, State: "unknown",
 		Nodes: []nodeRow{}, Sentinels: []sentinelRow{}, Proxies: []proxyRow{}, Notes: notes{},
 	}
 }

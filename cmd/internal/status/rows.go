@@ -41,6 +41,9 @@ type nodeRow struct {
 	Offset      int64  `json:"offset"`
 	BehindBytes *int64 `json:"behindBytes,omitempty"`
 	Keys        int64  `json:"keys"`
+
+	MemoryBytes    int64 `json:"memoryBytes"`    // in use
+	MaxMemoryBytes int64 `json:"maxMemoryBytes"` // 0: no limit
 }
 
 type sentinelRow struct {
@@ -99,7 +102,7 @@ func (r *report) addNodes(known []up.Process, g *view.Group) {
 	for _, n := range g.Nodes {
 		row := nodeRow{
 			component: newComponent(known, n.Addr, n.Err), Role: role(n), Follows: n.Master, LinkUp: n.LinkUp,
-			Replicas: n.Replicas, Epoch: n.Epoch, Offset: n.Offset, Keys: n.Keys,
+			Replicas: n.Replicas, Epoch: n.Epoch, Offset: n.Offset, Keys: n.Keys, MemoryBytes: n.Memory, MaxMemoryBytes: n.MaxMemory,
 		}
 		row.Zone = cmp.Or(n.Zone, zones[n.Addr])
 		if t := g.Topology; n.Err == nil {

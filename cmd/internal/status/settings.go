@@ -2,6 +2,8 @@ package status
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -14,19 +16,35 @@ import (
 
 // Components finds a group as Run does. It returns its components, and a context that logs in to them.
 func Components(ctx context.Context, o Options) (context.Context, *view.Group, error) {
-	t, err := o.locate()
-	if err == nil {
-		t, err = o.complete(t)
-	}
+	t, err := o.find(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	ctx, g := t.loggedIn(ctx), &view.Group{}
 	if len(t.state.Sentinels) > 0 && !followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
-		return ctx, &askGroup(ctx, t).Group, nil
+		g = &askGroup(ctx, t).Group
+		return ctx, g, t.checkGroup(g)
 	}
-	g.Proxies = view.All(t.proxies, func(addr string) view.Proxy { return view.DescribeProxy(ctx, addr) })
+	g.Proxies = view.All(t.proxies, func(addr string) view.Proxy { return checkBackEnd(view.DescribeProxy(ctx, addr)) })
+	if i := slices.IndexFunc(g.Proxies, func(p view.Proxy) bool { return p.BackEnd == unknownBackEnd }); i >= 0 {
+		g.Err = fmt.Errorf("no sentinel has answered the proxy %s, so its back end is unknown: start the sentinels, or name one with --sentinel", g.Proxies[i].Addr)
+	}
 	return ctx, g, nil
+}
+
+// Unseen returns why the result of Components tells nothing about the group or the back end as a whole, or nil.
+func Unseen(g *view.Group) error {
+	if g.Err != nil || len(g.Sentinels) > 0 {
+		return g.Err
+	}
+	var all []error
+	for _, p := range g.Proxies {
+		if p.Err == nil {
+			return nil
+		}
+		all = append(all, fmt.Errorf("%s: %w", p.Addr, p.Err))
+	}
+	return errors.Join(all...)
 }
 
 // loggedIn returns a context with the credentials for all components, including this machine's proxy.

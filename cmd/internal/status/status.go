@@ -34,6 +34,7 @@ type Options struct {
 
 	DirGiven, FileGiven bool // the user chose Dir or File explicitly
 
+	Entrance    string        // the one of Sentinels or Proxies that the user has named in place of the group
 	Proxies     []string      // addresses of additional proxies to query
 	OnlyProxies bool          // leave out whatever runs on this machine
 	Wait        time.Duration // how long to wait for the group to be whole
@@ -48,15 +49,12 @@ type Options struct {
 // Run prints the status of a group to w.
 func Run(ctx context.Context, o Options, w io.Writer) error {
 	began := time.Now()
-	t, err := o.awaitTarget(ctx)
-	if err == nil {
-		t, err = o.complete(t)
-	}
+	t, err := o.find(ctx)
 	if err != nil {
 		return reportFailure(w, o, err)
 	}
 	if ctx := view.WithAccess(ctx, t.proxyAccess); len(t.state.Sentinels) == 0 || followsRedisSentinel(ctx, t.proxies, up.Addrs(t.state.Sentinels)) {
-		return reportEndpoint(ctx, t.proxies, o, w)
+		return reportEndpoint(ctx, t.proxies, o.waitLeft(began), o, w)
 	}
 	var p *groupStatus
 	_ = await(ctx, o.waitLeft(began), func() error { // the report has the outcome
@@ -70,6 +68,9 @@ func Run(ctx context.Context, o Options, w io.Writer) error {
 	})
 	if p == nil {
 		p = askGroup(ctx, t)
+	}
+	if err := t.checkGroup(&p.Group); err != nil {
+		return reportFailure(w, o, err)
 	}
 	p.lastFailover = view.LastFailover(view.WithAccess(ctx, t.access), p.Answering(), t.group)
 	if p.verdicts.Serving.Holds() {

@@ -41,10 +41,10 @@ func printNodes(w io.Writer, nodes []nodeRow) {
 	for _, n := range nodes {
 		zones.note(n.Addr, n.Zone)
 	}
-	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tKEYS"+zones.head()+"\tVERSION")
+	t := table(w, "NODE\tPID\tROLE\tLINK\tEPOCH\tOFFSET\tBEHIND\tMEMORY\tKEYS"+zones.head()+"\tVERSION")
 	for _, n := range nodes {
 		if n.State != stateUp {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–%s\t–\n", n.Addr, n.pid(), n.State, n.Error, zones.cell(n.Addr))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t–\t–\t–\t–\t–%s\t–\n", n.Addr, n.pid(), n.State, n.Error, zones.cell(n.Addr))
 			continue
 		}
 		role, behind := n.Role, "–"
@@ -54,10 +54,18 @@ func printNodes(w io.Writer, nodes []nodeRow) {
 		if n.BehindBytes != nil {
 			behind = count(*n.BehindBytes, "byte")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d%s\t%s\n", n.Addr, n.pid(), role, link(n),
-			n.Epoch, n.Offset, behind, n.Keys, zones.cell(n.Addr), n.Version)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%d%s\t%s\n", n.Addr, n.pid(), role, link(n),
+			n.Epoch, n.Offset, behind, memory(n), n.Keys, zones.cell(n.Addr), n.Version)
 	}
 	t.Flush()
+}
+
+// memory returns the memory in use, and after a slash its limit.
+func memory(n nodeRow) string {
+	if n.MaxMemoryBytes == 0 {
+		return view.Size(n.MemoryBytes)
+	}
+	return view.Size(n.MemoryBytes) + "/" + view.Size(n.MaxMemoryBytes)
 }
 
 func link(n nodeRow) string {

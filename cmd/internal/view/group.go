@@ -26,29 +26,65 @@ type Group struct {
 	otherTimings map[string]protocol.Timings // see AskTimings
 }
 
-// AskGroup queries the given nodes and sentinels, and the others that the topology lists. The caller adds the proxies.
+// AskGroup queries the given nodes and sentinels, and the others that the topology lists. The result does not depend on
+// which of the sentinels are given, even if those are cut off from the rest. The caller adds the proxies.
 func AskGroup(ctx context.Context, name string, nodes, sentinels []string) Group {
 	g := askListed(ctx, name, nodes, sentinels)
 	if g.Err != nil {
 		return g
 	}
+	var others Group
 	var asked sync.WaitGroup
-	if members := Members(g.Topology); len(without(members, nodes)) > 0 {
-		asked.Go(func() {
-			g.Nodes = append(g.Nodes, askNodes(ctx, without(members, nodes))...)
-			slices.SortStableFunc(g.Nodes, func(a, b Node) int { return slices.Index(members, a.Addr) - slices.Index(members, b.Addr) })
-		})
+	if unasked := without(g.Topology.Sentinels, sentinels); len(unasked) > 0 && len(g.Answering()) < len(g.Topology.Sentinels) {
+		asked.Go(func() { others = askOnce(ctx, name, nil, unasked) })
 	}
-	if len(g.Answering()) < len(g.Topology.Sentinels) {
-		for _, s := range askSentinels(ctx, name, without(g.Topology.Sentinels, sentinels)) {
-			// A sentinel may be listed already under another address. The leader names those that are silent.
-			if verdict.IsRejection(s.Err) || s.Err == nil && !slices.ContainsFunc(g.Sentinels, func(known Sentinel) bool { return known.ID == s.ID }) {
-				g.Sentinels = append(g.Sentinels, s)
-			}
+	g.askMembers(ctx)
+	asked.Wait()
+	if others.Topology.Newer(g.Topology) && others.Topology.SameGroup(g.Topology) {
+		g.Topology = others.Topology
+		g.askMembers(ctx)
+		g.sortNodes()
+	}
+	g.addSentinels(others.Sentinels)
+	return g
+}
+
+// askMembers queries the nodes of the topology that g lacks.
+func (g *Group) askMembers(ctx context.Context) {
+	unasked := slices.DeleteFunc(Members(g.Topology), func(addr string) bool {
+		return slices.ContainsFunc(g.Nodes, func(n Node) bool { return n.Addr == addr })
+	})
+	if len(unasked) > 0 {
+		g.Nodes = append(g.Nodes, askNodes(ctx, unasked)...)
+		g.sortNodes()
+	}
+}
+
+func (g *Group) sortNodes() {
+	members := Members(g.Topology)
+	slices.SortStableFunc(g.Nodes, func(a, b Node) int { return slices.Index(members, a.Addr) - slices.Index(members, b.Addr) })
+}
+
+// addSentinels adds the replies at the further addresses that the topology lists. A sentinel of g may be among them,
+// under another address, and then gets the listed one. So a silent address counts as a sentinel of its own only if every
+// sentinel that has answered has done so at its listed address.
+func (g *Group) addSentinels(others []Sentinel) {
+	listed, all := g.Topology.Sentinels, slices.Concat(g.Sentinels, others)
+	silenceIsAmbiguous := slices.ContainsFunc(g.Sentinels, func(s Sentinel) bool {
+		return s.Err == nil && !slices.ContainsFunc(all, func(o Sentinel) bool { return o.ID == s.ID && slices.Contains(listed, o.Addr) })
+	})
+	for _, s := range others {
+		alias := slices.IndexFunc(g.Sentinels, func(known Sentinel) bool { return known.ID == s.ID })
+		switch {
+		case s.Err == nil && alias >= 0:
+			g.Sentinels[alias] = s
+		case s.Err == nil, verdict.IsRejection(s.Err), !silenceIsAmbiguous:
+			g.Sentinels = append(g.Sentinels, s)
 		}
 	}
-	asked.Wait()
-	return g
+	if len(others) > 0 {
+		slices.SortStableFunc(g.Sentinels, func(a, b Sentinel) int { return slices.Index(listed, a.Addr) - slices.Index(listed, b.Addr) })
+	}
 }
 
 // askListed queries only the given nodes and sentinels. It does so again if out-of-date DNS answers may have led
@@ -103,6 +139,17 @@ func (g *Group) Answering() (addrs []string) {
 		}
 	}
 	return addrs
+}
+
+// Leader returns the address of the sentinel that leads in the highest term, or "" if none that has answered does.
+func (g *Group) Leader() (addr string) {
+	var term int64
+	for _, s := range g.Sentinels {
+		if s.Err == nil && s.ID != "" && s.ID == s.Leader && s.Term > term && !g.isStranger(s.Addr) {
+			addr, term = s.Addr, s.Term
+		}
+	}
+	return addr
 }
 
 func (g *Group) isStranger(addr string) bool {

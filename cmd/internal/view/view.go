@@ -37,6 +37,9 @@ type Node struct {
 	Epoch    int64  // epoch of the node's data; 0 for plain Redis
 	Replicas int    // number of connected replicas
 	Keys     int64  // number of keys in all databases
+
+	Memory, MaxMemory int64 // used_memory and maxmemory, in bytes
+
 	Version  string // of Holdfast; "" for Redis and Valkey
 	Zone     string
 	WaitsFor string // why the node cannot take its role in a group yet; "" if it can
@@ -127,6 +130,7 @@ func (n *Node) fromInfo(info resp.Info) {
 	}
 	n.Offset, _ = strconv.ParseInt(offset, 10, 64)
 	n.Keys = info.KeyCount()
+	n.Memory, n.MaxMemory = info.Int("used_memory"), info.Int("maxmemory")
 }
 
 // Software returns the version for display, such as "0.2.0" or "redis 7.0.15".

@@ -2,12 +2,14 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,11 +22,12 @@ import (
 )
 
 // The lines for HAProxy in load-balancer.md bring clients to another proxy when theirs dies or hangs, or its machine dies.
+// The machine dies after a reload, which leaves the connections in a process without health checks.
 func TestProxiesBehindABalancer(t *testing.T) {
 	onHosts(t, func(t *testing.T, lan lan) {
 		testkit.RequireProgram(t, "haproxy")
 		n := startNetwork(t, lan)
-		n.haproxy()
+		balancer := n.haproxy()
 		c, s := &persistentClient{t: t, addr: "127.0.0.1:6380"}, &harness.Scenario{Cluster: n.Cluster}
 		t.Cleanup(func() { s.Thaw() })
 		proxies := n.State().Proxies
@@ -37,13 +40,35 @@ func TestProxiesBehindABalancer(t *testing.T) {
 		t.Logf("the proxy hangs: the client went on after %v", c.set())
 		s.Thaw()
 		host := inUse() + 1
+		subscriber := subscribeAt(t, c.addr, proxies[host-1].Addr)
+		balancer.Signal(syscall.SIGUSR2)
+		balancer.AwaitOutput("Proxy holdfast stopped")
 		lan[host].Unplug()
 		t.Logf("the machine died: the client went on after %v", c.set())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := subscriber.Receive(ctx); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("the subscriber of the dead machine was not disconnected: %v", err)
+		}
 		lan[host].PlugIn()
 		n.Kill(proxies[inUse()])
 		t.Logf("the proxy died: the client went on after %v", c.set())
 		c.hasAll()
 	})
+}
+
+// subscribeAt returns a subscriber that the balancer has sent to the given proxy.
+func subscribeAt(t *testing.T, balancer, proxy string) (conn *client.Conn) {
+	testkit.Eventually(t, "the balancer chooses "+proxy, func() bool {
+		next := harness.Dial(t, balancer, client.Options{})
+		t.Cleanup(func() { next.Close() }) // while it is open, the balancer prefers the other proxies
+		conn = next
+		v, _ := conn.Do(t.Context(), "CLIENT", "INFO")
+		return strings.Contains(v.Text, " laddr="+proxy+" ")
+	})
+	_, err := conn.Do(t.Context(), "SUBSCRIBE", "news")
+	harness.Must(t, err)
+	return conn
 }
 
 // The master answers a proxy on its own machine, but that does not keep the proxy's clients there.
@@ -77,7 +102,7 @@ func (n *network) haproxy() *harness.Daemon {
 		"10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
 	file := filepath.Join(n.Opts.Dir, "haproxy.cfg")
 	harness.WriteFile(t, file, lines[0].Text)
-	return harness.Spawn(t, exec.Command("haproxy", "-db", "-f", file))
+	return harness.Spawn(t, exec.Command("haproxy", "-W", "-db", "-f", file))
 }
 
 // The master's machine is cut off while clients still reach it. The balancer takes it out, and its fresh reads wait

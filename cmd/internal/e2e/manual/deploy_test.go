@@ -108,15 +108,38 @@ func TestApplicationAndMachines(t *testing.T) {
 
 		s.do(docpage.Procedure(t, "load-balancer.md", "Prepare the machines"))
 		added.await("holdfast cli get abc", "hahahahah")
+		requireCertificates(app)
 	})
 }
+
+// requireCertificates turns on tls-auth-clients behind the HAProxy of loseHolder.
+func requireCertificates(app *machine) {
+	t, s := app.t, app.site
+	app.run(": >haproxy.log")
+	s.each(`sed -i '1i tls-auth-clients = "yes"' /etc/holdfast/holdfast.toml; systemctl reload holdfast`)
+	app.await("cat haproxy.log", "has no server available")
+	s.do(docpage.Procedure(t, "load-balancer.md", "HAProxy and client certificates"))
+	app.run(": >haproxy.log; kill -USR2 $(cat haproxy.pid)")
+	app.await("cat haproxy.log", "holdfast/m1 succeeded", "holdfast/m2 succeeded")
+	s.machines[1].run("holdfast ca issue /etc/holdfast/group-ca.pem shop; scp -p shop.crt shop.key 10.0.0.9:/etc/holdfast")
+	app.await(throughBalancer+"--cert /etc/holdfast/shop.crt --key /etc/holdfast/shop.key get abc", "hahahahah")
+	harness.AwaitSlowly(t, 20*time.Second, "a client without a certificate learns why it is refused", func() error {
+		out, err := app.try(throughBalancer + "get abc")
+		if err == nil {
+			t.Fatalf("HAProxy lends its own certificate: %s", out)
+		}
+		return harness.CheckText(out, "certificate") // on a busy machine, HAProxy may close the connection first
+	})
+}
+
+const throughBalancer = "holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD "
 
 // loseHolder runs the manual's HAProxy and its Python client, and kills the machine that has the floating address.
 func loseHolder(app *machine) (lost *machine) {
 	t := app.t
-	app.write("haproxy.cfg", docpage.Section(t, "load-balancer.md", "HAProxy")[0].Text)
-	app.start("haproxy -db -f haproxy.cfg")
-	const throughBalancer = "holdfast cli -h 127.0.0.1 -p 6381 --tls --cacert ca.crt --user app -a APP_PASSWORD "
+	app.write("haproxy.cfg", "defaults\n    option log-health-checks\n"+docpage.Section(t, "load-balancer.md", "HAProxy")[0].Text)
+	app.run("install -D haproxy.cfg /etc/haproxy/haproxy.cfg")
+	app.start("echo $$ >haproxy.pid; exec haproxy -W -db -f /etc/haproxy/haproxy.cfg >>haproxy.log 2>&1")
 	app.await(throughBalancer+"ping", "PONG")
 
 	pythonRecipe.install(app)

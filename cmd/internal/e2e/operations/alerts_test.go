@@ -46,7 +46,7 @@ var alertStories = []alertStory{
 		{"only a replica has backup-url", "BackupStopped", "", func(s *scene) {
 			s.replicas()[0].restart("--backup-url", "file://"+s.t.TempDir())
 		}},
-		{"a proxy hangs", "ProxyGone PartDown", "BackupStopped", func(s *scene) {
+		{"a proxy hangs", "ProxyGone NotWhole PartDown", "BackupStopped", func(s *scene) {
 			s.machines[1].signal("proxy", syscall.SIGSTOP)
 			s.await("its machine still reports the others", func() bool { return s.machines[1].metric("holdfast_component_up") == 2 })
 		}},
@@ -69,9 +69,11 @@ var alertStories = []alertStory{
 	{"files", func(s *scene) { s.serve(3) }, []alertStep{
 		{"a replica starts with a damaged file", "DamagedFile", "", func(s *scene) {
 			m := s.replicas()[0]
-			s.must(os.WriteFile(filepath.Join(m.dir, "data", "node", "epoch"), nil, 0o600))
 			s.await("the node knows its sentinels", func() bool { _, err := os.Stat(filepath.Join(m.dir, "data", "node", "sentinels")); return err == nil })
-			m.restart()
+			m.process.Stop(s.t.Context(), time.Minute)
+			s.must(os.WriteFile(filepath.Join(m.dir, "data", "node", "epoch"), nil, 0o600))
+			m.start()
+			m.awaitWhole()
 		}},
 		{"a node has had its own setting for an hour", "Notice", "DamagedFile", func(s *scene) {
 			s.do(s.replicas()[0], "node", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

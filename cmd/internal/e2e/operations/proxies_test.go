@@ -45,11 +45,12 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 		return harness.CheckContains(filepath.Join(extra.Dir(), extra.Name+".sentinels"), own.addr("sentinel"))
 	})
 	extra.Kill()
+	own.awaitStatus("whole: yes", `notice \(proxy-gone\)`)
 
 	s.crash("proxy", lost)
-	gone := "proxy " + lost.addr("proxy") + " .gone since"
+	gone, notWhole := "proxy "+lost.addr("proxy")+" .gone since", "whole: no .no sentinel hears the proxy of the machine "+lost.host
 	s.killLeader()
-	own.awaitStatus("whole: yes", `notice \(proxy-gone\).*`+gone+".*SENTINEL RESET mymaster")
+	own.awaitStatus(notWhole, `notice \(proxy-gone\).*`+gone+".*SENTINEL RESET mymaster")
 	s.await("the status page names it", func() bool {
 		return strings.Contains(harness.MustGet(t, "http://"+own.at(9121)+"/live.json"), lost.addr("proxy")+" (gone since")
 	})
@@ -57,11 +58,16 @@ func TestGoneProxiesAreNamed(t *testing.T) {
 		t.Fatalf("the feature level is %q; %v", v.Pairs()["feature-level"].Text, err)
 	}
 
+	s.await("only the standalone proxy is forgotten", func() bool { // at this level, an election may undo one command
+		ask("SENTINEL", "RESET", "mymaster")
+		return allList(3, 2)
+	})
+
 	awaitRecord(s, "gone_at")
 	for _, m := range s.machines {
 		m.signal("sentinel", syscall.SIGKILL)
 	}
-	own.awaitStatus("whole: yes", gone)
+	own.awaitStatus(notWhole, gone)
 
 	lost.lose()
 	extra.Start(t)

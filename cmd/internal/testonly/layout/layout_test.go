@@ -64,7 +64,7 @@ var directions = []struct {
 	{"backend/internal/store/types", []string{"backend/internal/doubledouble"}},
 	{"backend/internal/store", []string{"backend/internal/store/types"}},
 	// Subsystems of a node, which do not depend on the node itself.
-	{"backend/internal/engine", engineState},
+	{"backend/internal/engine", slices.Concat(engineState, []string{"backend/internal/datadir"})},
 	{"backend/internal/maxmemory", subsystem("backend/internal/commands", "backend/internal/memory", "backend/internal/script", "backend/internal/store/types")},
 	{"backend/internal/health", subsystem("backend/internal/script", "backend/netio/pace")},
 	{"backend/internal/persist", subsystem("backend/internal/format/aof/...", "backend/internal/format/damage", "backend/internal/datadir", "backend/internal/rdb", "backend/internal/format/snapshot", "backend/resp")},
