@@ -20,6 +20,7 @@ func TestLogThatFilledTheDiskIsReplaced(t *testing.T) {
 			p := beginOn(t, disk, t.TempDir(), flags...).loaded()
 			persistence := func(name string) string { return field(p.must("INFO persistence").Text, name) }
 			p.must("SET a 1")
+			testkit.Eventually(t, "the file has the write", func() bool { return persistence("aof_buffer_length") == "0" }) // or the script is refused
 			disk.Limit(0)
 			_, _ = ask(t, p.data, "EVAL", "for i = 1, 100 do redis.call('SET', 'b', ARGV[1] .. i) end", "0", strings.Repeat("x", 1000))
 			testkit.Eventually(t, "the file fails", func() bool { return persistence("aof_last_write_status") == "err" })
