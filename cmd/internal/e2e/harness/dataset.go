@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,9 +25,22 @@ func (c *Cluster) Fill(keys int) {
 	}
 }
 
-// Contents returns all data in database 0 of a node. It retries, because a master closes its
-// connections when it is demoted.
-func Contents(t *testing.T, addr string) (all map[string]string) {
+// contents is the data in database 0 of a node, by key.
+type contents map[string]item
+
+type item struct {
+	value   string
+	expires int64 // as PEXPIRETIME has returned it
+}
+
+// dropExpired removes the keys that have expired by now. A node that was read a moment later may lack them.
+func (c contents) dropExpired(now time.Time) {
+	const never = -1 // a key that has expired while it was read has -2
+	maps.DeleteFunc(c, func(_ string, it item) bool { return it.expires != never && it.expires <= now.UnixMilli() })
+}
+
+// contentsOf reads a node. It retries, because a master closes its connections when it is demoted.
+func contentsOf(t *testing.T, addr string) (all contents) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -37,7 +51,7 @@ func Contents(t *testing.T, addr string) (all map[string]string) {
 	return all
 }
 
-func readNode(ctx context.Context, addr string) (all map[string]string, err error) {
+func readNode(ctx context.Context, addr string) (all contents, err error) {
 	conn, err := client.Dial(ctx, addr, client.Options{})
 	if err != nil {
 		return nil, err
@@ -65,7 +79,8 @@ func readNode(ctx context.Context, addr string) (all map[string]string, err erro
 	keys := strings.Fields(Joined(ask([]string{"*"}, func(int) []string { return []string{"KEYS", "*"} })[0]))
 	kinds := ask(keys, func(i int) []string { return []string{"TYPE", keys[i]} })
 	values := ask(keys, func(i int) []string { return readAll(kinds[i].Text, keys[i]) })
-	all = make(map[string]string)
+	expiries := ask(keys, func(i int) []string { return []string{"PEXPIRETIME", keys[i]} })
+	all = make(contents)
 	for i, key := range keys {
 		v := values[i]
 		if kinds[i].Text == "hash" { // keep each value tied to its field through the sort
@@ -76,7 +91,7 @@ func readNode(ctx context.Context, addr string) (all map[string]string, err erro
 		if kinds[i].Text == "hash" || kinds[i].Text == "set" { // these types are unordered, so sort them for comparison
 			slices.SortFunc(v.Elems, func(a, b resp.Value) int { return strings.Compare(a.Text, b.Text) })
 		}
-		all[key] = Flatten(v)
+		all[key] = item{Flatten(v), expiries[i].Int}
 	}
 	return all, err
 }

@@ -182,12 +182,14 @@ func (s *Scenario) compareNodes() {
 		}
 		return nil
 	})
-	want := Contents(s.T, nodes[0].Addr)
+	want := contentsOf(s.T, nodes[0].Addr)
 	for _, p := range nodes[1:] {
-		have := Contents(s.T, p.Addr)
+		have, now := contentsOf(s.T, p.Addr), time.Now()
+		want.dropExpired(now)
+		have.dropExpired(now)
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			if have[key] != want[key] {
-				s.T.Errorf("%s differs: %.200q at %s, %.200q at %s", key, want[key], nodes[0].Addr, have[key], p.Addr)
+				s.T.Errorf("%s differs: %+.200v at %s, %+.200v at %s", key, want[key], nodes[0].Addr, have[key], p.Addr)
 			}
 		}
 		if len(have) != len(want) {
