@@ -66,7 +66,7 @@ func tamper(t *testing.T, pattern string, flags []string, how tampering) (p *pro
 	testkit.Eventually(t, "the files are written", func() bool {
 		return len(p.files("setup")) == 1 && len(p.files("comparison")) == 1 && len(p.files(pattern)) == 1
 	})
-	for _, name := range []string{"setup", "comparison"} { // a file is visible before its write has ended
+	for _, name := range []string{"setup", "comparison", "alone"} { // a file is visible before its write has ended
 		if p.node.Files.Disturbed(filepath.Join(p.dir, name)) {
 			t.Fatalf("%s is not as the node has left it", name)
 		}

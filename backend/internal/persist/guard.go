@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,18 +23,11 @@ type guardedDisk struct {
 	files map[string]*guardedFile // by path
 }
 
-// guardedFile is a file that the node has found at its start, or has created.
-type guardedFile struct {
-	stamp   datadir.Stamp
-	growing bool // the node writes to it, so only its identity counts; an aof.Log checks its length
-	lost    bool // the content is foreign, whatever the stamp says
-}
-
 // guardDisk takes the files that are in dir now for the node's own.
 func guardDisk(disk aof.Disk, dir, name string, vacate func(path string) error) *guardedDisk {
 	g := &guardedDisk{Disk: disk, dir: dir, prefix: name, vacate: vacate, files: map[string]*guardedFile{}}
 	for _, path := range g.present() {
-		g.files[path] = &guardedFile{stamp: datadir.StampOf(path)}
+		g.files[path] = &guardedFile{path: path, stamp: datadir.StampOf(path)}
 	}
 	return g
 }
@@ -50,15 +44,7 @@ func (g *guardedDisk) present() (paths []string) {
 // isLost reports whether the node had a file at path, which is no longer as it has left it. The caller holds mu.
 func (g *guardedDisk) isLost(path string) bool {
 	f := g.files[path]
-	if f == nil || f.lost {
-		return f != nil
-	}
-	now := f.stamp.Refresh(path)
-	if !now.SameFile(f.stamp) || !f.growing && !now.SameVersion(f.stamp) {
-		return true
-	}
-	f.stamp = now
-	return false
+	return f != nil && f.isLost()
 }
 
 // lostAny reports whether one of the node's files at these paths is lost.
@@ -129,25 +115,37 @@ func (g *guardedDisk) Create(name string) (aof.File, error) {
 		return nil, err
 	}
 	f, err := g.Disk.Create(name)
-	if err == nil {
-		g.files[name] = &guardedFile{stamp: datadir.StampOf(name), growing: true}
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	g.files[name] = &guardedFile{path: name, stamp: datadir.StampOf(name), writers: 1}
+	return g.releasing(f, g.files[name]), nil
 }
 
-// Rename implements aof.Disk. Only an incremental file grows after it has got its name.
+// releasing returns a file that ends the write to own when it is closed.
+func (g *guardedDisk) releasing(f aof.File, own *guardedFile) aof.File {
+	system, ok := f.(systemFile)
+	if !ok || own == nil {
+		return f
+	}
+	return releasingFile{system, func(overwritten bool) { g.release(own, overwritten) }}
+}
+
+// Rename implements aof.Disk. An incremental file may still be open.
 func (g *guardedDisk) Rename(from, to string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.clear(to); err != nil {
 		return err
 	}
+	own := cmp.Or(g.files[from], new(guardedFile))
 	lost := g.isLost(from)
 	if err := g.Disk.Rename(from, to); err != nil {
 		return err
 	}
 	delete(g.files, from)
-	g.files[to] = &guardedFile{stamp: datadir.StampOf(to), growing: strings.HasSuffix(to, ".incr.aof"), lost: lost}
+	own.path, own.stamp, own.lost = to, datadir.StampOf(to), lost
+	g.files[to] = own
 	return nil
 }
 
@@ -166,12 +164,18 @@ func (g *guardedDisk) Remove(name string) error {
 }
 
 // Append implements aof.Disk.
-func (g *guardedDisk) Append(name string) (file aof.File, size int64, err error) {
-	err = g.change(name, func() (err error) {
-		file, size, err = g.Disk.Append(name)
-		return err
-	})
-	return file, size, err
+func (g *guardedDisk) Append(name string) (aof.File, int64, error) {
+	own, err := g.reopen(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	f, size, err := g.Disk.Append(name)
+	g.opened(own)
+	if err != nil {
+		g.release(own, false)
+		return nil, 0, err
+	}
+	return g.releasing(f, own), size, nil
 }
 
 // Truncate implements aof.Disk.
@@ -184,18 +188,15 @@ func (g *guardedDisk) WriteAgain(name string) error {
 	return g.change(name, func() error { return g.Disk.WriteAgain(name) })
 }
 
-// change calls open, which opens an existing file for writing. An overlay file system then gives the file a new identity.
-func (g *guardedDisk) change(name string, open func() error) error {
+// change calls write, which opens an existing file, writes to it and closes it.
+func (g *guardedDisk) change(name string, write func() error) error {
 	own, err := g.reopen(name)
 	if err != nil {
 		return err
 	}
-	err = open()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if now := datadir.StampOf(name); own != nil && now.Exists() {
-		own.stamp = now
-	}
+	err = write()
+	g.opened(own)
+	g.release(own, false)
 	return err
 }
 
@@ -206,6 +207,30 @@ func (g *guardedDisk) reopen(name string) (own *guardedFile, err error) {
 	if own = g.files[name]; own == nil || g.isLost(name) {
 		return nil, g.clear(name)
 	}
-	own.growing = true
+	own.writers++
 	return own, nil
+}
+
+// opened follows reopen, once the file was opened for writing. An overlay file system gives it a new identity then.
+func (g *guardedDisk) opened(own *guardedFile) {
+	if own == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := datadir.StampOf(own.path); now.Exists() {
+		own.stamp = now
+	}
+}
+
+// release ends a write that Create or reopen has begun. The file's present version is the node's own, unless the file
+// was replaced or overwritten meanwhile.
+func (g *guardedDisk) release(own *guardedFile, overwritten bool) {
+	if own == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	own.lost = overwritten || own.isLost()
+	own.writers--
 }

@@ -16,7 +16,8 @@ func (l *Log) Overwritten() bool {
 		return false
 	}
 	defer l.fileMu.Unlock()
-	return l.overwritten || !l.exclusive.Load() && l.checkEnd() != nil
+	mayLook := !l.exclusive.Load() || l.background != nil // the Log keeps its file until a background sync has ended
+	return l.overwritten || mayLook && l.checkEnd() != nil
 }
 
 // checkEnd precedes each write. It seeks, because that is the cheapest way to learn a file's length.
