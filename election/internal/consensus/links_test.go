@@ -277,6 +277,38 @@ func TestLeaderGivesWayOnlyToAMemberThatCanWin(t *testing.T) {
 	}
 }
 
+// The leader cannot tell from the confirmations which follower has the entry. Only that one can win.
+func TestLeaderGivesWayToTheLongestLog(t *testing.T) {
+	for which, name := range []string{"first follower", "second follower"} {
+		t.Run(name, func(t *testing.T) {
+			simulated(t, func(t *testing.T) {
+				c, network := linkedTrio(t, raftTimeout)
+				leader := c.commit("one")
+				first, second := c.followersOf(leader)
+				ahead := []*Node{first, second}[which]
+				testkit.Eventually(t, "both have the log", func() bool {
+					return leader.hasWholeLog(first.ID(), leader.Term()) && leader.hasWholeLog(second.ID(), leader.Term())
+				})
+				network.set(func(from, to string, req *raft.AppendEntriesRequest) error {
+					if from != leader.ID() || len(req.Entries) == 0 {
+						return nil
+					}
+					if to == ahead.ID() {
+						_ = leader.transport.(faultyTransport).InmemTransport.AppendEntries("", raft.ServerAddress(ahead.addr), req, new(raft.AppendEntriesResponse))
+					}
+					return errors.New("dropped")
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), raftTimeout)
+				defer cancel()
+				_ = leader.Propose(ctx, []byte("two"))
+				if successor, err := leader.GiveWay(t.Context()); err != nil || successor != ahead.ID() {
+					t.Errorf("%s has the entry, but GiveWay has returned %q, %v", ahead.ID(), successor, err)
+				}
+			})
+		})
+	}
+}
+
 // Nobody could be elected, and a leader without commits can still grant leases. Its heartbeats pass through raft's main
 // goroutine at the follower, and do not wait for the disk there.
 func TestLeaderStaysIfTheFollowersDiskHangs(t *testing.T) {

@@ -47,13 +47,14 @@ func (n *Node) Behind() (ids []string) {
 type commits struct {
 	mu      sync.Mutex
 	term    uint64
-	waiting int       // attempts without an outcome
-	since   time.Time // when the leader began to wait for a commit; zero if it does not
-	proven  time.Time // until when the last commit makes a proof unnecessary
+	waiting int           // attempts without an outcome
+	since   time.Time     // when the leader began to wait for a commit; zero if it does not
+	proven  time.Time     // until when the last commit makes a proof unnecessary
+	took    time.Duration // the last commit
 }
 
-// proofPause is how many times its own duration a commit counts as a proof. On slow disks, frequent proofs would be in
-// the way of a failover.
+// proofPause is how many times its duration a commit counts as a proof. On slow disks, frequent proofs would be in
+// the way of a failover. The faster of the last two commits decides, because a single slow one says nothing of the disks.
 const proofPause = 20
 
 // begin records an attempt. The caller reports its outcome to end.
@@ -79,7 +80,9 @@ func (c *commits) begin(term uint64, began time.Time) (end func(committed bool, 
 		if !committed {
 			return
 		}
-		c.since, c.proven = time.Time{}, now.Add(min(proofPause*now.Sub(began), time.Minute))
+		took := now.Sub(began)
+		c.proven = now.Add(min(proofPause*min(took, c.took), time.Minute))
+		c.since, c.took = time.Time{}, took
 		if c.waiting > 0 {
 			c.since = now
 		}

@@ -130,7 +130,7 @@ func (n *Node) GiveWay(ctx context.Context) (successor string, err error) {
 	if n.Stalled() == 0 {
 		return "", errors.New("it has committed an entry meanwhile")
 	}
-	m := n.mostUpToDate(ready)
+	m := n.mostUpToDate(withLongestLog(ready))
 	if slices.ContainsFunc(greetings, Greeting.New) && !n.hasWholeLog(m.ID, term) {
 		return "", errors.New("a sentinel has an empty log, and no other has the whole log")
 	}
@@ -156,13 +156,25 @@ func (n *Node) canWin(successor Member, greetings []Greeting) bool {
 }
 
 // readyAmong returns the members that have the committed entries, and nothing left to write.
-func (n *Node) readyAmong(greetings []Greeting) (ready []Member) {
+func (n *Node) readyAmong(greetings []Greeting) (ready []Greeting) {
 	for _, g := range greetings {
 		if g.Idle && g.Entries >= n.raft.CommitIndex() {
-			ready = append(ready, Member{g.ID, g.Addr})
+			ready = append(ready, g)
 		}
 	}
 	return ready
+}
+
+// withLongestLog returns the members for which all the others would vote. It goes by their own word, because a member
+// may have stored entries whose confirmation was lost.
+func withLongestLog(greetings []Greeting) (members []Member) {
+	longest := slices.MaxFunc(greetings, func(a, b Greeting) int { return cmp.Compare(a.Entries, b.Entries) })
+	for _, g := range greetings {
+		if g.Entries == longest.Entries {
+			members = append(members, Member{g.ID, g.Addr})
+		}
+	}
+	return members
 }
 
 // greetVoters returns the greetings of the other voters that answer.
