@@ -23,6 +23,7 @@ const (
 	clientsCut       = "cut from the clients"
 	containerFreeze  = "container freeze"
 	machineFreeze    = "machine freeze"
+	starvation       = "starvation"
 	isolation        = "isolation"
 	lostDirectory    = "lost directory"
 	damagedFile      = "damaged file"
@@ -38,7 +39,7 @@ var faults = []*kind{
 	{machineCrash, 4, oneMachine, powerLoss, crashMachine},
 	{containerFreeze, 3, oneMachine, silences | stalls, freezeContainer},
 	{machineFreeze, 3, oneMachine, silences | stalls, func(s *strike) func() { return s.machine.Freeze() }},
-	{"starvation", 2, oneMachine, silences | stalls, starve},
+	{starvation, 2, oneMachine, silences | stalls, starve},
 	{"throttling", 1, oneMachine, silences | stalls, throttle},
 	{fullDisk, 2, oneMachine, fills, fillDisk},
 	{"slow disk", 1, oneMachine, stalls, slowDisk},

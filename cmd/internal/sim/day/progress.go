@@ -51,7 +51,11 @@ func checkProgress(strikes []*strike) error {
 		return forAll(requests, func(request []string) error {
 			for time.Since(began) < progressLimit {
 				time.Sleep(visitEvery)
-				if err := awaitService(g, addr, progressLimit-visitEvery, request); err != nil && !interruptsRepair(strikes[0]) {
+				err := awaitService(g, addr, progressLimit-visitEvery, request)
+				if err != nil && slices.ContainsFunc(strikes, starvesHolder) {
+					err = awaitService(g, addr, progressLimit, request)
+				}
+				if err != nil && !interruptsRepair(strikes[0]) {
 					return fmt.Errorf("progress: only %s ails, but %w", ailing.Name, err)
 				}
 			}
@@ -68,6 +72,12 @@ func leavesNoReplica(s *strike) bool {
 	betweenReplicas := len(servers(g)) == 3 && len(except(except(servers(g), s.machine), s.farEnd)) == 1 && !slices.Contains(ends, g.Master())
 	hidesHolder := betweenReplicas && g.Holder() != nil && slices.Contains(ends, g.Holder()) && slices.Contains(except(ends, g.Holder()), g.Leader())
 	return len(servers(g)) <= 3 && (slices.ContainsFunc(except(servers(g), s.machine), differs) || hidesHolder)
+}
+
+// starvesHolder reports whether the proxy at the floating address lacks CPU time. If it still passes its health tests, it
+// looks like an overloaded one, and keeps the address. Its clients must be served, but may wait twice as long.
+func starvesHolder(s *strike) bool {
+	return s.kind.name == starvation && s.group.Holder() == s.machine && (s.component == nil || s.component == s.machine.Proxy)
 }
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.

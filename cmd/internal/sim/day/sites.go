@@ -81,11 +81,21 @@ func (s *sites) switches() []pair.Interval {
 	return s.pair.Switches()
 }
 
-func (s *sites) settle() error {
+// awaitWhole waits for each group. A stuck or fenced site is not whole, so the operator attends to the pair first, and
+// again once the primary is whole: a failover that the faults have caused may come after their end.
+func (s *sites) awaitWhole() error {
 	if s.pair == nil {
-		return nil
+		return s.groups[0].AwaitWhole(recoveryLimit)
 	}
-	return s.pair.Settle()
+	for _, site := range []func() *deploy.Group{s.pair.Primary, s.pair.Standby} {
+		if err := s.pair.Settle(); err != nil {
+			return err
+		}
+		if err := site().AwaitWhole(recoveryLimit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // finish checks the state of the deployment at rest.
