@@ -1,6 +1,7 @@
 package aof
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,5 +25,8 @@ func TestOverwritingIsNoticedDuringABackgroundSync(t *testing.T) {
 	}
 	if !l.Overwritten() {
 		t.Error("the overwritten file counts as intact")
+	}
+	if at, err := file.(io.Seeker).Seek(0, io.SeekCurrent); at != l.size || err != nil {
+		t.Errorf("the check has moved the file's position to %d: %v", at, err)
 	}
 }

@@ -106,7 +106,10 @@ func (d *day) report(err error) {
 
 // awaitWhole checks that the deployment recovers by itself once all faults have ended.
 func (d *day) awaitWhole() {
-	d.report(d.sites.awaitWhole())
+	d.report(d.sites.settle()) // a stuck or fenced site is not whole
+	for _, g := range d.sites.groups {
+		d.report(g.AwaitWhole(recoveryLimit))
+	}
 	d.wholeAt = time.Now()
 }
 
