@@ -309,6 +309,24 @@ func TestLeaderGivesWayToTheLongestLog(t *testing.T) {
 	}
 }
 
+// A former leader's uncommitted entries win it no vote.
+func TestLongLogOfAnEarlierTermIsNoSuccessor(t *testing.T) {
+	simulated(t, func(t *testing.T) {
+		c, network := linkedTrio(t, raftTimeout)
+		leader := c.commit("one")
+		current, former := c.followersOf(leader)
+		network.set(dropEntries(func(_, to string) bool { return to == former.ID() }))
+		if err := propose(leader, "two"); err != nil {
+			t.Fatal(err)
+		}
+		last := leader.raft.LastIndex()
+		ready := []Greeting{{ID: former.ID(), Entries: last + 10}, {ID: current.ID(), Entries: last}}
+		if got := leader.bestSuccessor(ready, leader.Term()); got.ID != current.ID() {
+			t.Errorf("the successor is %s, which lacks a committed entry", got.ID)
+		}
+	})
+}
+
 // Nobody could be elected, and a leader without commits can still grant leases. Its heartbeats pass through raft's main
 // goroutine at the follower, and do not wait for the disk there.
 func TestLeaderStaysIfTheFollowersDiskHangs(t *testing.T) {

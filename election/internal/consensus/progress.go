@@ -47,22 +47,37 @@ func (n *Node) Behind() (ids []string) {
 type commits struct {
 	mu      sync.Mutex
 	term    uint64
-	waiting int           // attempts without an outcome
-	since   time.Time     // when the leader began to wait for a commit; zero if it does not
-	proven  time.Time     // until when the last commit makes a proof unnecessary
-	took    time.Duration // the last commit
+	waiting int       // attempts without an outcome
+	since   time.Time // when the leader began to wait for a commit; zero if it does not
+	proof   proof
+}
+
+// proof is the last commit that did not overlap with the one before.
+type proof struct {
+	ended time.Time
+	took  time.Duration
+	until time.Time // no further proof is needed before
 }
 
 // proofPause is how many times its duration a commit counts as a proof. On slow disks, frequent proofs would be in
 // the way of a failover. The faster of the last two commits decides, because a single slow one says nothing of the disks.
 const proofPause = 20
 
+// after returns the proof that a further commit leaves. Commits that overlap may have waited for the same stall.
+func (p proof) after(began, ended time.Time) proof {
+	if began.Before(p.ended) {
+		return p
+	}
+	took := ended.Sub(began)
+	return proof{ended: ended, took: took, until: ended.Add(min(proofPause*min(took, p.took), time.Minute))}
+}
+
 // begin records an attempt. The caller reports its outcome to end.
 func (c *commits) begin(term uint64, began time.Time) (end func(committed bool, now time.Time)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if term > c.term {
-		c.term, c.waiting, c.since, c.proven = term, 0, time.Time{}, time.Time{}
+		c.term, c.waiting, c.since, c.proof = term, 0, time.Time{}, proof{}
 	}
 	if term == c.term {
 		c.waiting++
@@ -80,9 +95,7 @@ func (c *commits) begin(term uint64, began time.Time) (end func(committed bool, 
 		if !committed {
 			return
 		}
-		took := now.Sub(began)
-		c.proven = now.Add(min(proofPause*min(took, c.took), time.Minute))
-		c.since, c.took = time.Time{}, took
+		c.since, c.proof = time.Time{}, c.proof.after(began, now)
 		if c.waiting > 0 {
 			c.since = now
 		}
@@ -101,7 +114,7 @@ func (c *commits) stalled(term uint64, now time.Time) time.Duration {
 func (c *commits) wantsProof(term uint64, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return term != c.term || c.waiting == 0 && (!c.since.IsZero() || now.After(c.proven))
+	return term != c.term || c.waiting == 0 && (!c.since.IsZero() || now.After(c.proof.until))
 }
 
 // logCopy says how much of a leader's log a follower has confirmed.

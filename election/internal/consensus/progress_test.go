@@ -29,3 +29,14 @@ func TestOnlySlowCommitsInARowDelayTheProof(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitsThatShareAStallCountOnce(t *testing.T) {
+	c, began := new(commits), time.Now()
+	ended := began.Add(3 * time.Second)
+	first, second := c.begin(1, began), c.begin(1, began.Add(time.Millisecond))
+	first(true, ended)
+	second(true, ended)
+	if !c.wantsProof(1, ended.Add(5*time.Second)) {
+		t.Error("no proof is due 5 s after the stall")
+	}
+}

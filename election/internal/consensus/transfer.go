@@ -82,14 +82,13 @@ func (n *Node) StepDown() error {
 	if len(others) == 0 {
 		return errors.New("raft: no other sentinel has a vote")
 	}
-	return n.Transfer(n.mostUpToDate(others).ID)
+	term := n.Term()
+	return n.Transfer(slices.MaxFunc(others, func(a, b Member) int { return n.compareProgress(a.ID, b.ID, term) }).ID)
 }
 
-func (n *Node) mostUpToDate(members []Member) Member {
-	term := n.Term()
-	return slices.MaxFunc(members, func(a, b Member) int {
-		return cmp.Or(cmp.Compare(n.copies.of(a.ID, term).index, n.copies.of(b.ID, term).index), n.Heard(a.ID).Compare(n.Heard(b.ID)))
-	})
+// compareProgress orders two members by the entries that they have confirmed, and then by their last reply.
+func (n *Node) compareProgress(a, b string, term uint64) int {
+	return cmp.Or(cmp.Compare(n.copies.of(a, term).index, n.copies.of(b, term).index), n.Heard(a).Compare(n.Heard(b)))
 }
 
 // Resign offers the leadership to the members with the given IDs, one after the other, until this member
@@ -130,7 +129,7 @@ func (n *Node) GiveWay(ctx context.Context) (successor string, err error) {
 	if n.Stalled() == 0 {
 		return "", errors.New("it has committed an entry meanwhile")
 	}
-	m := n.mostUpToDate(withLongestLog(ready))
+	m := n.bestSuccessor(ready, term)
 	if slices.ContainsFunc(greetings, Greeting.New) && !n.hasWholeLog(m.ID, term) {
 		return "", errors.New("a sentinel has an empty log, and no other has the whole log")
 	}
@@ -165,16 +164,15 @@ func (n *Node) readyAmong(greetings []Greeting) (ready []Greeting) {
 	return ready
 }
 
-// withLongestLog returns the members for which all the others would vote. It goes by their own word, because a member
-// may have stored entries whose confirmation was lost.
-func withLongestLog(greetings []Greeting) (members []Member) {
-	longest := slices.MaxFunc(greetings, func(a, b Greeting) int { return cmp.Compare(a.Entries, b.Entries) })
-	for _, g := range greetings {
-		if g.Entries == longest.Entries {
-			members = append(members, Member{g.ID, g.Addr})
-		}
-	}
-	return members
+// bestSuccessor returns the member for which the others would vote. It must have confirmed the committed entries, or
+// its log may be long only by those of an earlier leader. Beyond them its own word counts: a confirmation may be lost.
+func (n *Node) bestSuccessor(ready []Greeting, term uint64) Member {
+	committed := n.raft.CommitIndex()
+	confirmed := func(g Greeting) uint64 { return min(n.copies.of(g.ID, term).index, committed) }
+	best := slices.MaxFunc(ready, func(a, b Greeting) int {
+		return cmp.Or(cmp.Compare(confirmed(a), confirmed(b)), cmp.Compare(a.Entries, b.Entries), n.compareProgress(a.ID, b.ID, term))
+	})
+	return Member{best.ID, best.Addr}
 }
 
 // greetVoters returns the greetings of the other voters that answer.
