@@ -75,9 +75,11 @@ func leavesNoReplica(s *strike) bool {
 }
 
 // starvesHolder reports whether the proxy at the floating address lacks CPU time. If it still passes its health tests, it
-// looks like an overloaded one, and keeps the address. Its clients must be served, but may wait twice as long.
+// looks like an overloaded one, and keeps the address. It gets a second period in which to serve a client.
 func starvesHolder(s *strike) bool {
-	return s.kind.name == starvation && s.group.Holder() == s.machine && (s.component == nil || s.component == s.machine.Proxy)
+	const harmless = 50 * time.Millisecond
+	hitsProxy := s.component == nil || s.component == s.machine.Proxy
+	return s.kind.name == starvation && s.lingers > harmless && hitsProxy && s.group.Holder() == s.machine
 }
 
 // interruptsRepair reports whether a size limit at the master keeps one of two replicas loading the snapshot of a repair.

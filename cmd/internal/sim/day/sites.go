@@ -81,21 +81,18 @@ func (s *sites) switches() []pair.Interval {
 	return s.pair.Switches()
 }
 
-// awaitWhole waits for each group. A stuck or fenced site is not whole, so the operator attends to the pair first, and
-// again once the primary is whole: a failover that the faults have caused may come after their end.
-func (s *sites) awaitWhole() error {
+// settle attends to the pair, and again once the primary is whole: a failover may come after the end of its cause.
+func (s *sites) settle() error {
 	if s.pair == nil {
-		return s.groups[0].AwaitWhole(recoveryLimit)
+		return nil
 	}
-	for _, site := range []func() *deploy.Group{s.pair.Primary, s.pair.Standby} {
-		if err := s.pair.Settle(); err != nil {
-			return err
-		}
-		if err := site().AwaitWhole(recoveryLimit); err != nil {
-			return err
-		}
+	if err := s.pair.Settle(); err != nil {
+		return err
 	}
-	return nil
+	if err := s.pair.Primary().AwaitWhole(recoveryLimit); err != nil {
+		return err
+	}
+	return s.pair.Settle()
 }
 
 // finish checks the state of the deployment at rest.
