@@ -33,6 +33,8 @@ type item struct {
 	expires int64 // as PEXPIRETIME has returned it
 }
 
+func (it item) String() string { return fmt.Sprintf("%.200q (PEXPIRETIME %d)", it.value, it.expires) }
+
 // dropExpired removes the keys that have expired by now. A node that was read a moment later may lack them.
 func (c contents) dropExpired(now time.Time) {
 	const never = -1 // a key that has expired while it was read has -2

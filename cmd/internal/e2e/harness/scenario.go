@@ -189,7 +189,7 @@ func (s *Scenario) compareNodes() {
 		have.dropExpired(now)
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			if have[key] != want[key] {
-				s.T.Errorf("%s differs: %+.200v at %s, %+.200v at %s", key, want[key], nodes[0].Addr, have[key], p.Addr)
+				s.T.Errorf("%s differs: %v at %s, %v at %s", key, want[key], nodes[0].Addr, have[key], p.Addr)
 			}
 		}
 		if len(have) != len(want) {
