@@ -26,6 +26,19 @@ func (l changeLog) record(name, value string, run func() error) error {
 	return err
 }
 
+// repeat records that the last changes from before a time may have taken effect once more by now, over later ones.
+func (l changeLog) repeat(before, now time.Time) {
+	for name, changes := range l {
+		earlier := slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return !c.began.Before(before) })
+		last := changeLog{name: earlier}.possible(name, "", time.Time{})
+		for _, c := range earlier {
+			if !c.acknowledged.IsZero() && slices.Contains(last, c.value) {
+				c.acknowledged = now
+			}
+		}
+	}
+}
+
 // possible returns the values that may be in force. Changes that began before safeFrom may have been lost.
 func (l changeLog) possible(name, initial string, safeFrom time.Time) (values []string) {
 	replaced := func(at time.Time) bool {

@@ -28,3 +28,22 @@ func TestPossibleValues(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheLastEarlierChangeIsRepeated(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	l := changeLog{
+		"old": {{"first", at(1), at(2)}, {"second", at(3), at(4)}, {"own", at(6), at(7)}},
+		"new": {{"own", at(6), at(7)}},
+	}
+	want := func(name, values string) {
+		t.Helper()
+		if got := strings.Join(l.possible(name, "initial", at(0)), " "); got != values {
+			t.Errorf("%s: got %q, want %q", name, got, values)
+		}
+	}
+	l.repeat(at(5), at(8))
+	want("old", "second own")
+	want("new", "own")
+	l["old"] = append(l["old"], &change{"later", at(9), at(10)})
+	want("old", "later")
+}

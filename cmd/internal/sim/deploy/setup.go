@@ -48,6 +48,10 @@ func (g *Group) ChangeUser(r *rand.Rand) (err error) {
 	return err
 }
 
+// NoteNewCopy records that a standby has copied its source again. The source has the changes of users that the group made
+// before it became the standby, and the copy may apply them again.
+func (g *Group) NoteNewCopy(standbySince time.Time) { g.users.repeat(standbySince, time.Now()) }
+
 // ChangeSetting changes a setting of all nodes, all proxies or all sentinels.
 func (g *Group) ChangeSetting(r *rand.Rand) error {
 	name, value := pick(r, slices.Sorted(maps.Keys(harmlessSettings))...), strconv.Itoa(20000+r.IntN(10000))
