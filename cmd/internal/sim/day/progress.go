@@ -43,9 +43,12 @@ func checkProgress(strikes []*strike) error {
 			addrs = except(addrs, s.farEnd.Endpoint())
 		}
 	}
-	requests := [][]string{largeWrite, plainRead}
-	if g.Spec.Settings["read-policy"] == "replica" && leavesNoReplica(strikes[0]) {
-		requests = requests[:1]
+	var requests [][]string
+	if !cutsOffNeededReplica(strikes[0]) {
+		requests = append(requests, largeWrite)
+	}
+	if g.Spec.Settings["read-policy"] != "replica" || !leavesNoReplica(strikes[0]) {
+		requests = append(requests, plainRead)
 	}
 	return forAll(addrs, func(addr string) error {
 		return forAll(requests, func(request []string) error {
@@ -62,6 +65,12 @@ func checkProgress(strikes []*strike) error {
 			return nil
 		})
 	})
+}
+
+// cutsOffNeededReplica reports whether the master has lost its link to a replica without which a strict policy allows no
+// writes, such as the only one in another zone. To the group, that is the loss of the replica.
+func cutsOffNeededReplica(s *strike) bool {
+	return s.farEnd != nil && s.machine == s.group.Master() && !policyAllowsWrites(s.group, except(servers(s.group), s.farEnd))
 }
 
 // leavesNoReplica reports whether a proxy may have neither of two replicas for reads, although only one ails. The other
