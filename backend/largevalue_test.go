@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 )
@@ -89,6 +90,7 @@ func TestLargeRepliesOnALink(t *testing.T) {
 // The test is not parallel, because it counts the allocations of the whole process.
 func TestLargeValuesNeedNoNewBuffers(t *testing.T) {
 	const size = 300_000
+	bufpool.Drain() // earlier tests may have filled it with other sizes
 	p := begin(t, t.TempDir())
 	p.keepPipelinesWhole() // the input that a batch leaves behind needs a buffer
 	w, v := p.wire(), noise(size)

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"holdfast/backend/netio/bufpool"
 )
 
 // pipe passes a master's stream through a splitter into a replica's stream.
@@ -72,6 +74,7 @@ func TestValuesOfAllSizesSurviveReusedBuffers(t *testing.T) {
 }
 
 func TestLargeValuesNeedNoNewMemory(t *testing.T) {
+	bufpool.Drain() // earlier tests may have filled it with other sizes
 	for _, size := range []int{16 << 10, 300 << 10, 3 << 20} {
 		for _, borrow := range []bool{false, true} {
 			p, args := newPipe(), [][]byte{[]byte("SET"), []byte("k"), make([]byte, size)}

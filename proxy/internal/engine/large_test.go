@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/backend/netio/bufpool"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
@@ -84,6 +85,7 @@ func TestLargeValuesTakeNoFreshMemory(t *testing.T) {
 	_ = c.SetDeadline(time.Now().Add(patience))
 	request, want := resp.AppendCommand(nil, "EVAL", "return ARGV[1]", "0", labelled(0, size)), resp.AppendBulkString(nil, labelled(0, size))
 	got := make([]byte, len(want))
+	bufpool.Drain() // earlier tests may have filled it with other sizes
 	var before, after runtime.MemStats
 	for round := -2; round < rounds; round++ { // the first ones fill the pool
 		if round == 0 {
