@@ -44,6 +44,10 @@ func priorityZeroAfterPowerCut(g *deploy.Group, _ []*deploy.Machine) {
 		master.PowerOff()
 		master.Boot()
 		time.Sleep(10 * time.Second)
+		if g.MayWaitForRepair() { // the power cut has left a hole in the file
+			master.Repair()
+			time.Sleep(10 * time.Second)
+		}
 		setPriority(g, replicas, "100")
 		must(g.AwaitWhole(time.Minute))
 		send(g, replicas[0].Endpoint(), "RENAME", "last", "kept") // fails if the key is lost
