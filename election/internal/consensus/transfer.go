@@ -164,8 +164,8 @@ func (n *Node) readyAmong(greetings []Greeting) (ready []Greeting) {
 	return ready
 }
 
-// bestSuccessor returns the member for which the others would vote. It must have confirmed the committed entries, or
-// its log may be long only by those of an earlier leader. Beyond them its own word counts: a confirmation may be lost.
+// bestSuccessor returns the member that most likely wins. Confirmed entries count first, because a log may be long only
+// by those of an earlier leader. Beyond the committed ones its own word counts, because a confirmation may be lost.
 func (n *Node) bestSuccessor(ready []Greeting, term uint64) Member {
 	committed := n.raft.CommitIndex()
 	confirmed := func(g Greeting) uint64 { return min(n.copies.of(g.ID, term).index, committed) }

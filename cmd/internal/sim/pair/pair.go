@@ -24,7 +24,8 @@ import (
 // Pair is a primary and its standby.
 type Pair struct {
 	primary, standby site
-	turn             uint64 // in which primary was last seen to be that
+	turn             uint64    // in which primary was last seen to be that
+	swappedAt        time.Time // when the sites were last seen to have changed their roles; zero if they never have
 
 	switches  []Interval
 	promoting bool // `holdfast promote` is running
@@ -96,6 +97,7 @@ func (p *Pair) roles() (primary, standby site) {
 	old, next := p.primary.master(), p.standby.master()
 	if next != nil && next.IsPrimary() && (next.Site.Turn > p.turn || old != nil && !old.IsPrimary()) {
 		p.primary, p.standby, p.turn = p.standby, p.primary, next.Site.Turn
+		p.swappedAt = time.Now()
 	}
 	return p.primary, p.standby
 }

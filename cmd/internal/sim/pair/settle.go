@@ -1,7 +1,6 @@
 package pair
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,9 +113,7 @@ func (p *Pair) replaceCopy() error {
 	began := time.Now()
 	err := p.follow(true)
 	p.stuckAt, p.copies = time.Time{}, append(p.copies, Interval{began, time.Now()})
-	if len(p.switches) > 0 {
-		p.standby.NoteNewCopy(cmp.Or(p.switches[len(p.switches)-1].To, began))
-	}
+	p.standby.NoteNewCopy(p.swappedAt)
 	if err != nil {
 		return fmt.Errorf("holdfast follow --replace fails: %w", err)
 	}

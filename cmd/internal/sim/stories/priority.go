@@ -45,6 +45,7 @@ func priorityZeroAfterPowerCut(g *deploy.Group, _ []*deploy.Machine) {
 		master.Boot()
 		time.Sleep(10 * time.Second)
 		if g.MayWaitForRepair() { // the power cut has left a hole in the file
+			must(g.CheckDamage())
 			master.Repair()
 			time.Sleep(10 * time.Second)
 		}
