@@ -24,7 +24,8 @@ func (l *Log) Overwritten() bool {
 func (l *Log) checkEnd() error {
 	if file, ok := l.file.(io.Seeker); ok && !l.torn && !l.overwritten {
 		end, err := file.Seek(0, io.SeekEnd)
-		if l.overwritten = err == nil && end != l.size; l.overwritten {
+		l.overwritten = err == nil && end != l.size
+		if l.overwritten {
 			_, _ = file.Seek(l.size, io.SeekStart) // the position tells the Disk where the Log has left the file
 		}
 	}

@@ -188,7 +188,8 @@ func (g *Setup) setOwnUsers(users listing.Users, saved bool) {
 	if users.Equal(f.own.Users) {
 		own.Users, own.History = f.own.Users, f.own.History
 	}
-	if g.notices.due.all = true; own.Equal(f.own) && own.HasGroupPassword == f.own.HasGroupPassword && f.id == g.NodeID() {
+	g.notices.due.all = true
+	if own.Equal(f.own) && own.HasGroupPassword == f.own.HasGroupPassword && f.id == g.NodeID() {
 		return
 	}
 	f.own = own
@@ -226,7 +227,8 @@ func (g *Setup) Connected(m repl.Master) {
 		g.diverged, g.kept.outdated, outdated = true, true, true
 		f.forget()
 	}
-	if f.master = m.Addr; outdated {
+	f.master = m.Addr
+	if outdated {
 		g.mergeFiles()
 	}
 }
