@@ -30,7 +30,7 @@ func (n *Node) Challenge(ctx context.Context, addr string) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, greetingWait)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := n.connect(ctx, addr)
 	if err != nil {

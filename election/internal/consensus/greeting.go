@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"time"
 )
 
 // Greeting is how a sentinel identifies itself on its raft port.
@@ -30,16 +29,12 @@ func (g Greeting) New() bool { return g.Entries <= 1 }
 // same byte, so the listener can tell the two apart.
 const greetingRequest = "HOLDFAST RAFT 1\n"
 
-// greetingLimit is the maximum size of a Greeting in bytes, and greetingWait is the timeout for
-// receiving one.
-const (
-	greetingLimit = 4 << 10
-	greetingWait  = 2 * time.Second
-)
+// greetingLimit is the maximum size of a Greeting in bytes.
+const greetingLimit = 4 << 10
 
 // greet asks the sentinel at the raft address addr to identify itself, and returns its reply.
 func (n *Node) greet(ctx context.Context, addr string) (g Greeting, err error) {
-	ctx, cancel := context.WithTimeout(ctx, greetingWait)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := n.dial(ctx, addr)
 	if err != nil {

@@ -74,7 +74,7 @@ func Repair(ctx context.Context, cfg Config, damage *DamageError) error {
 func (n *Node) askOthers(ctx context.Context, members []Member, own Identity) (answers []Identity) {
 	for _, m := range members {
 		if m != own.Self {
-			ctx, cancel := context.WithTimeout(ctx, greetingWait)
+			ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 			answers = append(answers, n.askMember(ctx, m, own))
 			cancel()
 		}

@@ -89,7 +89,7 @@ func (n *Node) WasRemoved(ctx context.Context) bool {
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(ctx, greetingWait)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(n.Members(), func(m Member) bool { return m == own.Self })
 	answers := make(chan Identity, len(others))

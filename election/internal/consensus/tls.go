@@ -76,7 +76,7 @@ func (t *TLS) connect(ctx context.Context, conn net.Conn, addr string) (net.Conn
 
 // connect connects to the raft port of another member, with TLS if that is configured.
 func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{Control: tuneSocket}
+	d := net.Dialer{Control: tuneSocket, Timeout: networkTimeout}
 	conn, err := resolver.Default.Dial(ctx, &d, addr)
 	if conn = resolver.SmallWrites(conn); err != nil || n.cfg.TLS == nil {
 		return conn, err

@@ -21,7 +21,7 @@ var errTransferring = fmt.Errorf("%w (a leadership transfer is in progress)", Er
 var plainHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 
 // Transfer hands the leadership to the voter with that ID. It returns when this member has stepped down, or an error
-// if a step takes longer than the election timeout.
+// if a step takes longer than the election timeout and its round trips.
 func (n *Node) Transfer(id string) error {
 	others := n.otherVoters()
 	i := slices.IndexFunc(others, func(m Member) bool { return m.ID == id })
@@ -33,7 +33,8 @@ func (n *Node) Transfer(id string) error {
 	}
 	defer n.transferring.Store(false)
 	term := n.Term()
-	if !n.soon(func() bool { return !n.leadsIn(term) || n.hasWholeLog(id, term) }) {
+	catchUp := n.timeouts.current() + n.timeouts.distance() // the last entry may have to wait for the reply to an earlier request
+	if !holdsWithin(catchUp, func() bool { return !n.leadsIn(term) || n.hasWholeLog(id, term) }) {
 		return fmt.Errorf("raft: %s has not stored the whole log, so it cannot become the leader: check that it runs, and that its disk works", id)
 	}
 	return n.appoint(others[i], term)
@@ -54,7 +55,7 @@ func (n *Node) appoint(m Member, term uint64) error {
 		req := &raft.TimeoutNowRequest{RPCHeader: plainHeader}
 		return n.transport.TimeoutNow(raft.ServerID(m.ID), raft.ServerAddress(m.Addr), req, new(raft.TimeoutNowResponse))
 	})
-	if err == nil && !n.soon(func() bool { return !n.leadsIn(term) }) {
+	if err == nil && !holdsWithin(n.timeouts.current(), func() bool { return !n.leadsIn(term) }) {
 		err = errTooSlow
 	}
 	if err != nil && n.leadsIn(term) {
@@ -63,9 +64,9 @@ func (n *Node) appoint(m Member, term uint64) error {
 	return nil
 }
 
-// soon reports whether the condition comes true within an election timeout.
-func (n *Node) soon(holds func() bool) bool {
-	for deadline := time.Now().Add(n.timeouts.current()); !holds(); time.Sleep(2 * time.Millisecond) {
+// holdsWithin reports whether the condition comes true within the limit.
+func holdsWithin(limit time.Duration, holds func() bool) bool {
+	for deadline := time.Now().Add(limit); !holds(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -177,6 +178,9 @@ func (n *Node) bestSuccessor(ready []Greeting, term uint64) Member {
 
 // greetVoters returns the greetings of the other voters that answer.
 func (n *Node) greetVoters(ctx context.Context) (greetings []Greeting) {
+	const greetingTrips = 5
+	ctx, cancel := context.WithTimeout(ctx, networkTimeout+greetingTrips*n.timeouts.distance()) // a frozen voter must not delay a failover
+	defer cancel()
 	others := n.otherVoters()
 	answers := make(chan Greeting, len(others))
 	for _, m := range others {

@@ -19,9 +19,11 @@ const (
 	// rpcTimeout is the timeout for a raft request to another sentinel. It is long because that
 	// sentinel may have to finish two writes to a slow disk before it replies.
 	rpcTimeout = 8 * time.Second
-	// networkTimeout limits the duration of a dial, and how long sent TCP packets may remain
-	// unacknowledged before the connection fails.
+	// networkTimeout limits how long sent TCP packets may remain unacknowledged, also those that open a connection.
 	networkTimeout = 2 * time.Second
+	// handshakeTimeout limits a dial with all its handshakes. TCP, TLS, the password, the greeting and the identities
+	// take six round trips, which must fit on the slowest links too.
+	handshakeTimeout = 4 * time.Second
 )
 
 func (n *Node) listen() (raft.Transport, error) {
@@ -61,7 +63,7 @@ type stream struct {
 func (s *stream) Addr() net.Addr { return s.own }
 
 func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, networkTimeout))
+	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, handshakeTimeout))
 	defer cancel()
 	conn, err := s.dial(ctx, string(addr))
 	if err != nil {

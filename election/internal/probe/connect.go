@@ -93,15 +93,18 @@ func (p *Probe) connectData(ctx context.Context) (*protocol.HelloReply, error) {
 	return hello, nil
 }
 
-// dial connects, logs in and sends HELLO. The answer is nil for a plain Redis.
+// dial connects, logs in and sends HELLO. The answer is nil for a plain Redis. The connection and the requests have
+// a timeout each, because together they take four round trips.
 func (p *Probe) dial(ctx context.Context, addr string) (*client.Conn, *protocol.HelloReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
+	connecting, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
 	defer cancel()
-	conn, err := client.Dial(ctx, addr, p.opt.Client)
+	conn, err := client.Dial(connecting, addr, p.opt.Client)
 	if err != nil {
 		return nil, nil, err
 	}
-	hello, err := p.askHello(ctx, conn)
+	asking, cancel := context.WithTimeout(ctx, p.tuningInUse.Timeout)
+	defer cancel()
+	hello, err := p.askHello(asking, conn)
 	if err == nil && hello != nil {
 		err = hello.CheckGroup(p.opt.Addr, p.tuningInUse.Group)
 	}
