@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -21,16 +22,18 @@ import (
 //     master, or a replica that acknowledges writes) outweighs all ordinary nodes together.
 //  3. Another sentinel's reach must exceed the leader's for down-after-milliseconds, because sentinels
 //     detect a failure at different times. On slow or lossy links it must do so for longer.
-//  4. Transfers are at least handoverPause apart.
+//  4. If no reach is greater, transfer to a sentinel with the same reach that has been much nearer to a
+//     majority for distancesSettle. Each step of a failover costs the leader that round trip.
+//  5. Transfers are at least handoverPause apart.
 type handover struct {
-	since time.Time // since when another sentinel has reached more nodes than this one; zero if none does
+	since time.Time // since when another sentinel would be a better leader; zero if none would
 	last  time.Time // when this sentinel last tried to transfer raft leadership
 }
 
 const handoverPause = 10 * time.Second
 
 // due reports whether to transfer raft leadership now. The argument "better" is true if another
-// sentinel can contact more nodes than this one. The argument "patience" is how long that must have
+// sentinel would be a better leader. The argument "patience" is how long that must have
 // been so. Transfers are also at least handoverPause apart.
 func (h *handover) due(better bool, patience time.Duration, now time.Time) bool {
 	switch {
@@ -47,25 +50,49 @@ func (h *handover) due(better bool, patience time.Duration, now time.Time) bool 
 }
 
 // handOver transfers raft leadership to a sentinel that reaches more of the required nodes than this
-// one. The handover type documents the rules.
+// one, or is much nearer to the other sentinels. The handover type documents the rules.
 func (l *loop) handOver(state *group.State, now time.Time) {
 	own := l.ownReport(state, now)
+	greatest, equals := l.compareReach(state, own, now)
+	nearer := l.reportedDistances(now).muchNearer(l.id, equals, l.members.voterIDs())
+	patience := distancesSettle
+	if greatest != "" {
+		patience = longestDownAfter(state) + l.slack()
+	}
+	switch {
+	case !l.handover.due(cmp.Or(greatest, nearer) != "" && !own.Tilt, patience, now):
+	case greatest != "":
+		l.transfer(greatest, "reaches nodes that this one does not: "+beyond(l.reports[greatest], own))
+	default:
+		l.transfer(nearer, "is much nearer to the other sentinels than this one: check the network of this machine")
+	}
+}
+
+func longestDownAfter(state *group.State) (d time.Duration) {
+	for _, g := range state.Groups {
+		d = max(d, g.Settings.DownAfter)
+	}
+	return d
+}
+
+// compareReach looks at the followers that could lead. It returns the one with the greatest reach, if that exceeds the
+// leader's, and those whose reach equals the leader's.
+func (l *loop) compareReach(state *group.State, own report, now time.Time) (greatest string, equals []string) {
 	mine := reach(state, own)
-	successor, most := "", mine
+	most := mine
 	for _, id := range state.SentinelIDs() {
 		r, known := l.reports[id]
-		if n := reach(state, r); known && !r.Tilt && !l.seemsDeaf(id) && now.Sub(r.at) < reportFresh && n > most {
-			successor, most = id, n
+		if !known || r.Tilt || l.seemsDeaf(id) || now.Sub(r.at) >= reportFresh {
+			continue
+		}
+		switch n := reach(state, r); {
+		case n > most:
+			greatest, most = id, n
+		case n == mine:
+			equals = append(equals, id)
 		}
 	}
-	patience := time.Duration(0)
-	for _, g := range state.Groups {
-		patience = max(patience, g.Settings.DownAfter)
-	}
-	if !l.handover.due(successor != "" && !own.Tilt, patience+l.slack(), now) {
-		return
-	}
-	l.transfer(successor, "reaches nodes that this one does not: "+beyond(l.reports[successor], own))
+	return greatest, equals
 }
 
 // seemsDeaf reports whether a follower would get no reports as the leader.

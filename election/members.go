@@ -43,6 +43,13 @@ func (m *members) has(id string) bool {
 	return membership.Contains(m.voters, id) || membership.Contains(m.joining, id)
 }
 
+func (m *members) voterIDs() (ids []string) {
+	for _, voter := range m.voters {
+		ids = append(ids, voter.ID)
+	}
+	return ids
+}
+
 // majority reports whether counts is true for a majority of the voters.
 func (m *members) majority(counts func(id string) bool) bool {
 	n := 0

@@ -192,7 +192,9 @@ func (l *loop) versions(g *group.Group, now time.Time) map[string]string {
 }
 
 func (l *loop) sendReport(p *peer, r report, now time.Time) {
-	b, err := json.Marshal(r.Report)
+	sent := r.Report
+	sent.Trips = l.ownDistances() // not a part of r, because jitter is no change that deserves a report of its own
+	b, err := json.Marshal(sent)
 	if err != nil { // no field of a report can fail to marshal
 		panic(err)
 	}

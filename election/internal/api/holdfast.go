@@ -182,6 +182,8 @@ type Report struct {
 
 	Deaf   bool              `json:"deaf,omitempty"`   // the sender has heard no majority since it gave up the leadership for that reason
 	Served map[string]uint64 `json:"served,omitempty"` // by group, the generation of the floating address whose holder the sender hears serve
+
+	Trips map[string]time.Duration `json:"trips,omitempty"` // the usual round trip to each sentinel that answers the sender, by ID
 }
 
 // report handles HOLDFAST REPORT, with which a follower sends its view of the nodes to the raft

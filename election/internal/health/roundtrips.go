@@ -22,6 +22,9 @@ func (r *RoundTrips) Add(d time.Duration) {
 	r.worst = sorted[len(sorted)-2]
 }
 
+// Measured reports whether any reply has been recorded.
+func (r *RoundTrips) Measured() bool { return r.count > 0 }
+
 // Usual returns the delay of the link itself. It takes the best of a few replies, because a new connection, a lost
 // packet or a busy process delays only some of them. Below a few milliseconds it is 0, so that noise
 // changes no timeout on a fast network.

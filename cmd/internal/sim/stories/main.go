@@ -22,7 +22,8 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"hidden-master": hiddenMaster, "hidden-successor": hiddenSuccessor, "subscriber-after-pause": subscriberAfterPause,
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
-	"rolled-back-file": rolledBackFile,
+	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
+	"distant-restart": distantRestart,
 }
 
 func main() {
