@@ -39,6 +39,7 @@ type member struct {
 	hindered    workload.Spans // its load-balanced proxy may have been unable to renew its session
 	messageLog  uint64
 	loaded      time.Time // when messageLog last changed
+	firstSeen   time.Time
 	lastSeen    time.Time
 }
 
@@ -100,7 +101,7 @@ func (c *chronicle) glanceAtMembers() {
 	for _, machine := range servers(c.group) {
 		m := c.member(machine)
 		if m == nil {
-			m = &member{Machine: machine}
+			m = &member{Machine: machine, firstSeen: time.Now()}
 			c.members = append(c.members, m)
 		}
 		m.glance(first)

@@ -19,6 +19,7 @@ const (
 	groupCut         = "partition"
 	closedPort       = "closed port"
 	sizeLimit        = "size limit"
+	slowedLink       = "slow link"
 	oneWayCut        = "one-way cut"
 	clientsCut       = "cut from the clients"
 	containerFreeze  = "container freeze"
@@ -59,7 +60,7 @@ var faults = []*kind{
 	{clientsCut, 1, oneMachine, silences, cutClients},
 	{closedPort, 3, oneMachine, silences, closePorts},
 	{sizeLimit, 2, oneMachine, silences, limitSize},
-	{"slow link", 2, oneMachine, silences, slowLink},
+	{slowedLink, 2, oneMachine, silences, slowLink},
 	{"packet loss", 1, oneMachine, silences, losePackets},
 	{"resets", 2, oneMachine, resets, resetConnections},
 }

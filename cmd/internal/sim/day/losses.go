@@ -103,7 +103,7 @@ func (a announcement) allCopiesFailed() bool {
 
 // oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
 func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
-	if a.day.acceptsLoss() && a.choseDamaged() { // its file was cut at the damage, and the choice waits for no better copy
+	if a.day.acceptsLoss() && a.choseIncomplete() { // the choice waits for no better copy
 		return a.day.began, true
 	}
 	if a.day.acceptsLoss() || a.first(wipes) != nil || a.wasForced() { // the survivors may have lagged since the first fault
@@ -112,11 +112,19 @@ func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
 	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), !a.day.isDurable()
 }
 
-// choseDamaged reports whether the next master is a node whose files an event has just damaged.
-func (a announcement) choseDamaged() bool {
+// choseIncomplete reports whether the next master may lack old writes too: it has joined during the faults, or one of
+// them has damaged its files.
+func (a announcement) choseIncomplete() bool {
 	next := slices.IndexFunc(a.masters, func(m workload.Reign) bool { return !m.From.Before(a.span.To) })
-	return next >= 0 && slices.ContainsFunc(a.strikes, func(s *strike) bool {
-		return s.hitsNode(wipes) && s.kind.name != lostDirectory && s.machine == a.group.MasterAfter(next)
+	if next < 0 {
+		return false
+	}
+	chosen := a.group.MasterAfter(next)
+	if m := a.member(chosen); m != nil && m.firstSeen.After(a.span.From) {
+		return true
+	}
+	return slices.ContainsFunc(a.strikes, func(s *strike) bool {
+		return s.hitsNode(wipes) && s.kind.name != lostDirectory && s.machine == chosen
 	})
 }
 

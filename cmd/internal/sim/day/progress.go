@@ -54,7 +54,7 @@ func checkProgress(strikes []*strike) error {
 		return forAll(requests, func(request []string) error {
 			for time.Since(began) < progressLimit {
 				time.Sleep(visitEvery)
-				err := awaitService(g, addr, progressLimit-visitEvery, request)
+				err := awaitService(g, addr, progressLimit+slowTrips(strikes)-visitEvery, request)
 				if err != nil && slices.ContainsFunc(strikes, starvesHolder) {
 					err = awaitService(g, addr, progressLimit, request)
 				}
@@ -65,6 +65,17 @@ func checkProgress(strikes []*strike) error {
 			return nil
 		})
 	})
+}
+
+// slowTrips returns the time that slow links add to a failover, and to the timeouts that detect the need for one.
+func slowTrips(strikes []*strike) (d time.Duration) {
+	const trips = 6
+	for _, s := range strikes {
+		if s.kind.name == slowedLink {
+			d += trips * s.lingers
+		}
+	}
+	return d
 }
 
 // cutsOffNeededReplica reports whether the master has lost its link to a replica without which a strict policy allows no
