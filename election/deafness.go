@@ -8,6 +8,7 @@ import (
 
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
+	"holdfast/election/internal/consensus"
 )
 
 // deafness deals with a sentinel that reaches the others, while they do not reach it. A raft leader only dials, so it
@@ -96,7 +97,7 @@ func (lc local) ReadyToLead() error {
 		ready = d.isPingedByMajority(l, now) && now.Sub(d.yielded) >= handoverPause
 		roundTrip = l.roundTrip()
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), max(deafPatience, 2*lc.s.settings.Config().Raft.Timeout)+5*roundTrip)
+	ctx, cancel := context.WithTimeout(context.Background(), max(deafPatience, 2*lc.s.settings.Config().Raft.Timeout)+consensus.HandshakeTrips*roundTrip)
 	defer cancel()
 	if !ready || !lc.s.raft.CouldWin(ctx) {
 		return errors.New("ERR this sentinel has no contact with a majority")

@@ -16,11 +16,12 @@ const (
 )
 
 // toMajority returns the round trip within which a sentinel reaches a majority of the voters. As the leader, it would
-// need that long for each commit.
+// need that long for each commit. Only voters with distances of their own count, or else one that does not report
+// would seem near to everybody but the leader.
 func (d distances) toMajority(id string, voters []string) (_ time.Duration, reaches bool) {
 	var trips []time.Duration
 	for _, other := range voters {
-		if trip, answers := d[id][other]; answers || other == id {
+		if trip, answers := d[id][other]; answers && d[other] != nil || other == id {
 			trips = append(trips, trip)
 		}
 	}
@@ -40,11 +41,19 @@ func (d distances) muchNearer(leader string, candidates, voters []string) (neare
 	}
 	limit := min(own/2, own-worthMoving)
 	for _, id := range candidates {
-		if trip, reaches := d.toMajority(id, voters); reaches && trip < limit {
+		if trip, reaches := d.toMajority(id, voters); reaches && trip < limit && slices.Contains(voters, id) {
 			nearest, limit = id, trip
 		}
 	}
 	return nearest
+}
+
+// nearerSuccessor returns one of the candidates that would commit much faster than this leader, or "". The candidate
+// must keep up with the log, because its distances say nothing about its disk or its raft port.
+func (l *loop) nearerSuccessor(candidates []string, now time.Time) string {
+	behind := l.s.raft.Behind()
+	candidates = slices.DeleteFunc(candidates, func(id string) bool { return slices.Contains(behind, id) })
+	return l.reportedDistances(now).muchNearer(l.id, candidates, l.members.voterIDs())
 }
 
 // reportedDistances returns the distances according to the followers' recent reports. The leader's own come from there

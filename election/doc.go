@@ -11,7 +11,7 @@
 // publishes its events (internal/events), notifies the proxies and wakes its own loop.
 //
 // If the leader fails, its successor resumes from the committed state and the nodes' replies. A leader that
-// cannot reach a required node transfers leadership to a sentinel that can.
+// cannot reach a required node transfers leadership to a sentinel that can, and a distant one to a nearer one.
 //
 // docs/internals/safety.md explains the failover rules. docs/internals/protocol.md describes the commands between sentinels,
 // nodes and proxies.

@@ -1,7 +1,6 @@
 package election
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -26,45 +25,48 @@ import (
 //     majority for distancesSettle. Each step of a failover costs the leader that round trip.
 //  5. Transfers are at least handoverPause apart.
 type handover struct {
-	since time.Time // since when another sentinel would be a better leader; zero if none would
-	last  time.Time // when this sentinel last tried to transfer raft leadership
+	greater, nearer streak    // of rules 3 and 4
+	last            time.Time // when this sentinel last tried to transfer raft leadership
 }
 
 const handoverPause = 10 * time.Second
 
-// due reports whether to transfer raft leadership now. The argument "better" is true if another
-// sentinel would be a better leader. The argument "patience" is how long that must have
-// been so. Transfers are also at least handoverPause apart.
-func (h *handover) due(better bool, patience time.Duration, now time.Time) bool {
+// streak records since when a condition has held without a break.
+type streak struct{ since time.Time }
+
+// lasts records whether the condition holds now, and reports whether it has done so for the given time.
+func (s *streak) lasts(holds bool, atLeast time.Duration, now time.Time) bool {
 	switch {
-	case !better:
-		h.since = time.Time{}
-	case h.since.IsZero():
-		h.since = now
+	case !holds:
+		s.since = time.Time{}
+	case s.since.IsZero():
+		s.since = now
 	}
-	if !better || now.Sub(h.since) < patience || !h.last.IsZero() && now.Sub(h.last) < handoverPause {
+	return holds && now.Sub(s.since) >= atLeast
+}
+
+// begin applies rule 5. It reports whether a transfer may begin now, and if so, records it.
+func (h *handover) begin(now time.Time) bool {
+	if !h.last.IsZero() && now.Sub(h.last) < handoverPause {
 		return false
 	}
-	h.since, h.last = time.Time{}, now
+	*h = handover{last: now}
 	return true
 }
 
 // handOver transfers raft leadership to a sentinel that reaches more of the required nodes than this
 // one, or is much nearer to the other sentinels. The handover type documents the rules.
 func (l *loop) handOver(state *group.State, now time.Time) {
-	own := l.ownReport(state, now)
+	h, own := &l.handover, l.ownReport(state, now)
 	greatest, equals := l.compareReach(state, own, now)
-	nearer := l.reportedDistances(now).muchNearer(l.id, equals, l.members.voterIDs())
-	patience := distancesSettle
-	if greatest != "" {
-		patience = longestDownAfter(state) + l.slack()
-	}
+	nearest := l.nearerSuccessor(equals, now)
+	forReach := h.greater.lasts(greatest != "" && !own.Tilt, longestDownAfter(state)+l.slack(), now)
+	forDistance := h.nearer.lasts(nearest != "" && !own.Tilt, distancesSettle, now)
 	switch {
-	case !l.handover.due(cmp.Or(greatest, nearer) != "" && !own.Tilt, patience, now):
-	case greatest != "":
+	case forReach && h.begin(now):
 		l.transfer(greatest, "reaches nodes that this one does not: "+beyond(l.reports[greatest], own))
-	default:
-		l.transfer(nearer, "is much nearer to the other sentinels than this one: check the network of this machine")
+	case forDistance && greatest == "" && h.begin(now):
+		l.transfer(nearest, "is much nearer to the other sentinels than this one: check the network of this machine")
 	}
 }
 

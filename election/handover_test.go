@@ -125,7 +125,7 @@ func TestHandoverHasPatience(t *testing.T) {
 		var h handover
 		var got []int
 		for i, better := range c.better {
-			if h.due(better, 2*s, t0.Add(time.Duration(i)*s)) {
+			if now := t0.Add(time.Duration(i) * s); h.greater.lasts(better, 2*s, now) && h.begin(now) {
 				got = append(got, i)
 			}
 		}

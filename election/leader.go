@@ -275,7 +275,9 @@ func (ld leader) Report(r api.Report) (members []api.Member, proxies map[string]
 			return
 		}
 		now := time.Now()
-		l.due = l.due || !reflect.DeepEqual(r, l.reports[r.ID].Report)
+		known := l.reports[r.ID].Report
+		known.Trips = r.Trips // they can wait for the next tick
+		l.due = l.due || !reflect.DeepEqual(r, known)
 		l.reports[r.ID] = report{Report: r, at: now} // also before takeOver has ended, so that a failover can begin then
 		if l.leads() {
 			members, proxies, err = l.memberStatus(now), l.answerProxies(r.Proxies), nil

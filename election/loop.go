@@ -293,7 +293,7 @@ func (l *loop) lead(term uint64) {
 		return
 	}
 	l.candidacy.note(l.term > 0, term > 0, time.Now())
-	l.term = term
+	l.term, l.handover = term, handover{last: l.handover.last}
 	l.s.scripts.SetLeader(term > 0)
 	maps.DeleteFunc(l.reports, func(_ string, r report) bool { return term == 0 || time.Since(r.at) > reportLasts })
 	for _, m := range l.groups {

@@ -58,7 +58,7 @@ func (k *peerLink) send(ctx context.Context, c peerCall) {
 		k.enqueue(func() { c.done(resp.Value{}, err) })
 		return
 	}
-	k.line.Send(c.args, k.timeout, pipeline.Exchange{Take: func(r pipeline.Reply) error {
+	k.line.Send(c.args, k.timeout+c.extra, pipeline.Exchange{Take: func(r pipeline.Reply) error {
 		k.enqueue(func() { c.done(r.Value, cmp.Or(r.Broken, r.Refused)) })
 		return r.Broken
 	}})

@@ -14,6 +14,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/internal/api"
+	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/events"
 	"holdfast/election/internal/failover"
 	"holdfast/election/internal/group"
@@ -56,6 +57,8 @@ type peerCall struct {
 	args []string
 	slow bool                    // the other sentinel may wait for third ones before it replies
 	done func(resp.Value, error) // called in the main loop with the reply; it may set loop.due to make the loop run again
+
+	extra time.Duration // added to the timeout of the reply
 }
 
 // Intervals and limits of requests between sentinels.
@@ -110,13 +113,14 @@ func (p *peer) call(args []string, done func(resp.Value, error)) {
 }
 
 // callSlow is call for a request whose reply may take long. It does nothing while another such request is open, so
-// that repetitions do not fill the queue.
+// that repetitions do not fill the queue. The timeout allows for a connection that the other sentinel opens to a third.
 func (p *peer) callSlow(args []string, done func(resp.Value, error)) {
 	if p.slowOpen {
 		return
 	}
 	p.slowOpen = true
-	p.queue(peerCall{args: args, slow: true, done: func(v resp.Value, err error) {
+	extra := (1 + consensus.HandshakeTrips) * p.trips.Usual()
+	p.queue(peerCall{args: args, slow: true, extra: extra, done: func(v resp.Value, err error) {
 		p.slowOpen = false
 		done(v, err)
 	}})

@@ -17,7 +17,7 @@
 // A leader that commits nothing for another reason (progress.go) can appoint a successor (transfer.go).
 //
 // Heartbeats do not wait for their replies (heartbeats.go), and the election timeout follows the round trip
-// (timeouts.go), so slow links depose no leader. IsLeader is therefore only a belief; Verify asks a majority.
+// (timeouts.go), so slow links cause no election. IsLeader is therefore only a belief; Verify asks a majority.
 //
 // The package keeps known faults of the library away: it uses neither the library's handler of heartbeats nor its
 // leadership transfer, and it joins the log to an installed snapshot itself (logbase.go). See

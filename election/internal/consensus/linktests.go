@@ -11,8 +11,8 @@ import (
 )
 
 // linkTests tests this member's links to the other voters, which raft itself uses only when it is too late: in an
-// election. On slow links the tests also keep raft's pool of connections full, because a new connection takes five round
-// trips, and a new leader needs several at once. The zero value is ready to use.
+// election. On slow links the tests also keep raft's pool of connections full, because a new connection takes
+// HandshakeTrips, and a new leader needs several at once. The zero value is ready to use.
 type linkTests struct {
 	mu    sync.Mutex
 	links map[Member]*link

@@ -178,8 +178,7 @@ func (n *Node) bestSuccessor(ready []Greeting, term uint64) Member {
 
 // greetVoters returns the greetings of the other voters that answer.
 func (n *Node) greetVoters(ctx context.Context) (greetings []Greeting) {
-	const greetingTrips = 5
-	ctx, cancel := context.WithTimeout(ctx, networkTimeout+greetingTrips*n.timeouts.distance()) // a frozen voter must not delay a failover
+	ctx, cancel := context.WithTimeout(ctx, networkTimeout+HandshakeTrips*n.timeouts.distance()) // a frozen voter must not delay a failover
 	defer cancel()
 	others := n.otherVoters()
 	answers := make(chan Greeting, len(others))

@@ -21,10 +21,13 @@ const (
 	rpcTimeout = 8 * time.Second
 	// networkTimeout limits how long sent TCP packets may remain unacknowledged, also those that open a connection.
 	networkTimeout = 2 * time.Second
-	// handshakeTimeout limits a dial with all its handshakes. TCP, TLS, the password, the greeting and the identities
-	// take six round trips, which must fit on the slowest links too.
+	// handshakeTimeout limits a dial with all its handshakes. HandshakeTrips must fit into it on the slowest links too.
 	handshakeTimeout = 4 * time.Second
 )
+
+// HandshakeTrips is the most round trips that a new connection to a raft port takes: one each for TCP, TLS, the greeting
+// and the identities, and two for the password.
+const HandshakeTrips = 6
 
 func (n *Node) listen() (raft.Transport, error) {
 	own := n.cfg.ownAddr()

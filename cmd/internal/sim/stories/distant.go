@@ -42,3 +42,17 @@ func distantRestart(g *deploy.Group, replicas []*deploy.Machine) {
 		panic("the distant sentinel or node has not returned:\n" + v.Text)
 	}
 }
+
+// distantDeafLeader makes the leader deaf while all links are slow. Its successor must first open connections of its own.
+func distantDeafLeader(g *deploy.Group, _ []*deploy.Machine) {
+	for _, m := range g.Machines() {
+		defer kernel.Impair(kernel.Impairment{To: m.Machine, Delay: 100 * time.Millisecond})()
+	}
+	time.Sleep(10 * time.Second)
+	deaf := g.Leader()
+	defer kernel.Impair(kernel.Impairment{To: deaf.Machine, Ports: deaf.Sentinel.Ports[:1]})()
+	time.Sleep(10 * time.Second)
+	if next := g.Leader(); next == nil || next == deaf {
+		panic("no other sentinel leads")
+	}
+}

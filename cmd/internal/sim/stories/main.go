@@ -23,7 +23,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
 	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
-	"distant-restart": distantRestart,
+	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader,
 }
 
 func main() {
