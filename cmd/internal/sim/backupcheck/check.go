@@ -30,11 +30,6 @@ func (b *Backup) Check(mayLose bool, copying func(time.Time) bool) error {
 	}
 	time.Sleep(b.duration("backup-interval") + uploadTime)
 	err = b.group.Operate(checkLimit, func(ctx context.Context) error {
-		if mayLose && info["holdfast_backup_branch_state"] == check.BranchContested {
-			if err := dismissRivals(ctx, info["holdfast_group"], info["master_replid"]); err != nil {
-				return fmt.Errorf("restore: %w", err)
-			}
-		}
 		s, err := openStore(ctx, info["holdfast_group"])
 		if err != nil {
 			return fmt.Errorf("restore: %w", err)

@@ -33,23 +33,6 @@ func openStore(ctx context.Context, group string) (store, error) {
 	return s, s.Open(ctx)
 }
 
-// dismissRivals runs `dismiss` for the contested branches of a group, apart from its own. After a failover with a loss,
-// the old master may be taken for a clone.
-func dismissRivals(ctx context.Context, group, own string) error {
-	branches, _, err := check.BackupOptions{}.Open(ctx, storeURL)
-	if err != nil {
-		return err
-	}
-	for _, h := range branches {
-		if b := h.Branch(); h.Group() == group && b.State == check.BranchContested && b.ID != own {
-			if err := h.(check.StoredHistory).Dismiss(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // ranges returns those that `list` calls restorable.
 func (s store) ranges() ([]check.Range, error) {
 	var out bytes.Buffer

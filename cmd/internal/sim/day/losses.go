@@ -115,17 +115,28 @@ func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
 // choseIncomplete reports whether the next master may lack old writes too: it has joined during the faults, or one of
 // them has damaged its files.
 func (a announcement) choseIncomplete() bool {
-	next := slices.IndexFunc(a.masters, func(m workload.Reign) bool { return !m.From.Before(a.span.To) })
-	if next < 0 {
-		return false
-	}
-	chosen := a.group.MasterAfter(next)
-	if m := a.member(chosen); m != nil && m.firstSeen.After(a.span.From) {
-		return true
-	}
-	return slices.ContainsFunc(a.strikes, func(s *strike) bool {
-		return s.hitsNode(wipes) && s.kind.name != lostDirectory && s.machine == chosen
+	chosen := a.chosenAfter(a.span.To)
+	return chosen != nil && (chosen.firstSeen.After(a.span.From) || slices.ContainsFunc(a.strikes, func(s *strike) bool {
+		return s.hitsNode(wipes) && s.kind.name != lostDirectory && s.machine == chosen.Machine
+	}))
+}
+
+// lostToStranger reports whether a failover with a loss has chosen a node that may never have seen the old master,
+// because it has restarted or joined.
+func (c *chronicle) lostToStranger() bool {
+	return slices.ContainsFunc(c.group.AnnouncedLosses(), func(at time.Time) bool {
+		chosen, began := c.chosenAfter(at), c.members[0].firstSeen
+		return chosen != nil && (chosen.firstSeen.After(began) || chosen.node.Overlap(workload.Span{From: began, To: at}))
 	})
+}
+
+// chosenAfter returns the member that had the first master after t, or nil if there was none or it has left.
+func (c *chronicle) chosenAfter(t time.Time) *member {
+	next := slices.IndexFunc(c.masters, func(m workload.Reign) bool { return !m.From.Before(t) })
+	if next < 0 {
+		return nil
+	}
+	return c.member(c.group.MasterAfter(next))
 }
 
 func (a announcement) wasForced() bool {

@@ -69,10 +69,10 @@ func checkProgress(strikes []*strike) error {
 
 // slowTrips returns the time that slow links add to a failover, and to the timeouts that detect the need for one.
 func slowTrips(strikes []*strike) (d time.Duration) {
-	const trips = 6
+	const trips, most = 6, 6 * time.Second
 	for _, s := range strikes {
 		if s.kind.name == slowedLink {
-			d += trips * s.lingers
+			d += min(trips*s.lingers, most)
 		}
 	}
 	return d

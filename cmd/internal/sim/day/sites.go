@@ -107,10 +107,11 @@ func (s *sites) finish(d *day) error {
 		}
 	}
 	if s.pair == nil {
-		return s.checkBackup()
+		return s.checkBackup(d)
 	}
 	e := &evening{sites: s, r: fork(d.r)}
-	for _, step := range []func() error{e.takeSnapshots, func() error { return s.checkPair(d) }, s.checkBackup, e.takeSnapshots, e.run} {
+	checkPair, checkBackup := func() error { return s.checkPair(d) }, func() error { return s.checkBackup(d) }
+	for _, step := range []func() error{e.takeSnapshots, checkPair, checkBackup, e.takeSnapshots, e.run} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -118,9 +119,14 @@ func (s *sites) finish(d *day) error {
 	return nil
 }
 
-func (s *sites) checkBackup() error {
+func (s *sites) checkBackup(d *day) error {
 	if s.backup == nil {
 		return nil
+	}
+	if slices.ContainsFunc(d.chronicles, (*chronicle).lostToStranger) {
+		if err := s.backup.DismissRivals(); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
 	}
 	return s.backup.Check(slices.ContainsFunc(s.groups, hasAnnouncedLoss), s.copying)
 }
