@@ -11,7 +11,7 @@ import (
 // distantLeader delays the packets to the leader's machine. It hands over, and the next leader stays.
 func distantLeader(g *deploy.Group, _ []*deploy.Machine) {
 	distant := g.Leader()
-	defer kernel.Impair(kernel.Impairment{To: distant.Machine, Delay: 500 * time.Millisecond})()
+	defer kernel.Impair(kernel.Impairment{To: distant.Machine, Delay: 300 * time.Millisecond})()
 	time.Sleep(10 * time.Second)
 	next := g.Leader()
 	if next == nil || next == distant {
