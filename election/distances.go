@@ -48,8 +48,8 @@ func (d distances) muchNearer(leader string, candidates, voters []string) (neare
 	return nearest
 }
 
-// nearerSuccessor returns one of the candidates that would commit much faster than this leader, or "". The candidate
-// must keep up with the log, because its distances say nothing about its disk or its raft port.
+// nearerSuccessor returns one of the candidates that is much nearer to a majority than this leader, or "". A candidate
+// that does not confirm the log is left out, because its disk or its raft port may have failed.
 func (l *loop) nearerSuccessor(candidates []string, now time.Time) string {
 	behind := l.s.raft.Behind()
 	candidates = slices.DeleteFunc(candidates, func(id string) bool { return slices.Contains(behind, id) })
@@ -68,11 +68,12 @@ func (l *loop) reportedDistances(now time.Time) distances {
 	return d
 }
 
-// ownDistances returns the usual round trips to the sentinels that answer this one.
+// ownDistances returns the usual round trips to the sentinels that answer this one. Other followers must answer at
+// their raft ports too, or this sentinel could not lead them.
 func (l *loop) ownDistances() map[string]time.Duration {
-	trips := map[string]time.Duration{}
+	trips, leader, unreached := map[string]time.Duration{}, l.raft.Leader(), l.s.raft.Unreached()
 	for id, p := range l.peers {
-		if !p.down && p.trips.Measured() {
+		if !p.down && p.trips.Measured() && (id == leader || !slices.Contains(unreached, id)) {
 			trips[id] = p.trips.Usual()
 		}
 	}

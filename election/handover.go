@@ -120,7 +120,8 @@ const reportFresh = 4 * tick
 // master as up. A group without one adds the fraction of its nodes that the sentinel can contact, as
 // weighted by reachOfNodes.
 func reach(state *group.State, r report) (sum float64) {
-	for name, g := range state.Groups {
+	for _, name := range state.Names() { // in a fixed order, so that equal reports give exactly the same sum
+		g := state.Groups[name]
 		if !g.Serving() {
 			sum += reachOfNodes(g, r.Reached[name])
 			continue

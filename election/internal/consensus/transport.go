@@ -25,9 +25,9 @@ const (
 	handshakeTimeout = 4 * time.Second
 )
 
-// HandshakeTrips is the most round trips that a new connection to a raft port takes: one each for TCP, TLS, the greeting
-// and the identities, and two for the password.
-const HandshakeTrips = 6
+// HandshakeTrips is the most round trips that a new connection to a raft port takes: one each for TCP, the greeting
+// and the identities, and two each for TLS and the password.
+const HandshakeTrips = 7
 
 func (n *Node) listen() (raft.Transport, error) {
 	own := n.cfg.ownAddr()
