@@ -35,6 +35,9 @@ const (
 	transferRetry = 2 * time.Second
 )
 
+// askReady asks another sentinel whether it hears a majority and could be elected.
+var askReady = []string{"HOLDFAST", "LEAD", "READY"}
+
 // isDeaf applies rule 1. It is true on a follower, which gets no reports.
 func (l *loop) isDeaf(now time.Time) bool {
 	return !l.members.majority(func(id string) bool { return id == l.id || now.Sub(l.reports[id].at) < reportLasts })
@@ -61,7 +64,7 @@ func (d *deafness) update(l *loop, now time.Time) {
 
 func (d *deafness) seekSuccessor(l *loop) {
 	for id, p := range l.peers {
-		p.callSlow([]string{"HOLDFAST", "LEAD", "READY"}, func(_ resp.Value, err error) {
+		p.callSlow(askReady, func(_ resp.Value, err error) {
 			if now := time.Now(); err == nil && !d.since.IsZero() && now.Sub(d.yielded) >= transferRetry {
 				d.yielded, d.standsBack = now, true
 				clear(d.pinged)

@@ -41,19 +41,11 @@ func (d distances) muchNearer(leader string, candidates, voters []string) (neare
 	}
 	limit := min(own/2, own-worthMoving)
 	for _, id := range candidates {
-		if trip, reaches := d.toMajority(id, voters); reaches && trip < limit && slices.Contains(voters, id) {
+		if trip, reaches := d.toMajority(id, voters); reaches && trip < limit {
 			nearest, limit = id, trip
 		}
 	}
 	return nearest
-}
-
-// nearerSuccessor returns one of the candidates that is much nearer to a majority than this leader, or "". A candidate
-// that does not confirm the log is left out, because its disk or its raft port may have failed.
-func (l *loop) nearerSuccessor(candidates []string, now time.Time) string {
-	behind := l.s.raft.Behind()
-	candidates = slices.DeleteFunc(candidates, func(id string) bool { return slices.Contains(behind, id) })
-	return l.reportedDistances(now).muchNearer(l.id, candidates, l.members.voterIDs())
 }
 
 // reportedDistances returns the distances according to the followers' recent reports. The leader's own come from there
@@ -73,7 +65,8 @@ func (l *loop) reportedDistances(now time.Time) distances {
 func (l *loop) ownDistances() map[string]time.Duration {
 	trips, leader, unreached := map[string]time.Duration{}, l.raft.Leader(), l.s.raft.Unreached()
 	for id, p := range l.peers {
-		if !p.down && p.trips.Measured() && (id == leader || !slices.Contains(unreached, id)) {
+		raftAnswers := id == leader || !slices.Contains(unreached, id)
+		if !p.down && p.trips.Measured() && raftAnswers {
 			trips[id] = p.trips.Usual()
 		}
 	}

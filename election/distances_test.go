@@ -25,7 +25,6 @@ func TestMuchNearerSentinel(t *testing.T) {
 		"no reports":            {"abc", "bc", links{"bc": 0}, ""},
 		"alone":                 {"a", "", nil, ""},
 		"neighbor has no vote":  {"abc", "bc", links{"ab": 530, "ac": 530, "bc": 530, "bd": 0}, ""},
-		"candidate has no vote": {"abc", "d", links{"ab": 530, "ac": 530, "bc": 530, "bd": 0, "cd": 0}, ""},
 		"one does not report":   {"abdex", "bde", links{"ab": 0, "ad": 200, "ae": 200, "bd": 200, "be": 200, "de": 0, "bx": 0}, ""},
 		"two of five are close": {"abcde", "bcde", links{"ab": 300, "ac": 300, "ad": 300, "ae": 300, "bc": 0, "bd": 300}, ""},
 		"leader's site of two":  {"abcde", "bcde", links{"ab": 0, "ac": 300, "ad": 300, "ae": 300, "cd": 40, "ce": 20, "de": 10}, "e"},

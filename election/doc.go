@@ -10,8 +10,8 @@
 // to a node, or a query to the other sentinels. Every sentinel applies each commit (internal/fsm),
 // publishes its events (internal/events), notifies the proxies and wakes its own loop.
 //
-// If the leader fails, its successor resumes from the committed state and the nodes' replies. A leader that
-// cannot reach a required node transfers leadership to a sentinel that can, and a distant one to a nearer one.
+// If the leader fails, its successor resumes from the committed state and the nodes' replies. A leader
+// transfers leadership to a sentinel that is better connected to the nodes, the proxies or the other sentinels.
 //
 // docs/internals/safety.md explains the failover rules. docs/internals/protocol.md describes the commands between sentinels,
 // nodes and proxies.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/backend/resp"
 	"holdfast/election/internal/group"
 )
 
@@ -21,15 +22,22 @@ import (
 //     master, or a replica that acknowledges writes) outweighs all ordinary nodes together.
 //  3. Another sentinel's reach must exceed the leader's for down-after-milliseconds, because sentinels
 //     detect a failure at different times. On slow or lossy links it must do so for longer.
-//  4. If no reach is greater, transfer to a sentinel with the same reach that has been much nearer to a
-//     majority for distancesSettle. Each step of a failover costs the leader that round trip.
-//  5. Transfers are at least handoverPause apart.
+//  4. If no reach is greater, transfer to a sentinel with the same reach that has heard more proxies with a
+//     floating address for proxiesSettle, and says that it could be elected. A leader can move the address
+//     only to a proxy that it hears.
+//  5. Otherwise transfer to one that is equal in both, and has been much nearer to a majority for
+//     distancesSettle. Each step of a failover costs the leader that round trip.
+//  6. Transfers are at least handoverPause apart, and go only to voters that confirm the log.
 type handover struct {
-	greater, nearer streak    // of rules 3 and 4
-	last            time.Time // when this sentinel last tried to transfer raft leadership
+	greater, hearsMore, nearer streak    // of rules 3 to 5
+	last                       time.Time // when this sentinel last tried to transfer raft leadership
 }
 
-const handoverPause = 10 * time.Second
+const (
+	handoverPause = 10 * time.Second
+	// proxiesSettle outlasts the final report of a sentinel that has stopped, and a proxy's attempts to reconnect.
+	proxiesSettle = reportFresh + 2*tick
+)
 
 // streak records since when a condition has held without a break.
 type streak struct{ since time.Time }
@@ -45,7 +53,7 @@ func (s *streak) lasts(holds bool, atLeast time.Duration, now time.Time) bool {
 	return holds && now.Sub(s.since) >= atLeast
 }
 
-// begin applies rule 5. It reports whether a transfer may begin now, and if so, records it.
+// begin applies rule 6. It reports whether a transfer may begin now, and if so, records it.
 func (h *handover) begin(now time.Time) bool {
 	if !h.last.IsZero() && now.Sub(h.last) < handoverPause {
 		return false
@@ -54,18 +62,25 @@ func (h *handover) begin(now time.Time) bool {
 	return true
 }
 
-// handOver transfers raft leadership to a sentinel that reaches more of the required nodes than this
-// one, or is much nearer to the other sentinels. The handover type documents the rules.
+// handOver transfers raft leadership to a sentinel that is better connected than this one. The
+// handover type documents the rules.
 func (l *loop) handOver(state *group.State, now time.Time) {
 	h, own := &l.handover, l.ownReport(state, now)
-	greatest, equals := l.compareReach(state, own, now)
-	nearest := l.nearerSuccessor(equals, now)
+	voters := l.members.voterIDs()
+	greatest, equals := l.compareReach(state, own, inStep(state.SentinelIDs(), voters, l.s.raft.Behind()), now)
+	hearMore, equals := compareHearing(own, equals, l.reports)
+	nearest := l.reportedDistances(now).muchNearer(l.id, equals, voters)
 	forReach := h.greater.lasts(greatest != "" && !own.Tilt, longestDownAfter(state)+l.slack(), now)
+	forProxies := h.hearsMore.lasts(len(hearMore) > 0 && !own.Tilt, proxiesSettle+l.slack(), now)
 	forDistance := h.nearer.lasts(nearest != "" && !own.Tilt, distancesSettle, now)
 	switch {
 	case forReach && h.begin(now):
 		l.transfer(greatest, "reaches nodes that this one does not: "+beyond(l.reports[greatest], own))
-	case forDistance && greatest == "" && h.begin(now):
+	case greatest != "":
+	case forProxies:
+		h.hearsMore = streak{} // paces the questions while all refuse
+		l.transferToFirstReady(hearMore, "hears more proxies than this one: check the firewall and the network of this machine")
+	case forDistance && len(hearMore) == 0 && h.begin(now):
 		l.transfer(nearest, "is much nearer to the other sentinels than this one: check the network of this machine")
 	}
 }
@@ -77,17 +92,16 @@ func longestDownAfter(state *group.State) (d time.Duration) {
 	return d
 }
 
-// compareReach looks at the followers that could lead. It returns the one with the greatest reach, if that exceeds the
+// compareReach looks at the candidates that could lead. It returns the one with the greatest reach, if that exceeds the
 // leader's, and those whose reach equals the leader's.
-func (l *loop) compareReach(state *group.State, own report, now time.Time) (greatest string, equals []string) {
+func (l *loop) compareReach(state *group.State, own report, candidates []string, now time.Time) (greatest string, equals []string) {
 	mine := reach(state, own)
 	most := mine
-	for _, id := range state.SentinelIDs() {
-		r, known := l.reports[id]
-		if !known || r.Tilt || l.seemsDeaf(id) || now.Sub(r.at) >= reportFresh {
+	for _, id := range candidates {
+		if !l.couldLead(id, now) {
 			continue
 		}
-		switch n := reach(state, r); {
+		switch n := reach(state, l.reports[id]); {
 		case n > most:
 			greatest, most = id, n
 		case n == mine:
@@ -97,9 +111,50 @@ func (l *loop) compareReach(state *group.State, own report, now time.Time) (grea
 	return greatest, equals
 }
 
+// compareHearing returns the candidates that hear more proxies with a floating address than the leader, and those that
+// hear as many.
+func compareHearing(own report, candidates []string, reports map[string]report) (more, equals []string) {
+	for _, id := range candidates {
+		switch n := reports[id].Floating; {
+		case n > own.Floating:
+			more = append(more, id)
+		case n == own.Floating:
+			equals = append(equals, id)
+		}
+	}
+	return more, equals
+}
+
+// inStep keeps the candidates that vote and confirm the log. One that does not may have a failed disk or raft port.
+func inStep(candidates, voters, behind []string) []string {
+	return slices.DeleteFunc(candidates, func(id string) bool {
+		return !slices.Contains(voters, id) || slices.Contains(behind, id)
+	})
+}
+
+// couldLead reports whether a follower has lately reported, and would do a leader's work.
+func (l *loop) couldLead(id string, now time.Time) bool {
+	r, known := l.reports[id]
+	return known && now.Sub(r.at) < reportFresh && !r.Tilt && !l.seemsDeaf(id)
+}
+
 // seemsDeaf reports whether a follower would get no reports as the leader.
 func (l *loop) seemsDeaf(id string) bool {
 	return l.reports[id].Deaf || l.peers[id] != nil && l.peers[id].down
+}
+
+// transferToFirstReady asks the candidates whether they could be elected. A firewall that cuts off the proxies may also
+// keep them from asking for votes, and a failed election would only interrupt the leases.
+func (l *loop) transferToFirstReady(candidates []string, which string) {
+	for _, id := range candidates {
+		if p := l.peers[id]; p != nil {
+			p.callSlow(askReady, func(_ resp.Value, err error) {
+				if err == nil && l.leads() && l.handover.begin(time.Now()) {
+					l.transfer(id, which)
+				}
+			})
+		}
+	}
 }
 
 func (l *loop) transfer(successor, which string) {

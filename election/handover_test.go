@@ -1,11 +1,13 @@
 package election
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
+	"holdfast/election/internal/api"
 	"holdfast/election/internal/group"
 	"holdfast/election/topology"
 )
@@ -87,6 +89,22 @@ func TestReachOfNodes(t *testing.T) {
 	}
 	if all := reachOfNodes(g, []string{"a", "b", "c", "d"}); all != 1 {
 		t.Errorf("all nodes weigh %v, and a master that serves 1", all)
+	}
+}
+
+func TestOnlyVotersThatKeepUpAreInStep(t *testing.T) {
+	got := inStep([]string{"joining", "behind", "sound"}, []string{"leader", "behind", "sound"}, []string{"behind"})
+	if !slices.Equal(got, []string{"sound"}) {
+		t.Errorf("in step: %v", got)
+	}
+}
+
+func TestCompareHearing(t *testing.T) {
+	hearing := func(n int) report { return report{Report: api.Report{Floating: n}} }
+	reports := map[string]report{"none": hearing(0), "two": hearing(2), "three": hearing(3), "four": hearing(4)}
+	more, equals := compareHearing(hearing(2), []string{"none", "two", "three", "four"}, reports)
+	if !slices.Equal(more, []string{"three", "four"}) || !slices.Equal(equals, []string{"two"}) {
+		t.Errorf("%v hear more than two, and %v as many", more, equals)
 	}
 }
 

@@ -168,8 +168,12 @@ func (l *loop) ownReport(state *group.State, now time.Time) report {
 		r.Verdicts[name] = l.verdict(g, now)
 		r.Reached[name] = l.groups[name].reached()
 		r.Proxies[name] = l.groups[name].proxies.Report(l.s.server.LiveProxies(name), l.raft.Term())
-		if f := &l.groups[name].floating; f.machines != nil && f.view(l, state, g, now).HolderServes() {
-			r.Served[name] = g.Floating.Generation
+		if f := &l.groups[name].floating; f.machines != nil {
+			v := f.view(l, state, g, now)
+			r.Floating += v.Heard()
+			if v.HolderServes() {
+				r.Served[name] = g.Floating.Generation
+			}
 		}
 	}
 	return report{Report: r}

@@ -82,7 +82,7 @@ type Local interface {
 	Pinged(by string)
 	// PeerStopped records that the sentinel with this raft ID has stopped on purpose.
 	PeerStopped(id string)
-	// ReadyToLead returns nil if this sentinel could take over from a leader that hears no majority.
+	// ReadyToLead returns nil if this sentinel hears a majority and could be elected in the leader's place.
 	ReadyToLead() error
 	// TellLeader sends HOLDFAST LEAD with args on the connection for reports, unless that is busy. It waits for no reply.
 	TellLeader(args []string)

@@ -183,6 +183,8 @@ type Report struct {
 	Deaf   bool              `json:"deaf,omitempty"`   // the sender has heard no majority since it gave up the leadership for that reason
 	Served map[string]uint64 `json:"served,omitempty"` // by group, the generation of the floating address whose holder the sender hears serve
 
+	Floating int `json:"floating,omitempty"` // how many proxies with a floating address report to the sender
+
 	Trips map[string]time.Duration `json:"trips,omitempty"` // the usual round trip to each sentinel that answers the sender, by ID
 }
 

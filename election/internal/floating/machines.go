@@ -76,6 +76,17 @@ func (v View) live() (all []machine) {
 	return all
 }
 
+// Heard returns the number of machines whose proxies have reported lately. It forgives a longer gap than isLive, so that
+// a few lost packets do not move the leadership.
+func (v View) Heard() (n int) {
+	for _, id := range v.Members {
+		if v.Now.Sub(v.Machines[id].heard) <= 2*maxGap {
+			n++
+		}
+	}
+	return n
+}
+
 // silenceLimit is how long the holder may be silent.
 func (v View) silenceLimit() time.Duration { return max(v.DownAfter, 2*maxGap) }
 

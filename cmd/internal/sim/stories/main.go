@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +23,8 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"later-power-cut": laterPowerCut, "lost-exec-reply": lostExecReply, "priority-zero": priorityZero,
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
 	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
-	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader,
+	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader, "leader-deaf-to-proxies": leaderDeafToProxies,
+	"master-deaf-to-proxies": masterDeafToProxies,
 }
 
 func main() {
@@ -32,10 +33,10 @@ func main() {
 		operator.Run("story", func() {
 			g := deploy.Start(deploy.Spec{
 				Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story",
-				Settings: settings(os.Args[1], os.Args[2]),
+				Settings: settings(os.Args[1], os.Args[2]), Floating: strings.HasSuffix(os.Args[1], "-deaf-to-proxies"),
 			}, operator, must)
 			must(g.AwaitWhole(time.Minute))
-			stories[os.Args[1]](g, slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return m == g.Master() }))
+			stories[os.Args[1]](g, besides(g, g.Master()))
 			must(g.AwaitWhole(time.Minute))
 		})
 		return 0
