@@ -29,4 +29,5 @@ EXPOSE 6379 6380 9121 16379 26379 27379
 # A node's port; a sentinel or a proxy overrides it (compose.yaml does).
 HEALTHCHECK --interval=5s --timeout=3s --start-period=10s CMD ["/holdfast", "health", "127.0.0.1:6379"]
 ENTRYPOINT ["/holdfast"]
-CMD ["node", "--bind", "*", "--protected-mode", "no", "--dir", "/data", "--appendonly", "yes", "--aof-timestamp-enabled", "yes"]
+# The node serves other hosts only with a password, such as HOLDFAST_PASSWORD.
+CMD ["node", "--bind", "*", "--dir", "/data", "--appendonly", "yes", "--aof-timestamp-enabled", "yes"]

@@ -1,6 +1,6 @@
 # A whole group: 3 nodes, 3 sentinels, and 2 proxies at ports 6380 and 6381.
 #
-#   docker compose --env-file conf/loopback.env up --build --detach
+#   docker compose up --build --detach
 #   redis-cli -p 6380 set abc hahahahah
 #   docker compose kill node1           # the endpoint stays up
 #
@@ -10,10 +10,10 @@
 # More replicas: add `--scale more-nodes=2`. A node that is recreated on its volume
 # keeps its identity; the named ones cannot be scaled, since a volume has one node.
 #
-# Without that --env-file, the endpoints are open to everybody who reaches this machine.
-# Set variables in the environment, or in that file, which takes the place of .env:
+# The endpoints are published only at 127.0.0.1. To serve other hosts, set both an
+# address and a password. Set variables in the environment, or in the file .env:
 #
-#   HOLDFAST_ADDRESS=127.0.0.1:    publish them at this address only (with the colon)
+#   HOLDFAST_ADDRESS=0.0.0.0:      publish them at this address (with the colon)
 #   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft
 #   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
 #   HOLDFAST_COMMIT                the commit that `holdfast version` reports
@@ -76,6 +76,8 @@ x-sentinel: &sentinel
     - sentinel
     - --bind
     - "*"
+    - --protected-mode
+    - "no"
     - --dir
     - /data
     - --raft.listen
@@ -152,11 +154,11 @@ services:
   proxy1:
     <<: *proxy
     command: [--admin, "0.0.0.0:9121"]
-    ports: ["${HOLDFAST_ADDRESS:-}${HOLDFAST_PORT1:-6380}:6380"]
+    ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT1:-6380}:6380"]
   proxy2:
     <<: *proxy
     command: [--admin, "0.0.0.0:9121"]
-    ports: ["${HOLDFAST_ADDRESS:-}${HOLDFAST_PORT2:-6381}:6380"]
+    ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT2:-6381}:6380"]
 
 volumes:
   node1:

@@ -77,17 +77,18 @@ func TestEveryListOfAddressesTakesEveryForm(t *testing.T) {
 
 func TestHalfUsedInputGetsAWarning(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--master a:1 --master b:1":                                 "master is given more than once",
-		"--master a:1 --master a:1":                                 "",
-		"--master a:1 --auth-pass one --auth-pass secret":           "auth-pass is given more than once",
-		"--master a:1 --group g":                                    "group is ignored",
-		"--cluster a:1 --sentinel-kind redis":                       "sentinel-kind is ignored",
-		"--cluster a:1 --cluster-rehearsal count":                   "cluster-rehearsal is ignored",
-		"--master a:1 --cluster-split no":                           "cluster-split is ignored",
-		"--master a:1 --cluster-split no --cluster-rehearsal count": "",
-		"--master a:1 --consistency fresh --read-policy nearest":    "read-policy is ignored",
-		"--master a:1 --consistency strong --read-policy master":    "",
-		"--sentinels a:1 --group g --sentinel-pass secret":          "",
+		"--master a:1 --master b:1":                                  "master is given more than once",
+		"--master a:1 --master a:1":                                  "",
+		"--master a:1 --auth-pass one --auth-pass secret":            "auth-pass is given more than once",
+		"--master a:1 --group g":                                     "group is ignored",
+		"--cluster a:1 --sentinel-kind redis":                        "sentinel-kind is ignored",
+		"--cluster a:1 --cluster-rehearsal count":                    "cluster-rehearsal is ignored",
+		"--master a:1 --cluster-split yes":                           "cluster-split is ignored",
+		"--master a:1 --cluster-split yes --cluster-rehearsal count": "",
+		"--master a:1 --read-policy nearest":                         "read-policy is ignored",
+		"--master a:1 --consistency session --read-policy nearest":   "",
+		"--master a:1 --consistency strong --read-policy master":     "",
+		"--sentinels a:1 --group g --sentinel-pass secret":           "",
 	} {
 		s, err := New[ProxyConfig](strings.Fields(flags)...)
 		if err != nil {

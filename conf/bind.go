@@ -31,3 +31,6 @@ func (c *Common) BindAddrs() []BindAddr {
 	}
 	return out
 }
+
+// IsRemote reports whether other hosts may reach the address.
+func (b BindAddr) IsRemote() bool { return b.Host != "localhost" && !net.ParseIP(b.Host).IsLoopback() }

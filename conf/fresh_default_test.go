@@ -23,9 +23,9 @@ func readsOf(t *testing.T, text, flags string) string {
 	return s.Config().Consistency + " " + s.Config().ReadPolicy
 }
 
-func TestFreshDefaultYieldsToEverySetting(t *testing.T) {
+func TestGeneratedReadPolicyIsIgnoredWhileReadsAreFresh(t *testing.T) {
 	for _, c := range []struct{ text, flags, want string }{
-		{"", "", "session prefer-replica"},
+		{"", "", "fresh prefer-replica"},
 		{bothLines, "", "fresh prefer-replica"},
 		{strings.ReplaceAll(bothLines, "\n", "\r\n"), "", "fresh prefer-replica"},
 		{bothLines, "--read-policy master", "fresh master"},
@@ -34,38 +34,40 @@ func TestFreshDefaultYieldsToEverySetting(t *testing.T) {
 		{"consistency = 'session'\n" + bothLines, "", "session master"},
 		{freshDefault + "\nread-policy = \"master\"", "", "fresh master"},
 		{freshDefault + "\nread-policy = \"nearest\"" + fallbackComment, "", "fresh nearest"},
-		{masterFallback, "", "session master"},
+		{masterFallback, "", "fresh prefer-replica"},
 	} {
 		equal(t, c.text+" "+c.flags, readsOf(t, c.text, c.flags), c.want)
 	}
 }
 
 func TestRewriteWithFreshDefault(t *testing.T) {
+	const comment = freshDefault + "\n"
 	file := filepath.Join(t.TempDir(), "proxy.toml")
 	for _, c := range []struct {
+		text   string
 		change Change
 		want   string
 	}{
-		{Change{Key: "port", Text: "1"}, "port = 1\n" + bothLines},
-		{Change{Key: "port", Text: "1"}, "port = 1\n" + bothLines},
-		{Change{Key: "read-policy", Text: "master"}, "port = 1\nread-policy = \"master\"\n" + freshDefault + "\n"},
-		{Change{Key: "read-policy", Remove: true}, "port = 1\n" + bothLines},
-		{Change{Key: "consistency", Text: "strong"}, "port = 1\nconsistency = \"strong\"\n"},
-		{Change{Key: "consistency", Remove: true}, "port = 1\n" + bothLines},
+		{"", Change{Key: "port", Text: "1"}, "port = 1\n" + comment},
+		{"port = 1\n" + comment, Change{Key: "port", Text: "1"}, "port = 1\n" + comment},
+		{"port = 1\n" + bothLines, Change{Key: "port", Text: "1"}, "port = 1\n" + comment},
+		{bothLines, Change{Key: "read-policy", Text: "master"}, "read-policy = \"master\"\n" + comment},
+		{bothLines, Change{Key: "consistency", Text: "session"}, "consistency = \"session\"\n" + comment},
 	} {
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		if err := RewriteWithFreshDefault(file, c.change); err != nil {
 			t.Fatal(err)
 		}
 		text, _ := ReadText(file)
-		equal(t, c.change.Key, text, c.want)
+		equal(t, c.text+c.change.Key, text, c.want)
 	}
 }
 
 func TestChartRepeatsTheFreshDefault(t *testing.T) {
 	template, err := ReadText("helm/holdfast/templates/_config.tpl")
-	for line := range strings.Lines(bothLines) {
-		if !strings.Contains(template, "\n"+line) {
-			t.Errorf("the chart lacks the line %q (%v)", line, err)
-		}
+	if !strings.Contains(template, "\n"+freshDefault+"\n") {
+		t.Errorf("the chart lacks the line %q (%v)", freshDefault, err)
 	}
 }

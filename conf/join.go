@@ -11,9 +11,6 @@ func (v validator) join(c *ProxyConfig) {
 			v.fault(name, "cannot be combined with join: the token names the group and is the proxy's only login, and clients log in as themselves. Remove one of them")
 		}
 	}
-	if v.find(Lookup(Proxy, "consistency"), "") == nil {
-		c.Consistency = "fresh" // the group has other proxies
-	}
 	if c.JoinFile == "" {
 		return
 	}

@@ -176,7 +176,7 @@ hold-timeout = "20s"
 	equal(t, "sentinels", c.Sentinels, []string{"10.0.0.1:26379", "10.0.0.2:26379"})
 	equal(t, "read-policy", c.ReadPolicy, "nearest")
 	equal(t, "hold-timeout", c.HoldTimeout, 20*time.Second)
-	equal(t, "consistency", c.Consistency, "session")
+	equal(t, "consistency", c.Consistency, "fresh")
 }
 
 // faults loads a text that is wrong and compares the whole message.

@@ -69,8 +69,8 @@ type ProxyConfig struct {
 	ClientRateBurst   int           `conf:"client-rate-burst"`
 	DrainTimeout      time.Duration `conf:"drain-timeout"`
 
-	// LoadBalanced says that clients can reach another proxy by reconnecting.
-	LoadBalanced bool `conf:"load-balanced"`
+	// LoadBalanced says whether clients can reach another proxy by reconnecting: "auto", "yes" or "no".
+	LoadBalanced string `conf:"load-balanced"`
 
 	// ShutdownDelay is how long the proxy keeps serving after it was told to stop.
 	ShutdownDelay time.Duration `conf:"shutdown-delay"`

@@ -58,7 +58,7 @@ func (r *reader) toml(name, data string) {
 	})
 	r.generated = r.generated || strings.HasPrefix(data, generatedHeader)
 	if r.part == Proxy {
-		r.freshDefault(name, data)
+		r.markFallback(name, data)
 	}
 }
 

@@ -40,7 +40,7 @@ type Raft struct {
 	Advertise string        `conf:"raft.advertise"` // host:port that other sentinels dial; default: this sentinel's address in Members
 	Members   []Member      `conf:"raft.members"`   // the initial raft members; all of them must be given the same list
 	Single    bool          `conf:"raft.single"`
-	TLS       string        `conf:"raft.tls"`     // no | optional | yes
+	TLS       string        `conf:"raft.tls"`     // auto | no | optional | yes
 	Timeout   time.Duration `conf:"raft.timeout"` // heartbeat and election timeout
 }
 

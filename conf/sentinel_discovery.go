@@ -13,6 +13,8 @@ const RaftOffset = 1000
 type Discovery struct {
 	MyID  string            // from the line `sentinel myid`, which redis-sentinel writes; may be empty
 	Known map[string]string // from the `sentinel known-sentinel` lines: each sentinel's ID, by its host:port
+
+	Protected bool // protected-mode yes is set explicitly, so that without a password the raft port stays on loopback
 }
 
 // discovery validates a sentinel without raft.members, raft.single and join.
@@ -26,6 +28,7 @@ func (v validator) discovery(c *SentinelConfig) {
 		v.fault("port", "must be between 1 and %d, because the raft port is port + %d; or set raft.listen", 65535-RaftOffset, RaftOffset)
 	}
 	c.Discovery = &v.discovered
+	c.Discovery.Protected = c.ProtectedMode && v.find(Lookup(Sentinel, "protected-mode"), "") != nil
 	v.warnings = slices.DeleteFunc(v.warnings, func(w Warning) bool { return w.Key == "sentinel myid" || w.Key == "sentinel known-sentinel" })
 	if v.asksToListenEverywhere(c) {
 		bind, at := Lookup(Sentinel, "bind"), v.at("protected-mode", "")

@@ -31,7 +31,7 @@ write-acks = 0
 `, "--monitor.mymaster.quorum", "1", "--raft.timeout", "300ms", "--monitor.third.one.master", "h:1")
 	equal(t, "raft", c.Raft, Raft{
 		ID: "s1", Listen: "0.0.0.0:27379", Advertise: "10.0.0.1:27379", Timeout: 300 * time.Millisecond,
-		Members: []Member{{"s1", "10.0.0.1:27379"}, {"s2", "10.0.0.2:27379"}, {"s3", "10.0.0.3:27379"}}, TLS: "no",
+		Members: []Member{{"s1", "10.0.0.1:27379"}, {"s2", "10.0.0.2:27379"}, {"s3", "10.0.0.3:27379"}}, TLS: "auto",
 	})
 	if len(c.Monitors) != 3 {
 		t.Fatalf("%d monitors", len(c.Monitors))
@@ -95,13 +95,13 @@ func TestALoneSentinel(t *testing.T) {
 		flags []string
 		want  Raft
 	}{
-		{nil, Raft{ID: "s1", Listen: "127.0.0.1:27379", Advertise: "127.0.0.1:27379", Members: []Member{{"s1", "127.0.0.1:27379"}}, TLS: "no"}},
+		{nil, Raft{ID: "s1", Listen: "127.0.0.1:27379", Advertise: "127.0.0.1:27379", Members: []Member{{"s1", "127.0.0.1:27379"}}, TLS: "auto"}},
 		{[]string{"--port", "5000", "--raft.id", "x"},
-			Raft{ID: "x", Listen: "127.0.0.1:6000", Advertise: "127.0.0.1:6000", Members: []Member{{"x", "127.0.0.1:6000"}}, TLS: "no"}},
+			Raft{ID: "x", Listen: "127.0.0.1:6000", Advertise: "127.0.0.1:6000", Members: []Member{{"x", "127.0.0.1:6000"}}, TLS: "auto"}},
 		{[]string{"--raft-listen", "10.0.0.1:1"},
-			Raft{ID: "s1", Listen: "10.0.0.1:1", Advertise: "10.0.0.1:1", Members: []Member{{"s1", "10.0.0.1:1"}}, TLS: "no"}},
+			Raft{ID: "s1", Listen: "10.0.0.1:1", Advertise: "10.0.0.1:1", Members: []Member{{"s1", "10.0.0.1:1"}}, TLS: "auto"}},
 		{[]string{"--raft.members", "s9=10.0.0.1:1"},
-			Raft{ID: "s9", Listen: "10.0.0.1:1", Advertise: "10.0.0.1:1", Members: []Member{{"s9", "10.0.0.1:1"}}, TLS: "no"}},
+			Raft{ID: "s9", Listen: "10.0.0.1:1", Advertise: "10.0.0.1:1", Members: []Member{{"s9", "10.0.0.1:1"}}, TLS: "auto"}},
 	} {
 		s, err := New[SentinelConfig](append(c.flags, "--raft-single", "yes", "--sentinel", "monitor m 10.0.0.1 6379 1")...)
 		if err != nil {

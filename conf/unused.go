@@ -13,7 +13,7 @@ var unused = []struct {
 	{"cluster-rehearsal", map[string]string{"sentinels": "", "join": "", "master": ""}, "the back end is a cluster already"},
 	{"subscriber-gaps", map[string]string{"sentinel-kind": "holdfast", "master": "", "cluster": ""}, "a group's subscribers miss no messages"},
 	{"read-policy", map[string]string{"consistency": "strong"}, "with consistency strong, the master answers all reads"},
-	{"read-policy", map[string]string{"consistency": "fresh", "sentinels": "", "join": ""}, "with consistency fresh and without sentinels, the master answers all reads"},
+	{"read-policy", map[string]string{"consistency": "fresh", "sentinels": "", "join": ""}, `without sentinels, the master answers all fresh reads; replicas need consistency = "session"`},
 	{"client-rate-burst", map[string]string{"client-rate-limit": "0"}, "it applies only with client-rate-limit"},
 	{"unixsocketperm", map[string]string{"unixsocket": ""}, "it applies only with unixsocket"},
 	{"backup-credentials backup-recipients", map[string]string{"backup-url": ""}, "it applies only with backup-url"},

@@ -142,9 +142,10 @@ var errNoMembers = errors.New("a sentinel needs raft.members, the same list on e
 // would each elect their own master.
 func (v validator) raft(c *SentinelConfig) {
 	r := &c.Raft
-	if t := c.TLS; r.TLS != "no" && t.GroupCA != "" {
+	asksForTLS := r.TLS == "yes" || r.TLS == "optional"
+	if t := c.TLS; asksForTLS && t.GroupCA != "" {
 		v.fault("raft.tls", "cannot be combined with tls-group-ca, which already secures the raft port: remove one of them")
-	} else if r.TLS != "no" && (t.CertFile == "" || t.KeyFile == "" || t.CACertFile == "" && t.CACertDir == "") {
+	} else if asksForTLS && (t.CertFile == "" || t.KeyFile == "" || t.CACertFile == "" && t.CACertDir == "") {
 		v.fault("raft.tls", "needs tls-cert-file, tls-key-file, and tls-ca-cert-file or tls-ca-cert-dir")
 	}
 	if r.Single {

@@ -97,6 +97,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"localProxy.loadBalanced=true":                                      "loadBalanced",
 		"mesh=istio":                                                        "istio-ambient",
 		"node.livenessProbe.period=1":                                       "period",
+		"metrics.podMonitor=true":                                           "networkPolicy.monitoring",
 		"metrics.rules=true":                                                "set metrics.podMonitor",
 		"auth.password=x,auth.existingSecret=y":                             "cannot be combined",
 		"fullnameOverride=" + strings.Repeat("a", 44):                       "at most 43",
@@ -129,18 +130,15 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
-// An image that lacks consistency "fresh" must find that value only in comments, unless the user has set it.
+// The pods of 0.5.0 take their default from a comment.
 func TestReadsAreFreshUnlessTheUserChooses(t *testing.T) {
-	const (
-		freshDefault = `# holdfast: consistency defaults to "fresh"`
-		fallback     = `read-policy = "master" # holdfast: only for releases without "fresh"`
-	)
+	const freshDefault = `# holdfast: consistency defaults to "fresh"`
 	for value, want := range map[string][]string{
-		"":                                 {freshDefault, fallback},
-		"proxy.config=null":                {freshDefault, fallback},
-		"proxy.config.read-policy=null":    {freshDefault, fallback},
+		"":                                 {freshDefault},
+		"proxy.config=null":                {freshDefault},
+		"proxy.config.read-policy=null":    {freshDefault},
 		"proxy.config.read-policy=master":  {`read-policy = "master"`, freshDefault},
-		"proxy.config.consistency=session": {`consistency = "session"`},
+		"proxy.config.consistency=session": {`consistency = "session"`, freshDefault},
 	} {
 		text := render(t, "a", "--set="+value).file("proxy.toml")
 		if got := regexp.MustCompile(`.*(consistency|read-policy).*`).FindAllString(text, -1); !slices.Equal(got, want) {
@@ -160,8 +158,9 @@ func TestChangesRestartOnlyTheirPods(t *testing.T) {
 		"sentinel.raft.timeout=1s":                              "sentinel",
 		"proxy.config.timeout=60":                               "proxy",
 		"auth.users.a.rules=+get,auth.users.a.existingSecret=b": "node",
-		"proxy.loadBalanced=true":                               "proxy",
-		"onePerWorker=true":                                     "node sentinel",
+		"proxy.loadBalanced=true":                               "",
+		"proxy.loadBalanced=false":                              "proxy",
+		"onePerWorker=false":                                    "node sentinel",
 		"mesh=istio-ambient,upgrade.checkPods=false":            "",
 		"auth.alternatePassword=new":                            "node proxy sentinel",
 	} {
@@ -245,7 +244,7 @@ func TestSelectorsStayInTheirRelease(t *testing.T) {
 // A rule with an empty list of sources would admit everyone.
 func TestOnlyNamedSidecarsReachTheNodes(t *testing.T) {
 	without := all[*networkingv1.NetworkPolicy](render(t, "a"))[0].Spec.Ingress
-	added := all[*networkingv1.NetworkPolicy](render(t, "a", everything))[0].Spec.Ingress[len(without):]
+	added := all[*networkingv1.NetworkPolicy](render(t, "a", "--set=networkPolicy.sidecars[0].podSelector.matchLabels.app=cart"))[0].Spec.Ingress[len(without):]
 	if len(added) != 1 || len(added[0].Ports) != 2 || added[0].From[0].PodSelector.MatchLabels["app"] != "cart" {
 		t.Errorf("the rules for sidecars are %v", added)
 	}

@@ -63,6 +63,19 @@ func TestMeshLetsClientsReachOnlyProxies(t *testing.T) {
 	}
 }
 
+func TestOnlyNamedPodsReadTheStatusPage(t *testing.T) {
+	for values, want := range map[string]string{
+		"": "",
+		"networkPolicy.monitoring[0].podSelector.matchLabels.app=other": "",
+		"networkPolicy.monitoring[0].podSelector.matchLabels.app=shop":  "node sentinel proxy local",
+	} {
+		m := render(t, "a", "--set=localProxy.enabled=true", "--set="+values)
+		if got := reachable(t, m, map[string]string{"app": "shop"}, 9121); got != want {
+			t.Errorf("%q: the shop reaches %q, want %q", values, got, want)
+		}
+	}
+}
+
 func TestLinkerdDetectsNoProtocol(t *testing.T) {
 	m := render(t, "a", "--set=mesh=linkerd,tls.groupCASecret=ca,localProxy.enabled=true")
 	for component, want := range map[string]string{"node": "16379,6379", "sentinel": "26379,27379", "proxy": "6380,6381", "local": "6380,6381"} {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,15 +13,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Images before 0.5.0 refuse the directive even if it is false. The check gets it, in order to find such an image.
+// The check has the configuration of the Deployment's proxies.
 func TestOnlyTheDeploymentIsLoadBalanced(t *testing.T) {
-	for _, on := range []bool{false, true} {
-		m := render(t, "a", everything, fmt.Sprint("--set=proxy.loadBalanced=", on))
-		for name, template := range m.templates() {
-			want := on && (name == "a-holdfast-proxy" || name == "a-holdfast-check")
-			if file := template.Annotations["holdfast/proxy.toml"]; strings.Contains(file, "load-balanced = true") != want ||
-				strings.Contains(file, "load-balanced = false") != (name == "a-holdfast-local") {
-				t.Errorf("with loadBalanced=%t, %s has:\n%s", on, name, file)
+	directive := regexp.MustCompile(`load-balanced = .*`)
+	for value, want := range map[string]string{
+		"proxy.replicas=2":                    "load-balanced = true",
+		"proxy.loadBalanced=true":             "load-balanced = true",
+		"proxy.loadBalanced=false":            "load-balanced = false",
+		"proxy.config.load-balanced=false":    "load-balanced = false",
+		"service.internalTrafficPolicy=Local": "load-balanced = false",
+		"proxy.replicas=1":                    "",
+	} {
+		wanted := map[string]string{"a-holdfast-proxy": want, "a-holdfast-check": want, "a-holdfast-local": "load-balanced = false"}
+		for name, template := range render(t, "a", everything, "--set="+value).templates() {
+			if got := directive.FindString(template.Annotations["holdfast/proxy.toml"]); got != wanted[name] {
+				t.Errorf("with %s, %s has %q", value, name, got)
 			}
 		}
 	}
@@ -50,7 +57,7 @@ func TestLocalProxies(t *testing.T) {
 }
 
 func TestOnePerWorkerAddsToTheUsersAffinity(t *testing.T) {
-	for flag, users := range map[string]int{"--set=onePerWorker=true": 0, everything: 1} {
+	for flag, users := range map[string]int{"--set=": 0, everything: 1} {
 		templates := render(t, "a", flag).templates()
 		for _, name := range []string{"a-holdfast-node", "a-holdfast-sentinel"} {
 			rules := templates[name].Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
@@ -66,11 +73,19 @@ func TestOnePerWorkerAddsToTheUsersAffinity(t *testing.T) {
 	}
 }
 
+func TestPodsMayShareAWorkerOnRequest(t *testing.T) {
+	for name, template := range render(t, "a", "--set=onePerWorker=false").templates() {
+		if affinity := template.Spec.Affinity; affinity != nil && affinity.PodAntiAffinity != nil {
+			t.Errorf("%s has the rules %v", name, affinity.PodAntiAffinity)
+		}
+	}
+}
+
 // A client of a local proxy stays connected through the loss of the master's worker with its volumes, and reconnects
 // once for an update.
 func TestPodsServeLocallyAndReplaceALostWorker(t *testing.T) {
 	r := &release{cluster: newCluster(t), chart: chart, name: "a", service: "a-holdfast-local"}
-	l := startLoad(r.install("proxy.loadBalanced=true,localProxy.enabled=true"))
+	l := startLoad(r.install("localProxy.enabled=true"))
 	promote(r, "node-0")
 	r.runJob("test")
 	lost := []string{"node-0", "sentinel-0"}

@@ -145,10 +145,9 @@ sentinel:
 proxy:
   replicas: 2
   # Sets load-balanced: a proxy that was frozen or is cut off disconnects its clients, so that they move to another.
-  # Recommended. Images before 0.5.0 refuse it.
-  loadBalanced: false
-  # Directives of proxy.toml. The default of consistency is fresh, because the Service spreads an application's
-  # connections over the proxies. Leave it unset to be able to use an image that lacks fresh: it reads from the master.
+  # Unset means true, except with one proxy, service.internalTrafficPolicy Local, or load-balanced in config.
+  # loadBalanced: true
+  # Directives of proxy.toml.
   config:
     # A stopping proxy serves for this long, while Kubernetes removes it from the Service.
     shutdown-delay: 5s
@@ -187,9 +186,9 @@ localProxy:
 topologySpread:
   kubernetes.io/hostname: DoNotSchedule
   topology.kubernetes.io/zone: ScheduleAnyway
-# Never put two nodes, or two sentinels, on one worker, as spreading does during a drain. Recommended. A pod stays
-# pending while no worker is free.
-onePerWorker: false
+# Never put two nodes, or two sentinels, on one worker, as spreading does during a drain. A pod stays pending while no
+# worker is free. Set it to false only to try the chart on fewer workers than nodes or sentinels.
+onePerWorker: true
 
 podDisruptionBudget:
   # Allow the eviction of only one pod of each component at a time.
@@ -216,7 +215,7 @@ networkPolicy:
   enabled: true
   # Who may connect to the endpoint, as the "from" list of an ingress rule. Empty: everyone.
   clients: []
-  # Who may read the metrics and the status page. Empty: everyone.
+  # Who may read the metrics and the status page, which have no password. Empty: none.
   monitoring: []
   # Pods with a proxy that joins with a token. They may connect to the data and sentinel ports. Empty: none.
   sidecars: []

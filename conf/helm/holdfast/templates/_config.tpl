@@ -174,11 +174,8 @@ source-ca: /etc/holdfast/source/ca.pem
 {{- $config = .Values.proxy.config | default dict }}
 {{- if and (hasKey $config "load-balanced") (or .Values.proxy.loadBalanced (ne (toString (get $config "load-balanced")) "false")) }}
 {{- fail "proxy.config.load-balanced is set by the chart: use proxy.loadBalanced instead" }}
-{{- else if .Values.proxy.loadBalanced }}
-{{- $_ := set $fixed "load-balanced" true }}
-{{- else if and .variant (not (hasKey $config "load-balanced")) }}
-{{- /* A local proxy takes the pods on its worker for other hosts, and status would ask for the directive. */}}
-{{- $_ := set $fixed "load-balanced" false }}
+{{- else if and (not (hasKey $config "load-balanced")) (include "holdfast.loadBalanced" .) }}
+{{- $_ := set $fixed "load-balanced" (eq (include "holdfast.loadBalanced" .) "true") }}
 {{- end }}
 {{- if or .Values.tls.existingSecret (and .Values.tls.groupCASecret .Values.tls.authClients) }}
 {{- $_ := set $fixed "tls-auth-clients" (.Values.tls.authClients | ternary "yes" "no") }}
@@ -196,13 +193,8 @@ source-ca: /etc/holdfast/source/ca.pem
 {{- $config = omit $config "read-policy" }}
 {{- end }}
 {{- include "holdfast.directives" (list $fixed $config "proxy.config") }}
-{{- /* The proxy reads these comments: see conf/fresh_default.go. The image may be of a release that refuses "fresh". */}}
-{{- if not (hasKey $config "consistency") }}
+{{- /* A proxy of 0.5.0 reads this comment: see conf/fresh_default.go. */}}
 # holdfast: consistency defaults to "fresh"
-{{- if not (hasKey $config "read-policy") }}
-read-policy = "master" # holdfast: only for releases without "fresh"
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{/* The names of the declared users, as YAML. With --reuse-values, null removes one. */}}

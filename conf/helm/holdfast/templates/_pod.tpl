@@ -225,7 +225,7 @@ spec:
         - {name: admin, containerPort: 9121}
       {{- $probes := dict "readinessProbe" (dict "periodSeconds" 2 "timeoutSeconds" 2 "failureThreshold" 2) "livenessProbe" (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) }}
       {{- /* Until this probe fails, the Service sends the clients of a proxy that is cut off back to it. */}}
-      {{- if $own.loadBalanced }}
+      {{- if and (eq .component "proxy") (eq (include "holdfast.loadBalanced" .) "true") }}
       {{- $_ := set $probes.readinessProbe "periodSeconds" 1 }}
       {{- end }}
       {{- range $name, $path := dict "readinessProbe" "/readyz" "livenessProbe" "/livez" "startupProbe" "/livez" }}

@@ -17,6 +17,23 @@
 {{- end }}
 
 {{/*
+The proxies' load-balanced: "true", "false", or nothing. The directive's default would take a mesh's clients for local
+ones, and the pods on a local proxy's worker for remote ones. A single proxy keeps that default, in case it is scaled.
+*/}}
+{{- define "holdfast.loadBalanced" -}}
+{{- $proxy := .Values.proxy -}}
+{{- if or .variant (hasKey ($proxy.config | default dict) "load-balanced") -}}
+false
+{{- else if kindIs "bool" $proxy.loadBalanced -}}
+{{ $proxy.loadBalanced }}
+{{- else if eq (toString .Values.service.internalTrafficPolicy) "Local" -}}
+false
+{{- else if ne (int $proxy.replicas) 1 -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/*
 The DaemonSet of proxies and its Service. It takes the Deployment's context, and changes a copy of its values. These
 pods belong on the applications' workers, so they inherit nothing of the Deployment's placement.
 */}}

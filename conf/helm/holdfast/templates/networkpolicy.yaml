@@ -1,4 +1,7 @@
 {{- if .Values.networkPolicy.enabled -}}
+{{- if and .Values.metrics.podMonitor (not .Values.networkPolicy.monitoring) }}
+{{- fail "metrics.podMonitor needs access to port 9121: add Prometheus's pods to networkPolicy.monitoring" }}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -15,8 +18,10 @@ spec:
             matchLabels: {{- include "holdfast.selector" . | nindent 14 }}
     - ports: [{port: 6380}, {port: 6381}]
       from: {{ toJson .Values.networkPolicy.clients }}
+    {{- with .Values.networkPolicy.monitoring }}
     - ports: [{port: 9121}]
-      from: {{ toJson .Values.networkPolicy.monitoring }}
+      from: {{ toJson . }}
+    {{- end }}
     {{- with .Values.networkPolicy.sidecars }}
     - ports: [{port: 6379}, {port: 26379}]
       from: {{ toJson . }}
