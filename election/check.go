@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"log/slog"
 
+	"holdfast/backend/acl"
 	"holdfast/conf"
+	"holdfast/election/internal/discovery"
 	"holdfast/election/internal/localconf"
 )
 
@@ -14,6 +16,17 @@ func Check(cfg *conf.SentinelConfig) error {
 	if err != nil {
 		return err
 	}
-	_, err = localconf.Users(cfg).All()
-	return cmp.Or(err, s.loadTLS())
+	users, err := localconf.Users(cfg).All()
+	if err != nil {
+		return err
+	}
+	return cmp.Or(s.loadTLS(), checkRaftPort(cfg, users, raftListen(cfg, users)))
+}
+
+// raftListen returns the address on which the raft port would listen.
+func raftListen(cfg *conf.SentinelConfig, users *acl.Users) string {
+	if cfg.Discovery == nil {
+		return cfg.Raft.Listen
+	}
+	return discovery.Addresses(cfg, users.Default().NoPass()).Listen
 }

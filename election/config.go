@@ -92,6 +92,9 @@ func (s *Sentinel) applyConfig(read *conf.SentinelConfig, names []string) (chang
 	if err = errors.Join(err, scripts.CheckAll(s.file.Name(), read.Monitors)); err != nil {
 		return nil, nil, err
 	}
+	if err := checkRaftPort(next.Config(), defined, s.cfg.Raft.Listen); err != nil {
+		return nil, nil, err
+	}
 	users, err := userconf.ChangesOf(s.users, from, to, defined)
 	if err != nil {
 		return nil, nil, err

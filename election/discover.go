@@ -23,7 +23,7 @@ func (s *Sentinel) openDiscovery() (err error) {
 	if s.cfg.Discovery == nil {
 		return nil
 	}
-	if s.discovery, err = discovery.Open(s.cfg, s.cfg.ProtectedMode && s.users.Default().NoPass(), s.log); err != nil {
+	if s.discovery, err = discovery.Open(s.cfg, s.users.Default().NoPass(), s.log); err != nil {
 		return fmt.Errorf("sentinel: %w", err)
 	}
 	cfg := *s.cfg

@@ -48,8 +48,8 @@ func (s *Sentinel) dialPeer(ctx context.Context, id, addr string, o client.Optio
 
 // admitPeer checks a sentinel's reply to HELLO.
 func (s *Sentinel) admitPeer(id, addr string, hello map[string]resp.Value) error {
+	var peer consensus.Identity
 	if identity, told := hello["identity"]; told { // earlier releases send no identity
-		var peer consensus.Identity
 		if err := json.Unmarshal([]byte(identity.Text), &peer); err != nil {
 			return err
 		}
@@ -57,7 +57,11 @@ func (s *Sentinel) admitPeer(id, addr string, hello map[string]resp.Value) error
 			return err
 		}
 	}
-	return s.raft.CheckPeer(addr, id, hello["id"].Text)
+	if err := s.raft.CheckPeer(addr, id, hello["id"].Text); err != nil {
+		return err
+	}
+	s.raft.NoteLogin(peer)
+	return nil
 }
 
 // settledID returns the group ID that the nodes of g must report. It returns "" until the sentinels

@@ -96,7 +96,7 @@ func (l *loop) vote(g *group.Group, m *monitored, a *failover.Answers, now time.
 	news := map[string]bool{}
 	say := func(id string, v health.Verdict) {
 		if v.ProcessExited {
-			a.NoteProcessExit(v.RunID)
+			a.NoteProcessExit(v.RunID, now)
 		}
 		old, down := g.Verdicts[id], counts(g, a, v)
 		if v.RunID == g.Master.RunID && down != (old.Down && old.RunID == v.RunID) {

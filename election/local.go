@@ -92,6 +92,7 @@ func (l *loop) snapshot(groups []string, now time.Time) *api.Snapshot {
 		}
 	}
 	l.s.raft.ReportStrangers(&snap.Conditions)
+	l.s.raft.ReportLaggards(&snap.Conditions)
 	l.deafness.report(&snap.Conditions, now)
 	reportStall(&snap.Conditions, l.s.raft.Stalled())
 	l.diskCheck.report(&snap.Conditions, now)

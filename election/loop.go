@@ -218,6 +218,7 @@ func (l *loop) turn(now time.Time) {
 	l.commitCheck.update(l, now)
 	l.s.raft.SetRoundTrip(l.roundTrip())
 	l.s.raft.TestLinks()
+	l.s.raft.AdvanceTransition()
 	l.deafness.update(l, now)
 	l.s.raft.StandBack(l.candidacy.standsBack(l.deafness.standsBack, l.waitTimes.leaderlessFor(now), now))
 	if !l.leads() {

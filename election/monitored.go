@@ -229,7 +229,7 @@ func (m *monitored) probeNodes(g *group.Group, term uint64) {
 	for addr, w := range m.nodes {
 		r := protocol.Request{
 			Command: protocol.Probe, Group: g.ID, Term: term, Epoch: g.Epoch, HoldersVersion: g.Holders.Version, Founding: g.Founding,
-			Grant: g.Grant(), Site: m.answers.Site(g),
+			Grant: g.Grant(), Site: m.answers.Site(g), NoSync: failover.WaivesSyncs(g),
 		}
 		switch {
 		case leased && addr == lease.Addr:

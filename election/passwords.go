@@ -2,9 +2,12 @@ package election
 
 import (
 	"cmp"
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 
+	"holdfast/backend/acl"
 	"holdfast/conf"
 	"holdfast/election/internal/consensus"
 	"holdfast/election/internal/group"
@@ -38,7 +41,35 @@ func nodeLogins(g *group.Group, table conf.Monitor, cfg *conf.SentinelConfig) (f
 
 func (s *Sentinel) raftPasswords() consensus.Passwords {
 	cfg := s.settings.Config()
-	return consensus.Passwords{All: cfg.Passwords, Required: cfg.PasswordRequired(), OfMasters: s.masterPasswords}
+	return consensus.Passwords{All: cfg.Passwords, Required: cfg.PasswordRequired(), Implied: peerSecret(cfg), OfMasters: s.masterPasswords}
+}
+
+// peerSecret returns the password of Redis's directives with which the sentinel logs in to the others, or "".
+func peerSecret(cfg *conf.SentinelConfig) string { return cmp.Or(cfg.SentinelPass, cfg.RequirePass) }
+
+// protectsRaftPort reports whether the raft port demands a secret or a certificate.
+func protectsRaftPort(cfg *conf.SentinelConfig) bool {
+	return cfg.PasswordRequired() || peerSecret(cfg) != "" || raftNeedsCertificate(cfg)
+}
+
+// checkRaftPort returns an error if the raft port, which listens at the given address, is open to other hosts that
+// the client port refuses. In protected mode even a protected raft port is an error, because its members could not use
+// each other's client ports.
+func checkRaftPort(cfg *conf.SentinelConfig, users *acl.Users, listen string) error {
+	host, _, err := net.SplitHostPort(listen)
+	isLocal := err != nil || host == "localhost" || net.ParseIP(host).IsLoopback()
+	isPasswordOptional := len(cfg.Passwords) > 0 && cfg.PasswordOptional
+	switch {
+	case isLocal:
+		return nil
+	case users.Open() && cfg.ProtectedMode:
+		return fmt.Errorf("protected mode admits only this machine while no password is required, but the raft port listens at %s: "+
+			"give all sentinels the same password or requirepass, or set protected-mode no if the network is trusted", listen)
+	case users.Open(), isPasswordOptional, protectsRaftPort(cfg):
+		return nil
+	}
+	return fmt.Errorf("the client port needs a login, but anyone could use the raft port at %s: "+
+		"give all sentinels the same sentinel-pass (with sentinel-user), requirepass or password", listen)
 }
 
 // warnOfOpenPorts warns if the configuration has a password, but some port needs none.
@@ -50,7 +81,7 @@ func (s *Sentinel) warnOfOpenPorts() {
 	if s.users.Open() {
 		open = append(open, "client port")
 	}
-	if !cfg.PasswordRequired() && cfg.Raft.TLS != "yes" && (cfg.TLS.GroupCA == "" || cfg.TLS.GroupOptional) {
+	if !protectsRaftPort(cfg) {
 		open = append(open, "raft port")
 	}
 	if hasPassword && len(open) > 0 {

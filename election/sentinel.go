@@ -132,6 +132,9 @@ func (s *Sentinel) start() error {
 	if err := s.openDiscovery(); err != nil {
 		return err
 	}
+	if err := checkRaftPort(s.settings.Config(), s.users, s.cfg.Raft.Listen); err != nil {
+		return fmt.Errorf("sentinel: %w", err)
+	}
 	s.events = events.New(s.log, s.runID)
 	s.scripts = scripts.New(s.log, s.events, s.cfg.Monitors)
 	s.closers = append(s.closers, s.scripts.Close)

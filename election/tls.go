@@ -46,10 +46,28 @@ func (s *Sentinel) loadTLS() (err error) {
 			return err
 		}
 	}
+	if raftFollowsTLS(s.cfg) {
+		s.tls.raft = &consensus.TLS{Inward: s.tls.inward, Outward: s.tls.outward, Implied: true}
+	}
 	if s.cfg.Raft.TLS == "optional" || s.cfg.Raft.TLS == "yes" {
 		s.tls.raft, err = raftTLS(&s.tls.inventory, now, s.cfg.Raft.TLS == "optional")
 	}
 	return err
+}
+
+// raftFollowsTLS reports whether the raft port takes over the TLS with which the sentinels reach each other's client
+// ports. That includes tls-auth-clients, so certificates that work there work on the raft port too.
+func raftFollowsTLS(cfg *conf.SentinelConfig) bool {
+	return cfg.Raft.TLS == "auto" && cfg.TLS.Outgoing && cfg.TLS.Port != 0
+}
+
+// raftNeedsCertificate reports whether TLS authenticates the callers of the raft port. The TLS of the client port does
+// not, because it also accepts the certificates of applications.
+func raftNeedsCertificate(cfg *conf.SentinelConfig) bool {
+	if cfg.TLS.GroupCA != "" {
+		return !cfg.TLS.GroupOptional
+	}
+	return cfg.Raft.TLS == "yes"
 }
 
 // mayLoadTLS returns an error if the certificates and keys of the proposed configuration, next, cannot
@@ -62,7 +80,7 @@ func (s *Sentinel) mayLoadTLS(next *conf.SentinelConfig) error {
 	return trial.loadTLS()
 }
 
-// raftTLS returns the TLS configuration for raft connections. Each side checks the other's certificate
+// raftTLS returns the TLS configuration for an explicit raft.tls. Each side checks the other's certificate
 // regardless of tls-auth-clients, because the raft port may have no password.
 func raftTLS(v *netio.TLSInventory, now func() *conf.TLS, optional bool) (*consensus.TLS, error) {
 	strict := func() *conf.TLS {

@@ -71,6 +71,10 @@ type Topology struct {
 	// it, and it does not affect Version.
 	Missed bool `json:"missed,omitempty"`
 
+	// OtherProxies says that the sender knows a proxy of the group besides the receiver. It does not affect Version.
+	// Sentinels of 0.5.0 leave it false.
+	OtherProxies bool `json:"other_proxies,omitempty"`
+
 	// Sentinels lists the sentinels' addresses. The sender adds it, and it does not affect Version.
 	Sentinels []string `json:"sentinels,omitempty"`
 

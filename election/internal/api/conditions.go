@@ -16,7 +16,6 @@ func (s *Server) conditions(snap *Snapshot, state *group.State) protocol.Conditi
 		cs.NotInForce(name, conf.WarningsOf(s.ExplainGroup(state.Groups[name])))
 	}
 	s.watchers.reportUsers(&cs)
-	s.watchers.reportBalancing(&cs)
 	return s.onsets.Stamp(cs, snap.At)
 }
 

@@ -121,6 +121,7 @@ func (c *conn) watch(name string, description []string) {
 			}
 			told.Missed, missed = missed > 0 && missed == t.Epoch, 0
 			told.Leaderless = s.Local.WhyLeaderless()
+			told.OtherProxies = len(description) == 3 && s.knowsOtherProxy(from)
 			told.Sentinels = s.Machine.State().SentinelAddrs()
 			if c.knowsRedirects {
 				told.Redirects = s.Machine.State().Groups[name].Redirects()

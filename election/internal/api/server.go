@@ -209,9 +209,9 @@ func (s *Server) accept(ln listener) {
 // admit registers a client, or returns the error reply that rejects it.
 func (s *Server) admit(c *conn) (refused string) {
 	cfg := s.Settings.Config()
-	if cfg.ProtectedMode && s.Users.Default().NoPass() && !isLoopback(c.nc.RemoteAddr()) {
+	if cfg.ProtectedMode && s.Users.Open() && !isLoopback(c.nc.RemoteAddr()) {
 		return "DENIED Holdfast is running in protected mode because protected mode is enabled and no password is set for the default user. " +
-			"Connect from the loopback interface, set requirepass, or set protected-mode no"
+			"Connect from the loopback interface, set password or requirepass, or set protected-mode no"
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

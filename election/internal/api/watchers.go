@@ -9,6 +9,7 @@ import (
 	"go/version"
 	"net"
 	"regexp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,8 +40,6 @@ type watcher struct {
 	missed      chan uint64  // the epoch of a master that a proxy has reported
 	alerted     time.Time    // when missed last got one; watchers.mu guards it
 	unanswered  atomic.Int32 // intervals since the proxy last wrote
-	remote      atomic.Bool  // its last PING had protocol.PingRemote
-	unbalanced  atomic.Bool  // and protocol.PingUnbalanced
 	stopping    bool         // the proxy has sent QUIT; only the reading goroutine uses it
 	backBy      time.Time    // when a proxy that has closed this connection must have opened another; runningProxies.mu guards it
 }
@@ -98,12 +97,9 @@ func (c *conn) remoteHost() string {
 	return cmp.Or(host, "localhost") // a Unix socket has none
 }
 
-// Write takes whatever the proxy sends as a sign of life. A QUIT that is split and overlooked only costs reconnectWait,
-// and a split PING hides a notice until the next one.
+// Write takes whatever the proxy sends as a sign of life. A QUIT that is split and overlooked only costs reconnectWait.
 func (w *watcher) Write(b []byte) (int, error) {
 	w.unanswered.Store(0)
-	w.remote.Store(bytes.Contains(b, []byte(protocol.PingRemote)))
-	w.unbalanced.Store(bytes.Contains(b, []byte(protocol.PingUnbalanced)))
 	w.stopping = w.stopping || bytes.Contains(b, []byte("QUIT"))
 	return len(b), nil
 }
@@ -162,6 +158,20 @@ func (s *Server) LiveProxies(name string) roster.List {
 		ws.lists[name] = roster.Bounded(all)
 	}
 	return ws.lists[name]
+}
+
+// knowsOtherProxy reports whether w's group has another proxy: one that this sentinel hears, or one in the committed
+// records. A proxy that is gone counts until it is forgotten, because it may return while w is cut off. A record with
+// w's own address is that of its predecessor.
+func (s *Server) knowsOtherProxy(w *watcher) bool {
+	if g := s.Machine.State().Groups[w.group]; g != nil {
+		for id, p := range g.Proxies {
+			if id != w.ID && p.Addr != w.Addr {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(s.LiveProxies(w.group), func(p group.Proxy) bool { return p.ID != w.ID })
 }
 
 // reportUsers adds a notice for each group of which a proxy has an administrator's rights here.

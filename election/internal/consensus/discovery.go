@@ -23,7 +23,7 @@ func (n *Node) Bootstrap(members []Member) error {
 var ErrMasterPassword = errors.New("the two sentinels do not know the same password for the master: give both the same auth-pass")
 
 // Challenge returns an error unless the sentinel at addr proves that it knows one of
-// Passwords.OfMasters. No proof is needed if there is none, or if the raft port has its own password.
+// Passwords.OfMasters. No proof is needed if there is none, or if Passwords.Required is set.
 func (n *Node) Challenge(ctx context.Context, addr string) error {
 	p := n.cfg.passwords()
 	keys := p.challengeKeys(addr)
@@ -32,7 +32,7 @@ func (n *Node) Challenge(ctx context.Context, addr string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn, err := n.connect(ctx, addr)
+	conn, err := n.connect(ctx, addr, n.termsFor(addr))
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ const maxChallengeKeys = 32
 // challengeKeys binds the masters' passwords to the address of the challenged sentinel, so that it
 // cannot have another sentinel answer in its place.
 func (p Passwords) challengeKeys(addr string) (keys []string) {
-	if p.Required || p.OfMasters == nil {
+	if p.OfMasters == nil {
 		return nil
 	}
 	for _, password := range p.OfMasters() {

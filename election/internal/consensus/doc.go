@@ -19,6 +19,9 @@
 // Heartbeats do not wait for their replies (heartbeats.go), and the election timeout follows the round trip
 // (timeouts.go), so slow links cause no election. IsLeader is therefore only a belief; Verify asks a majority.
 //
+// Passwords (password.go) and TLS (tls.go) protect the raft port. Where they follow from the client port's, members can
+// change them one at a time (transition.go).
+//
 // The package keeps known faults of the library away: it uses neither the library's handler of heartbeats nor its
 // leadership transfer, and it joins the log to an installed snapshot itself (logbase.go). See
 // docs/internals/dependencies.md.

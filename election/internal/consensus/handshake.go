@@ -79,12 +79,16 @@ func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 // acceptMember performs the listener's side of the handshake: it sends a Greeting, exchanges
 // identities, and returns the connection for raft to use. It also returns an error if the caller
 // wanted only the Greeting and then disconnected.
-func (n *Node) acceptMember(conn net.Conn) (net.Conn, error) {
+func (n *Node) acceptMember(conn *authenticated) (net.Conn, error) {
 	peer, err := identifyCaller(conn, n.greeting())
 	if err != nil {
 		return nil, err
 	}
+	if err := conn.restrict(func() terms { return n.termsFor(peer.Self.Addr) }); err != nil {
+		return nil, err
+	}
 	own, err := n.reply(peer)
+	own.Lenient = !n.ownTerms().isOwn(conn.password)
 	if err := errors.Join(err, writeLine(conn, own)); err != nil {
 		return nil, err
 	}

@@ -32,6 +32,10 @@ type Identity struct {
 	// Earlier releases send neither of these fields. See standing.go for their use.
 	ListedAt uint64 `json:"listed_at,omitempty"` // index of the log entry with Members
 	Removed  bool   `json:"removed,omitempty"`   // in a reply: the caller was removed
+
+	// 0.5.0 sends neither of these fields. See transition for their use.
+	Implies bool `json:"implies,omitempty"` // the sender knows Passwords.Implied and TLS.Implied
+	Lenient bool `json:"lenient,omitempty"` // in a reply: the caller's login, or lack of one, passes only for a transition
 }
 
 // matches reports whether two sentinels belong to the same raft cluster, by the rules listed at
@@ -73,7 +77,7 @@ func overlap(a, b []string) bool {
 func (n *Node) Identity() Identity {
 	return Identity{
 		Self: n.Self(), Members: append(n.Members(), n.Joining()...), Joins: n.cfg.Join,
-		Foundings: n.foundings.list(), ListedAt: n.listedAt.of(n.store),
+		Foundings: n.foundings.list(), ListedAt: n.listedAt.of(n.store), Implies: true,
 	}
 }
 

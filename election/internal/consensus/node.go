@@ -56,6 +56,9 @@ type Node struct {
 	addr       string      // the address with which this member joined, regardless of its configuration
 	opened     atomic.Bool // true once the fields above are initialized; connections to the raft port may arrive earlier
 
+	transition   transition
+	laggardTests laggardTests
+
 	transferring atomic.Bool // no entry is appended, because a successor is about to take over
 	verifying    atomic.Bool // the goroutine of verifyLeader runs
 }
@@ -81,13 +84,20 @@ func Open(cfg Config, m Machine) (*Node, error) {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = DefaultTimeout
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger, unsecured: newLastLogged()}
+	n := newNode(cfg)
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	if err := n.open(m); err != nil {
 		n.release()
 		return nil, err
 	}
 	return n, nil
+}
+
+// newNode returns a member that requires its protection of everybody, until it has read its log.
+func newNode(cfg Config) *Node {
+	n := &Node{cfg: cfg, log: cfg.Logger, unsecured: newLastLogged()}
+	n.transition.state.Wanted = cfg.protection()
+	return n
 }
 
 func (n *Node) open(m Machine) error {
@@ -105,6 +115,7 @@ func (n *Node) open(m Machine) error {
 		return err
 	}
 	n.wg.Go(func() { n.store.writer.run(n.ctx) })
+	stored := loadTransition(n.store.writeBehind)
 	c := n.raftConfig()
 	if err := n.loadMembers(c); err != nil {
 		return err
@@ -126,6 +137,7 @@ func (n *Node) open(m Machine) error {
 	if n.raft, err = raft.NewRaft(c, f, guardedLog{n.store, n}, n.store, n.store.snapshots, t); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
+	n.beginTransition(stored)
 	n.opened.Store(true)
 	return nil
 }

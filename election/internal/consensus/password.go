@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -28,6 +29,9 @@ type Passwords struct {
 	// Required is true if peers must know a password. It is false while a password is being rolled
 	// out, so that sentinels that have none yet are still accepted.
 	Required bool
+	// Implied is the secret with which the members log in at each other's client ports. Unless Required is set, it
+	// protects the raft port too, by the rules of transition.
+	Implied string
 
 	// OfMasters returns the passwords of the monitored masters, for Node.Challenge. It may be nil.
 	OfMasters func() []string
@@ -43,12 +47,14 @@ type loginLine struct {
 const (
 	loginStart = '{'     // the first byte of a loginLine; no greeting or request of raft begins with it
 	loginLimit = 4 << 10 // maximum size of a loginLine, in bytes
+
+	samePassword = "give all sentinels the same password (with password-optional until all have it), or else the same sentinel-pass or requirepass"
 )
 
 var (
-	errNoLogin       = errors.New("the other sentinel was refused because it has no password: give all sentinels the same password, and set password-optional until all have it")
-	errRevoked       = errors.New("the connection was made without a password that is required now; the sentinels must reconnect with the current password")
-	errOtherPassword = errors.New("the two sentinels have no password in common: give all sentinels the same password")
+	errNoLogin       = errors.New("the other sentinel was refused because it has no password: " + samePassword)
+	errRevoked       = errors.New("the connection was made without a password or TLS that is required now; the sentinels must reconnect")
+	errOtherPassword = errors.New("the two sentinels have no password in common: " + samePassword)
 )
 
 func (c *Config) passwords() Passwords {
@@ -57,7 +63,20 @@ func (c *Config) passwords() Passwords {
 	}
 	p := c.Passwords()
 	p.self = c.ownAddr()
+	if p.Required {
+		p.Implied, p.OfMasters = "", nil
+	}
 	return p
+}
+
+// impliedKey returns a hash of Implied, or "". Members log in with it, and store it instead of the secret. They also
+// accept the secret itself, which a member may have as its password.
+func (p Passwords) impliedKey() string {
+	if p.Implied == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte("holdfast raft key " + p.Implied))
+	return hex.EncodeToString(sum[:])
 }
 
 // nonces holds the random values that the two ends contribute to one password handshake.
@@ -132,71 +151,65 @@ func (p Passwords) answer(conn net.Conn) (string, error) {
 
 // dial connects to the raft port of another member and logs in.
 func (n *Node) dial(ctx context.Context, addr string) (net.Conn, error) {
-	passwords := n.cfg.passwords()
-	if len(passwords.All) == 0 {
-		return n.dialWithoutLogin(ctx, addr)
-	}
-	conn, err := n.connect(ctx, addr)
+	return n.dialWith(ctx, addr, func() terms { return n.termsFor(addr) })
+}
+
+// dialWith is like dial. The connection fails as soon as the current terms do not admit it.
+func (n *Node) dialWith(ctx context.Context, addr string, current func() terms) (net.Conn, error) {
+	t := current()
+	conn, err := n.connect(ctx, addr, t)
 	if err != nil {
 		return nil, err
 	}
+	if len(t.All) == 0 {
+		return newAuthenticated(conn, "", current), nil
+	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	password, err := passwords.logIn(conn)
+	password, err := t.logIn(conn)
 	if !stop() {
 		return nil, ctx.Err()
 	}
 	if err == nil {
-		return &authenticated{Conn: conn, passwords: n.cfg.passwords, password: password}, nil
+		return newAuthenticated(conn, password, current), nil
 	}
 	conn.Close()
-	if passwords.Required {
+	if t.Required {
 		return nil, fmt.Errorf("failed raft login at %s: %w", addr, err)
 	}
 	if !n.unsecured.repeats("password " + addr) {
-		n.log.Warn("Connecting to another sentinel's raft port without the password, as password-optional allows", "raft", addr, "error", err.Error())
+		n.log.Warn("Connecting to another sentinel's raft port without the password, which is not required of it yet", "raft", addr, "error", err.Error())
 	}
-	return n.dialWithoutLogin(ctx, addr)
-}
-
-// dialWithoutLogin connects to addr without a password. The connection fails as soon as the
-// configuration requires a password.
-func (n *Node) dialWithoutLogin(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := n.connect(ctx, addr)
-	if err != nil {
+	if conn, err = n.connect(ctx, addr, t); err != nil {
 		return nil, err
 	}
-	return &authenticated{Conn: conn, passwords: n.cfg.passwords}, nil
+	return newAuthenticated(conn, "", current), nil
 }
 
-// authenticate runs the password handshake on an accepted connection if its first byte starts one.
-// Otherwise it returns an error if a password is required.
-func authenticate(conn net.Conn, first byte, passwords func() Passwords) (_ net.Conn, err error) {
-	c := &authenticated{Conn: conn, passwords: passwords}
-	switch p := passwords(); {
-	case first == loginStart:
-		c.password, err = p.answer(conn)
-	case p.Required:
-		err = errNoLogin
-	}
-	return c, err
-}
-
-// authenticated is a raft connection that remembers the password used to log in. Reads and writes fail
-// if the configuration requires a password and no longer lists the remembered one. The sentinel that
-// opened the connection then reconnects.
+// authenticated is a raft connection that remembers what its other end has shown. Reads and writes fail once the
+// terms do not admit that any more. The sentinel that opened the connection then reconnects.
 type authenticated struct {
 	net.Conn
-	passwords func() Passwords
-	password  string // the password used to log in; "" if there was no login
+	terms    func() terms
+	password string // the password used to log in; "" if there was no login
+	hasTLS   bool
 }
 
-func (c *authenticated) revoked() bool {
-	p := c.passwords()
-	return p.Required && !slices.Contains(p.All, c.password)
+func newAuthenticated(conn net.Conn, password string, current func() terms) *authenticated {
+	_, hasTLS := conn.(*tls.Conn)
+	return &authenticated{Conn: conn, terms: current, password: password, hasTLS: hasTLS}
+}
+
+// check returns an error unless the current terms admit the connection.
+func (c *authenticated) check() error { return c.terms().check(c.password, c.hasTLS) }
+
+// restrict replaces the terms of an accepted connection once its caller is known, and checks them.
+func (c *authenticated) restrict(current func() terms) error {
+	c.terms = current
+	return c.check()
 }
 
 func (c *authenticated) Write(b []byte) (int, error) {
-	if c.revoked() {
+	if c.check() != nil {
 		return 0, errRevoked
 	}
 	return c.Conn.Write(b)
@@ -204,7 +217,7 @@ func (c *authenticated) Write(b []byte) (int, error) {
 
 func (c *authenticated) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.revoked() {
+	if c.check() != nil {
 		return 0, io.EOF // EOF is the only error that raft does not log
 	}
 	return n, err

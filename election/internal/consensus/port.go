@@ -18,12 +18,13 @@ import (
 // this sentinel to identify itself (see Greeting) is passed on after that handshake succeeds.
 type port struct {
 	net.Listener
-	handshake func(net.Conn) (net.Conn, error)
-	passwords func() Passwords
-	tls       *TLS // TLS settings; nil if TLS is disabled
-	log       *slog.Logger
-	refusals  *lastLogged
-	strangers *protocol.Strangers
+	handshake   func(*authenticated) (net.Conn, error)
+	termsForAny func() terms // for a caller that may still identify itself as any member
+	ownTerms    func() terms // for one that does not
+	tls         *TLS         // TLS settings; nil if TLS is disabled
+	log         *slog.Logger
+	refusals    *lastLogged
+	strangers   *protocol.Strangers
 
 	accepted chan net.Conn // connections that Accept returns to raft
 	closing  chan struct{}
@@ -37,8 +38,12 @@ type port struct {
 // to send, so its first byte arrives promptly.
 const firstByteWait = 10 * time.Second
 
-func (n *Node) newPort(ln net.Listener, handshake func(net.Conn) (net.Conn, error)) *port {
-	p := &port{Listener: ln, handshake: handshake, tls: n.cfg.TLS, passwords: n.cfg.passwords, log: n.log, refusals: newLastLogged(), strangers: &n.strangers, accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{}}
+func (n *Node) newPort(ln net.Listener, handshake func(*authenticated) (net.Conn, error)) *port {
+	p := &port{
+		Listener: ln, handshake: handshake, tls: n.cfg.TLS, termsForAny: n.termsForAny, ownTerms: n.ownTerms,
+		log: n.log, refusals: newLastLogged(), strangers: &n.strangers,
+		accepted: make(chan net.Conn), closing: make(chan struct{}), open: map[net.Conn]struct{}{},
+	}
 	p.wg.Add(1)
 	go func() { defer p.wg.Done(); p.serve() }()
 	return p
@@ -72,10 +77,7 @@ const acceptPause = 10 * time.Millisecond
 // sort passes a connection to raft, unless its handshake fails.
 func (p *port) sort(conn net.Conn) {
 	conn.SetDeadline(time.Now().Add(firstByteWait))
-	ready, greets, err := p.identify(resolver.SmallWrites(conn))
-	if err == nil && greets {
-		ready, err = p.handshake(ready)
-	}
+	ready, err := p.admit(resolver.SmallWrites(conn))
 	if err != nil {
 		p.forget(conn)
 		return
@@ -105,30 +107,56 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// identify performs the TLS and password handshakes, if the caller starts them, and then peeks at the
-// next byte. The result greets is true if the caller asks for a Greeting instead of sending a raft
-// request.
-func (p *port) identify(conn net.Conn) (ready net.Conn, greets bool, err error) {
+// admit performs the handshakes that the caller starts, and returns the connection for raft to use.
+func (p *port) admit(conn net.Conn) (net.Conn, error) {
+	c, err := p.authenticate(conn)
+	if err != nil {
+		return nil, err
+	}
+	in, first, err := peek(c.Conn)
+	if err != nil {
+		return nil, err
+	}
+	c.Conn = &peeked{Conn: c.Conn, in: in}
+	var ready net.Conn = c
+	if first == greetingRequest[0] {
+		ready, err = p.handshake(c)
+	} else {
+		err = c.restrict(p.ownTerms)
+	}
+	if why := c.check(); why != nil {
+		p.refused(conn, why)
+	}
+	return ready, err
+}
+
+// authenticate performs the TLS and password handshakes, if the caller starts them. It returns an error unless the
+// result is enough for some member.
+func (p *port) authenticate(conn net.Conn) (*authenticated, error) {
 	in, first, err := peek(conn)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	secured, err := p.tls.secure(conn, in, first)
+	t := p.termsForAny()
+	secured, err := p.tls.secure(conn, in, first, t)
 	if err != nil {
 		p.refused(conn, err)
-		return nil, false, err
+		return nil, err
 	}
 	if in, first, err = peek(secured); err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	if ready, err = authenticate(&peeked{Conn: secured, in: in}, first, p.passwords); err != nil {
+	c := newAuthenticated(secured, "", p.termsForAny)
+	c.Conn = &peeked{Conn: secured, in: in}
+	if first == loginStart {
+		c.password, err = t.answer(c.Conn)
+	} else {
+		err = c.check()
+	}
+	if err != nil {
 		p.refused(conn, err)
-		return nil, false, err
 	}
-	if in, first, err = peek(ready); err != nil {
-		return nil, false, err
-	}
-	return &peeked{Conn: ready, in: in}, first == greetingRequest[0], nil
+	return c, err
 }
 
 func peek(conn net.Conn) (in *bufio.Reader, first byte, err error) {

@@ -34,9 +34,9 @@ func Repair(ctx context.Context, cfg Config, damage *DamageError) error {
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger, unsecured: newLastLogged()}
+	n := newNode(cfg)
 	own, callers := Identity{Self: Member{cfg.ID, cfg.ownAddr()}, Members: cfg.Members, Joins: cfg.Join}, make(chan Identity)
-	defer n.newPort(ln, func(conn net.Conn) (net.Conn, error) {
+	defer n.newPort(ln, func(conn *authenticated) (net.Conn, error) {
 		if peer, err := identifyCaller(conn, Greeting{ID: cfg.ID, Addr: own.Self.Addr}); err == nil && own.matches(peer) {
 			select {
 			case callers <- peer:

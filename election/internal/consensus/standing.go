@@ -133,7 +133,11 @@ func (a Identity) lostAdditionOf(b Identity) bool {
 
 // askMember returns the identity of a member, or the zero value if there is no reply from it.
 func (n *Node) askMember(ctx context.Context, m Member, own Identity) Identity {
-	conn, err := n.dial(ctx, m.Addr)
+	return n.askMemberWith(ctx, m, own, func() terms { return n.termsFor(m.Addr) })
+}
+
+func (n *Node) askMemberWith(ctx context.Context, m Member, own Identity, current func() terms) Identity {
+	conn, err := n.dialWith(ctx, m.Addr, current)
 	if err != nil {
 		return Identity{}
 	}

@@ -21,7 +21,18 @@ type TLS struct {
 	// Optional accepts both TLS and plain connections, and falls back to plain TCP when dialing. This allows a
 	// rolling migration to TLS. With tls-group-ca it is false, and the resolver.Policy of the configurations decides.
 	Optional bool
+	// Implied says that the raft port uses TLS because the client port does. The rules of transition then decide
+	// which members may do without.
+	Implied bool
 }
+
+var errNoTLS = errors.New("the connecting sentinel is refused because it does not use TLS and this one requires it: " + sameTLS)
+
+const sameTLS = "give all sentinels the same tls-group-ca, tls-replication and raft.tls"
+
+// allowsPlain reports whether the settings allow a connection with these terms to do without TLS. They do not
+// include the Policy of tls-group-ca.
+func (t *TLS) allowsPlain(with terms) bool { return t.Optional || t.Implied && !with.needsTLS }
 
 // policy returns nil unless the configurations come from tls-group-ca.
 func (t *TLS) policy() resolver.Policy {
@@ -75,7 +86,7 @@ func (t *TLS) connect(ctx context.Context, conn net.Conn, addr string) (net.Conn
 }
 
 // connect connects to the raft port of another member, with TLS if that is configured.
-func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
+func (n *Node) connect(ctx context.Context, addr string, with terms) (net.Conn, error) {
 	d := net.Dialer{Control: tuneSocket, Timeout: networkTimeout}
 	conn, err := resolver.Default.Dial(ctx, &d, addr)
 	if conn = resolver.SmallWrites(conn); err != nil || n.cfg.TLS == nil {
@@ -86,7 +97,7 @@ func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 		return secured, nil
 	}
 	conn.Close()
-	if !n.cfg.TLS.Optional || ctx.Err() != nil {
+	if !n.cfg.TLS.allowsPlain(with) || ctx.Err() != nil {
 		if conn, err = resolver.Default.FallBack(ctx, &d, addr, n.cfg.TLS.Outward, err); err != nil {
 			return nil, fmt.Errorf("TLS with %s: %w", addr, err)
 		}
@@ -100,16 +111,16 @@ func (n *Node) connect(ctx context.Context, addr string) (net.Conn, error) {
 
 // secure performs the TLS handshake if the peer started one; in holds the bytes read so far. It returns an
 // error if the settings forbid this kind of connection.
-func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte) (net.Conn, error) {
+func (t *TLS) secure(conn net.Conn, in *bufio.Reader, first byte, with terms) (net.Conn, error) {
 	plain := &peeked{Conn: conn, in: in}
 	switch {
 	case t == nil && first == tlsRecord:
-		return nil, errors.New("the connecting sentinel is refused because it uses TLS and this one does not: give all sentinels the same tls-group-ca or raft.tls setting")
-	case t == nil, first != tlsRecord && (t.Optional || t.policy() != nil && t.policy().AdmitPlain(conn)):
+		return nil, errors.New("the connecting sentinel is refused because it uses TLS and this one does not: " + sameTLS)
+	case t == nil, first != tlsRecord && (t.allowsPlain(with) || t.policy() != nil && t.policy().AdmitPlain(conn)):
 		return plain, nil
 	case first != tlsRecord:
 		_, _ = io.WriteString(conn, "-"+protocol.PhraseExpectsTLS+", and is only for sentinels\r\n")
-		return nil, errors.New("the connecting sentinel is refused because it does not use TLS and this one requires it: give all sentinels the same tls-group-ca or raft.tls setting")
+		return nil, errNoTLS
 	}
 	return t.accept(plain)
 }

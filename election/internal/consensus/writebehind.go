@@ -128,9 +128,34 @@ func (s *writeBehind) set(key string, value []byte) {
 		s.voteTerm = binary.BigEndian.Uint64(s.values[voteTermKey])
 		close(s.voted)
 		s.voted = make(chan struct{})
+	case changed && key == termKey && s.values[transitionKey] != nil:
+		s.writeStamped(key)
 	case changed && key != voteTermKey:
 		s.writer.add(lazyWriteDelay, map[string][]byte{key: value})
 	}
+}
+
+// stampKey is the key of a copy of the term, which is kept from the first setStamped on. 0.5.0 does not update it, so a
+// difference shows that it has used the log.
+const stampKey = "HoldfastStamp"
+
+// setStamped stores a value and the stamp, without waiting for the disk.
+func (s *writeBehind) setStamped(key string, value []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.values[key] = value
+	s.writeStamped(key)
+}
+
+func (s *writeBehind) writeStamped(key string) {
+	s.values[stampKey] = s.values[termKey]
+	s.writer.add(lazyWriteDelay, map[string][]byte{key: s.values[key], stampKey: s.values[stampKey]})
+}
+
+func (s *writeBehind) isStampCurrent() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return bytes.Equal(s.values[stampKey], s.values[termKey])
 }
 
 func (s *writeBehind) Get(key []byte) ([]byte, error) {

@@ -10,9 +10,10 @@ import (
 	"holdfast/conf"
 )
 
-// addresses fills in the raft ID and addresses that the configuration leaves open. The ID is the
-// address of the client port, so that a reinstalled machine takes the place of its predecessor.
-func addresses(cfg *conf.SentinelConfig, protected bool) conf.Raft {
+// Addresses fills in the raft ID and addresses that the configuration leaves open. The ID is the
+// address of the client port, so that a reinstalled machine takes the place of its predecessor. noPass says that
+// the default user has no password.
+func Addresses(cfg *conf.SentinelConfig, noPass bool) conf.Raft {
 	r, port := cfg.Raft, cmp.Or(cfg.Port, cfg.TLS.Port)
 	if cfg.TLS.Outgoing {
 		port = cfg.TLS.Port
@@ -20,7 +21,7 @@ func addresses(cfg *conf.SentinelConfig, protected bool) conf.Raft {
 	announced := cmp.Or(cfg.AnnouncePort, port)
 	routed := routedHost(cfg.Monitors)
 	host, raftPort := listenHost(cfg.BindAddrs(), routed), strconv.Itoa(announced+conf.RaftOffset)
-	if protected {
+	if cfg.Discovery.Protected && noPass {
 		host = loopback
 	}
 	if r.Listen = cmp.Or(r.Listen, r.Advertise); r.Listen == "" {

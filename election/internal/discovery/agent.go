@@ -57,14 +57,13 @@ type Agent struct {
 	joins    int // attempts to join; each asks the next member
 }
 
-// Open reads the state in cfg.Dir and chooses the sentinel's raft address. protected says that the
-// client port accepts only local connections; the raft port then does the same.
-func Open(cfg *conf.SentinelConfig, protected bool, log *slog.Logger) (*Agent, error) {
+// Open reads the state in cfg.Dir and chooses the sentinel's raft address. For noPass, see Addresses.
+func Open(cfg *conf.SentinelConfig, noPass bool, log *slog.Logger) (*Agent, error) {
 	file, err := openRecord(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{raft: addresses(cfg, protected), known: map[string]string{}, file: file, log: log}
+	a := &Agent{raft: Addresses(cfg, noPass), known: map[string]string{}, file: file, log: log}
 	r := file.get()
 	if r.Vote.cast() {
 		if r.Self.Addr != a.raft.Advertise {

@@ -30,7 +30,7 @@ func TestAddresses(t *testing.T) {
 		"--raft.id a --raft.advertise h:7":           "a h:7 h:7",
 	} {
 		cfg := configOf(t, flags)
-		if r := addresses(cfg, cfg.ProtectedMode); r.ID+" "+r.Listen+" "+r.Advertise != want {
+		if r := Addresses(cfg, true); r.ID+" "+r.Listen+" "+r.Advertise != want {
 			t.Errorf("%q: %+v, want %s", flags, r, want)
 		}
 	}

@@ -70,6 +70,7 @@ type node struct {
 	obeysOthers  bool               // another running set of sentinels controls the node
 	sealed       protocol.SealReply // the node's reply to the SEAL of sealedEpoch
 	sealedEpoch  uint64             // the epoch for which the node answered SEAL; 0 if there is no valid reply
+	sealedAt     time.Time          // when that reply arrived
 	onlineAt     time.Time          // when the node was last seen replicating from the master
 	behindSince  time.Time          // when the replica began to catch up with the master; zero if it is not catching up
 	absentSince  time.Time          // since when the node has been unreachable and not needed; zero otherwise
@@ -260,7 +261,7 @@ func (a *Answers) Answered(c Call, sealed protocol.SealReply, offset int64, err 
 	switch c.Command {
 	case protocol.Seal:
 		if sealed.Promised == c.Epoch {
-			n.sealed, n.sealedEpoch = sealed, c.Epoch
+			n.sealed, n.sealedEpoch, n.sealedAt = sealed, c.Epoch, now
 			if n.probe != nil && n.probe.RunID == sealed.RunID { // the ID of the node's data may have changed since the probe
 				p := *n.probe
 				p.Incarnation = sealed.Incarnation

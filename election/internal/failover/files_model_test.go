@@ -17,6 +17,7 @@ const (
 
 const (
 	repliesBeforeWriting fault = "a master without holders replies before the write is in its file"
+	repliesBeforeSyncing fault = "a master without holders replies before the write is synced"
 	recordsWithoutSync   fault = "a master without holders stores its record without syncing its file"
 	trustsAnyFile        fault = "a restarted master passes a snapshot off as its append-only file"
 	hidesPowerCuts       fault = "a restarted master takes its file for complete after a power cut"
@@ -25,7 +26,8 @@ const (
 // modelStore is a node's files, and its side of package onlycopy.
 type modelStore struct {
 	written, synced []record       // what outlives the process, and a power cut
-	record          protocol.Alone // Complete until the next power cut
+	record          protocol.Alone // Complete until the next power cut, unless promised is set
+	promised        bool           // the record says that each reply waited for a sync
 	inherited       protocol.Alone // what this process reports
 
 	id     string
@@ -52,6 +54,9 @@ func (n *modelNode) persist() {
 	if w.files == noFiles || !n.alive || n.frozen || s.damaged {
 		return
 	}
+	if n.syncsEach() {
+		s.synced = s.written
+	}
 	if w.files == logs && w.r.IntN(4) == 0 || w.r.IntN(500) == 0 {
 		s.written = slices.Clip(n.history)
 	}
@@ -60,6 +65,7 @@ func (n *modelNode) persist() {
 	}
 	if !n.recorded() && w.r.IntN(4) == 0 {
 		s.record = protocol.Alone{Epoch: n.acted, HoldersVersion: n.alone(), Complete: true}
+		s.promised = n.syncsEach()
 		if w.files == logs {
 			s.written = slices.Clip(n.history)
 		}
@@ -75,7 +81,15 @@ func (n *modelNode) recorded() bool {
 	return !records || n.alone() == 0 || n.store.record.Epoch == n.acted && n.store.record.HoldersVersion == n.alone()
 }
 
+// syncsEach reports whether the node is a master whose replies wait for a sync.
+func (n *modelNode) syncsEach() bool {
+	return n.w.files == logs && n.alone() > 0 && !n.w.noFsync && !WaivesSyncs(n.w.group())
+}
+
 func (n *modelNode) awaitsFile(offset int) bool {
+	if n.syncsEach() && n.w.fault != repliesBeforeSyncing {
+		return !shareHistory(n.store.synced, n.history, offset)
+	}
 	return n.w.files == logs && n.alone() > 0 && !shareHistory(n.store.written, n.history, offset) && n.w.fault != repliesBeforeWriting
 }
 
@@ -94,7 +108,7 @@ func (n *modelNode) load() {
 func (n *modelNode) cutPower() {
 	n.w.log("power cut at %s", n.addr)
 	killAll(n)
-	n.store.written, n.store.record.Complete = n.store.synced, n.w.fault == hidesPowerCuts
+	n.store.written, n.store.record.Complete = n.store.synced, n.store.promised || n.w.fault == hidesPowerCuts
 }
 
 // loseDisk ends the process, and empties its directory.

@@ -1,8 +1,10 @@
 package failover
 
 import (
+	"cmp"
 	"time"
 
+	"holdfast/backend/protocol"
 	"holdfast/election/internal/group"
 )
 
@@ -16,6 +18,8 @@ type Lease struct {
 	Nonce string
 	For   time.Duration // duration of the lease; 0 means unlimited, and needs no nonce
 	until time.Time     // latest possible expiry, on this sentinel's clock
+
+	forReads bool // see rule 4 of leasing
 }
 
 // leasing tracks the leases that this leader has granted to the master. In these rules, N is the number of replicas
@@ -34,27 +38,36 @@ type Lease struct {
 //     writes and replicated them all to the chosen node, or was seen to exit by a sentinel on its
 //     machine. Refused connections are not enough, because the old master may still serve existing
 //     connections.
+//  4. With write-acks-policy strict, a master whose holders are gone gets a lease for reads, which extends its read
+//     time. It is as short as that time, because the next leader cannot know of it and must wait in any case.
 type leasing struct {
 	since       time.Time // when this leader began to manage the group; never before its election
 	asked       time.Time // when this sentinel last asked raft to confirm that it is still the leader
 	verifying   bool
 	granted     Lease     // the latest lease for the master, approved after raft confirmed that this sentinel still leads
 	until       time.Time // time by which all granted leases have expired
+	forReadsAt  time.Time // time by which the nonces of all leases for reads were issued
 	exitedRunID string    // run ID of a process known to have exited, or ""
+	exitedAt    time.Time // when this leader learned of that
 }
+
+func (l *leasing) hasExited(runID string) bool { return runID != "" && l.exitedRunID == runID }
 
 // renewals is the number of times that the master's lease is renewed per lease duration, so that one lost message does
 // not let it expire.
 const renewals = 4
 
-// lease periodically renews the master's lease. A master needs a lease only while no replica has to acknowledge its
-// writes.
+// lease periodically renews the master's lease, if it needs one.
 func (s *step) lease() {
 	g, m, l := s.g, s.a.node(s.g.Master.Addr), &s.a.lease
-	if !g.Leased() || g.Settings.Lease == 0 || m.probe == nil || !m.masterOf(g) || l.verifying {
+	length, forReads := s.neededLease()
+	if l.granted.forReads && !forReads {
+		l.granted = Lease{}
+	}
+	if length == 0 || !m.masterOf(g) || l.verifying {
 		return
 	}
-	pace := g.Settings.Lease / renewals
+	pace := length / renewals
 	fresh := l.granted.RunID == g.Master.RunID && l.granted.Epoch == g.Epoch
 	if wait := l.asked.Add(pace).Sub(s.now); fresh && wait > 0 {
 		s.wake(wait)
@@ -67,8 +80,21 @@ func (s *step) lease() {
 	l.asked, l.verifying = s.now, true
 	s.plan.Actions = append(s.plan.Actions, Verify{Lease{
 		Addr: g.Master.Addr, RunID: g.Master.RunID, Epoch: g.Epoch, Nonce: m.probe.Nonce,
-		For: g.Settings.Lease, until: m.probedAt.Add(g.Settings.Lease),
+		For: length, until: m.probedAt.Add(length), forReads: forReads,
 	}})
+}
+
+// neededLease returns the length of the lease that has to be renewed, or 0.
+func (s *step) neededLease() (length time.Duration, forReads bool) {
+	g := s.g
+	lacks := func(h *group.Holders) bool { return h != nil && s.confirming(*h) < h.N }
+	switch {
+	case g.Leased():
+		return g.Settings.Lease, false
+	case g.Settings.Strict && (lacks(&g.Holders) || lacks(g.Next)):
+		return min(cmp.Or(g.Settings.Lease, protocol.MaxReadLease), protocol.MaxReadLease), true
+	}
+	return 0, false
 }
 
 // Verified records the result of asking raft whether this sentinel is still the leader (a Verify action). If it is,
@@ -82,19 +108,26 @@ func (a *Answers) Verified(l Lease, leads bool) {
 	if l.until.After(a.lease.until) {
 		a.lease.until = l.until
 	}
+	if l.For <= protocol.MaxReadLease { // the master recognizes a lease for reads by its length
+		a.lease.forReadsAt = l.until.Add(-l.For)
+	}
 }
 
 // NoteProcessExit records that the node process with this run ID has exited. An exited master cannot
 // serve clients, so a failover need not wait for its lease to expire.
-func (a *Answers) NoteProcessExit(runID string) { a.lease.exitedRunID = runID }
+func (a *Answers) NoteProcessExit(runID string, now time.Time) {
+	if !a.lease.hasExited(runID) {
+		a.lease.exitedRunID, a.lease.exitedAt = runID, now
+	}
+}
 
 // Grant returns the lease to send to the master with each probe. ok is false if the master needs no lease, or none has
 // been approved for it yet.
 func (a *Answers) Grant(g *group.Group) (l Lease, ok bool) {
 	switch l = a.lease.granted; {
-	case !g.Leased():
+	case !g.Leased() && !l.forReads:
 		return Lease{}, false
-	case g.Settings.Lease == 0:
+	case g.Leased() && g.Settings.Lease == 0:
 		return Lease{Addr: g.Master.Addr, RunID: g.Master.RunID, Epoch: g.Epoch}, true
 	}
 	return l, l.Nonce != "" && l.RunID == g.Master.RunID && l.Epoch == g.Epoch
@@ -107,13 +140,8 @@ func (s *step) leaseLeft() time.Duration {
 	if g.Holders.N > 0 || g.Opened.Epoch == 0 || g.LongestLease == 0 {
 		return 0
 	}
-	if l.exitedRunID != "" && l.exitedRunID == g.Opened.RunID {
+	if l.hasExited(g.Opened.RunID) || s.oldMasterSealed() {
 		return 0
-	}
-	for _, addr := range g.Addrs() {
-		if n := s.a.node(addr); n.sealedEpoch == g.Epoch && n.sealed.RunID == g.Opened.RunID {
-			return 0
-		}
 	}
 	return max(l.until.Sub(s.now), l.since.Add(g.LongestLease).Sub(s.now))
 }

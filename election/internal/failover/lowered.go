@@ -14,8 +14,8 @@ import (
 //  1. Only a node that provably has the master's writes succeeds it: the master itself, or a node that has
 //     reached the offset at which the master sealed or drained. Otherwise the group waits, however the master
 //     went.
-//  2. A master that returns with its append-only file has those writes, also after a crash (loggedAlone).
-//     If the file may have lost its unsynced end, as in a power failure, possible data loss is announced.
+//  2. A master that returns with its append-only file has those writes, also after a crash or a power failure
+//     (loggedAlone). If it replied without syncing and may have lost power, possible data loss is announced.
 //  3. A master that returns without that file has lost the writes that only it had, which is announced. The
 //     best replica takes over once it is known: when the last holders have sealed (backToHolders), or every
 //     node has. A replica that is away may have the last copy of an earlier write.
@@ -33,6 +33,10 @@ func asynchronous(g *group.Group) bool {
 func lowered(g *group.Group) bool {
 	return g.Opened.Epoch > 0 && g.Holders.N == 0 && !asynchronous(g)
 }
+
+// WaivesSyncs reports whether a master without holders may reply before it has synced a write. That is so if the users
+// have asked for no second copy, so that the group is like a single Redis.
+func WaivesSyncs(g *group.Group) bool { return g.Settings.WriteAcks == 0 || len(g.Nodes) == 1 }
 
 // loggedAlone reports whether the node has loaded the append-only file of the lowered master, or that of a
 // master chosen since. A file that may have lost its end counts only if no replica can have confirmed that end.
@@ -69,7 +73,7 @@ func checkSuccessor(g *group.Group, a *Answers, sealed []sealedNode, best sealed
 			reason = "no node that could become the master has the writes that " + old.addr + " acknowledged alone" + priorityAdvice(g, *old)
 		}
 	case running == nil && !old.Succeeds(g.Opened.RunID) && !old.Alone.Complete:
-		loss = "the master acknowledged writes alone, and may have lost power since: its machine has booted, or its volume was mounted again"
+		loss = "the master acknowledged writes alone without syncing them, and may have lost power since: its machine has booted, or its volume was mounted again"
 	}
 	return loss, reason
 }

@@ -40,12 +40,15 @@ func TestModelLoweredGroup(t *testing.T) {
 	crash := func(n *modelNode) { killAll(n) }
 	for name, c := range map[string]struct {
 		files        modelFiles
+		noFsync      bool
 		end          func(*modelNode)
 		proves, loss bool // whether the returning master is enough, and whether a loss is announced
 	}{
 		"freeze":                  {end: func(n *modelNode) { n.frozen = true }, proves: true},
 		"crash":                   {files: logs, end: crash, proves: true},
-		"power cut":               {files: logs, end: (*modelNode).cutPower, proves: true, loss: true},
+		"power cut":               {files: logs, end: (*modelNode).cutPower, proves: true},
+		"crash without fsync":     {files: logs, noFsync: true, end: crash, proves: true},
+		"power cut without fsync": {files: logs, noFsync: true, end: (*modelNode).cutPower, proves: true, loss: true},
 		"lost disk":               {files: logs, end: (*modelNode).loseDisk, loss: true},
 		"crash with a snapshot":   {files: snapshots, end: crash, loss: true},
 		"crash without any files": {end: crash, loss: true},
@@ -53,6 +56,7 @@ func TestModelLoweredGroup(t *testing.T) {
 		for seed := range uint64(4) {
 			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
 				w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, c.files)
+				w.noFsync = c.noFsync
 				master, first, second := w.cast()
 				w.lower(first, second)
 				serves := w.servesAfter(w.group().Epoch)
@@ -176,14 +180,16 @@ func (w *world) twoSteps() {
 func TestModelFaultsInTwoSteps(t *testing.T) {
 	for seed := range uint64(few()) {
 		w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1 + int(seed%5/4)}, []modelFiles{logs, logs, snapshots, noFiles}[seed%4])
-		w.slowLoads = seed%3 == 0
+		w.slowLoads, w.noFsync = seed%3 == 0, seed%4 == 1
 		w.twoSteps()
 	}
 }
 
 func TestModelCatchesBrokenFiles(t *testing.T) {
 	testkit.Long(t)
-	for f, files := range map[fault]modelFiles{repliesBeforeWriting: logs, recordsWithoutSync: logs, hidesPowerCuts: logs, trustsAnyFile: snapshots} {
+	for f, files := range map[fault]modelFiles{
+		repliesBeforeWriting: logs, repliesBeforeSyncing: logs, recordsWithoutSync: logs, hidesPowerCuts: logs, trustsAnyFile: snapshots,
+	} {
 		breaks := func(seed uint64) (came violation) {
 			defer func() {
 				if v := recover(); v != nil {
@@ -191,7 +197,7 @@ func TestModelCatchesBrokenFiles(t *testing.T) {
 				}
 			}()
 			w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, files)
-			w.fault = f
+			w.fault, w.noFsync = f, f != repliesBeforeSyncing // syncs would hide the other faults
 			w.twoSteps()
 			return ""
 		}

@@ -19,7 +19,7 @@ func (w *world) misledFailover() {
 		w.misled[addr] = old
 	}
 	w.maroon(w.nodes[old])
-	w.run(100 + w.r.IntN(200))
+	w.run(400 + w.r.IntN(200)) // the new leader first waits for the read time
 	w.misled = nil
 	for _, n := range w.nodes {
 		n.cut()

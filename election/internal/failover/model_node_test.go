@@ -42,6 +42,7 @@ type modelNode struct {
 	cutoff   modelCutoff
 	links    modelLinks
 	grant    modelGrant
+	readTime modelReadTime
 	uploader modelUploader
 	ailment  ailment
 	modelFitness
@@ -68,6 +69,7 @@ type modelNode struct {
 	acks          map[string]ack // of replicas, by incarnation; one connection speaks for each
 	released      int            // offset up to which writes were answered
 	lease         time.Duration  // on its own clock: until when it may serve with N = 0
+	inputAt       time.Duration  // likewise: when the process started, or last got something from a master
 }
 
 type ack struct {
@@ -103,6 +105,7 @@ func (n *modelNode) start() {
 	if n.w.durable {
 		n.name, n.history, n.runs = name, history, runs
 	}
+	n.inputAt = n.clock()
 	n.load()
 	if n.name == "" {
 		n.rename()
@@ -180,6 +183,7 @@ func (n *modelNode) obey(c Call) (sealed protocol.SealReply, offset int64, err e
 		}
 		sealed = n.position()
 		sealed.Predecessors, sealed.Alone = strings.Join(n.runs, ","), n.store.inherited
+		sealed.Quiet = n.quiet()
 		n.reportCutoff(&sealed)
 		return sealed, 0, nil
 	case c.Command == protocol.Promote:
@@ -224,7 +228,7 @@ func (n *modelNode) promote(epoch uint64, runID string, h pair) error {
 	}
 	n.history = append(n.history, record{epoch: epoch})
 	h.noted = len(n.history)
-	n.uploader.stored = 0
+	n.uploader.stored, n.readTime = 0, modelReadTime{}
 	n.inForce, n.pending, n.acks, n.released, n.lease = pair{}, &h, map[string]ack{}, len(n.history), 0
 	return nil
 }
@@ -254,12 +258,18 @@ func (n *modelNode) granted(l Lease) {
 		issued = int64(n.clock())
 	}
 	n.lease = max(n.lease, time.Duration(issued)+l.For-max(20*time.Millisecond, l.For/20))
+	if l.For > 0 && l.For <= modelReadLease && !n.needsLease() {
+		n.readTime.extend(time.Duration(issued), l.For)
+	}
+}
+
+func (n *modelNode) needsLease() bool {
+	return n.inForce.n == 0 || n.pending != nil && n.pending.n == 0
 }
 
 // mayServe reports whether the node has the right to serve at this moment.
 func (n *modelNode) mayServe() bool {
-	leased := n.inForce.n == 0 || n.pending != nil && n.pending.n == 0
-	return !leased || n.clock() < n.lease || n.w.fault == ignoresLeases
+	return !n.needsLease() || n.clock() < n.lease || n.w.fault == ignoresLeases
 }
 
 // probe answers PROBE and takes the news in it.
@@ -374,6 +384,9 @@ func (n *modelNode) replicate(r *rand.Rand) {
 		}
 		if n.store.damaged {
 			n.store = modelStore{id: n.store.id}
+		}
+		if !n.streaming || len(whole) != len(n.history) {
+			n.inputAt = n.clock()
 		}
 		n.history, n.streaming, n.unfit, n.joined = whole, true, "", true
 		a := ack{addr: n.addr, link: link, offset: len(n.history), at: n.w.now}

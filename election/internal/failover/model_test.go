@@ -30,6 +30,7 @@ type world struct {
 	fault     fault
 	durable   bool       // what a node confirms is on its disk, and its incarnation outlives the process
 	files     modelFiles // otherwise: what a node finds after a crash
+	noFsync   bool       // with logs: appendfsync no, so a master without holders replies before a sync
 	slowLoads bool       // a restarted node takes a while to load its files, and to resync
 	cutoffs   bool       // nodes have IDs, and masters store cutoffs
 	wire      []*event
@@ -275,6 +276,7 @@ func (w *world) turn(l *leader) {
 		l.a.Judged(addr, w.down(addr))
 	}
 	w.mourn(l, g)
+	l.forgetReads(w.fault)
 	if l.frozen == nil {
 		w.vote(l, g)
 	}
@@ -306,7 +308,7 @@ func (w *world) mourn(l *leader, g *group.Group) {
 		return
 	}
 	if !n.alive || n.runID() != g.Opened.RunID || w.fault == buriesTheSilent && w.down(n.addr) {
-		l.a.NoteProcessExit(g.Opened.RunID)
+		l.a.NoteProcessExit(g.Opened.RunID, w.now)
 	}
 }
 
@@ -343,7 +345,8 @@ func (w *world) connect(l *leader, n *modelNode) {
 
 // apart reports whether a leader cannot reach a node: it leads the others, or the address leads elsewhere.
 func (w *world) apart(l *leader, n *modelNode) bool {
-	return w.island[n.addr] && l.frozen == nil || slices.Contains(w.reused, n.addr)
+	hidden := w.reads != nil && w.reads.hidden[n.addr]
+	return hidden || w.island[n.addr] && l.frozen == nil || slices.Contains(w.reused, n.addr)
 }
 
 func (w *world) propose(l *leader, c group.Command) {

@@ -110,6 +110,7 @@ func TestModelPriorityZeroHasWhatALoweredMasterLost(t *testing.T) {
 		for seed := range uint64(4) {
 			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
 				w := newWorldWithFiles(t, seed, group.Settings{WriteAcks: 1}, logs)
+				w.noFsync = true
 				master, copying, away := w.cast()
 				w.neverMaster = copying.addr
 				w.lower(away)

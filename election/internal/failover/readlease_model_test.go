@@ -80,8 +80,18 @@ type leasedReads struct {
 	seen        modelPosition      // of the newest write that was acknowledged or read
 	steppedDown map[modelTerm]bool // the masters that have answered DRAIN or SEAL
 	downAt      map[string]time.Time
-	served      int
+	hidden      map[string]bool // the nodes that no sentinel reaches
+	oldNodes    bool            // the replies to SEAL lack the field Quiet
+	served      int             // leased reads at replicas
+	answered    int             // fresh reads at masters
 }
+
+func newLeasedReads() *leasedReads {
+	return &leasedReads{steppedDown: map[modelTerm]bool{}, downAt: map[string]time.Time{}, hidden: map[string]bool{}}
+}
+
+// acceptsLoss reports whether a failover may have gone without the old master's holders.
+func (w *world) acceptsLoss() bool { return w.group().Settings.WriteAcks == 0 || w.losses > 0 }
 
 // leaseProxy is a proxy with an exact clock.
 type leaseProxy struct {
@@ -135,7 +145,7 @@ func (p *leaseProxy) run() {
 func (p *leaseProxy) use(m *modelNode, unless fault, execute func()) {
 	p.travel(func() {
 		switch g := &m.grant; {
-		case !m.executes():
+		case !m.takesReads():
 		case g.holder != p && p.w.fault != unless && m.recallLease():
 			p.use(m, unless, execute)
 		default:
@@ -162,7 +172,7 @@ func (p *leaseProxy) write(m *modelNode) {
 
 // query asks for the master's position and for the lease, and then reads.
 func (p *leaseProxy) query(m *modelNode) {
-	w, asked := p.w, p.w.now
+	w, asked, seen := p.w, p.w.now, p.w.reads.seen
 	p.use(m, admitsQueries, func() {
 		g, at, term := &m.grant, m.end(), modelTerm{m.runID(), m.acted}
 		granted := m.clock()-g.userSince > modelQuiet && (m.clock() >= g.until || g.holder == p && !g.recalled)
@@ -170,7 +180,7 @@ func (p *leaseProxy) query(m *modelNode) {
 		if granted {
 			g.holder, g.until, g.recalled = p, m.clock()+modelReadLease, false
 		}
-		p.travel(func() {
+		take := func() {
 			p.read(at, asked.Add(modelQuiet-modelQuiet/20), false)
 			if !granted || !asked.After(p.returned) && w.fault != takesLateGrant {
 				return
@@ -184,6 +194,13 @@ func (p *leaseProxy) query(m *modelNode) {
 			case leaseToTheEnd:
 				p.until = asked.Add(modelReadLease)
 			}
+		}
+		m.answerFresh(func() {
+			if seen.after(at) {
+				w.fail("a fresh read at %s found %v after a client had seen %v", m.addr, at, seen)
+			}
+			w.reads.answered++
+			p.travel(take)
 		})
 	})
 }
@@ -193,7 +210,7 @@ func (p *leaseProxy) query(m *modelNode) {
 func (p *leaseProxy) read(from modelPosition, deadline time.Time, leased bool) {
 	w, began, grantor := p.w, p.w.now, p.grantor
 	n, seen := w.nodes[w.addrs[w.r.IntN(len(w.addrs))]], w.reads.seen
-	cutOff := leased && p.leftBehind() && seen.epoch > grantor.epoch && !w.reads.steppedDown[grantor]
+	cutOff := leased && w.acceptsLoss() && p.leftBehind() && seen.epoch > grantor.epoch && !w.reads.steppedDown[grantor]
 	w.later(w.r.IntN([]int{2, 2, 400}[w.r.IntN(3)]), func() {
 		at, follows := n.end(), n.role == protocol.RoleReplica && n.promised == from.epoch
 		if w.fault == readsWhileSealed {
@@ -226,7 +243,7 @@ func leasedHistory(t *testing.T, f fault, seed uint64) (served int, came violati
 		}
 	}()
 	w := newWorld(t, seed, group.Settings{WriteAcks: int(seed % 3)})
-	w.fault, w.durable, w.reads = f, seed%2 == 1, &leasedReads{steppedDown: map[modelTerm]bool{}, downAt: map[string]time.Time{}}
+	w.fault, w.durable, w.reads = f, seed%2 == 1, newLeasedReads()
 	w.group().Settings.DownAfter = 3 * modelReadLease
 	proxies := []*leaseProxy{{}, {}}
 	for _, p := range proxies {
@@ -252,8 +269,8 @@ func leasedHistory(t *testing.T, f fault, seed uint64) (served int, came violati
 	return w.reads.served, ""
 }
 
-// A leased read is stale only at a proxy that is cut off together with its master, which has answered neither DRAIN nor
-// SEAL, and with a replica that has not sealed.
+// A leased read is stale only after a failover that may lose writes. Its proxy must also be cut off together with its
+// master, which has answered neither DRAIN nor SEAL, and with a replica that has not sealed.
 func TestModelLeasedReads(t *testing.T) {
 	t.Parallel()
 	total := 0
@@ -269,9 +286,9 @@ func TestModelLeasedReads(t *testing.T) {
 // Each rule of the read lease is needed. The search begins at a seed that is known to show it.
 func TestModelCatchesStaleLeasedReads(t *testing.T) {
 	testkit.Long(t)
-	for f, first := range map[fault]uint64{leaseFromGrant: 6, leaseToTheEnd: 21, ignoresGrant: 181, ignoresMaster: 0, ignoresReplicas: 0,
-		readsAtOnce: 0, leaseInAnyEpoch: 117, takesLateGrant: 15, takesLateReply: 10, admitsWrites: 0, admitsQueries: 232,
-		stepsDownAtOnce: 0, readsWhileSealed: 6} {
+	for f, first := range map[fault]uint64{leaseFromGrant: 12, leaseToTheEnd: 21, ignoresGrant: 193, ignoresMaster: 0, ignoresReplicas: 0,
+		readsAtOnce: 0, leaseInAnyEpoch: 138, takesLateGrant: 27, takesLateReply: 50, admitsWrites: 12, admitsQueries: 358,
+		stepsDownAtOnce: 50, readsWhileSealed: 6} {
 		t.Run(string(f), func(t *testing.T) {
 			t.Parallel()
 			for seed := first; seed < first+1000; seed++ {

@@ -34,7 +34,7 @@ func TestReadLeaseLeft(t *testing.T) {
 		g, a = sealedGroup(group.Holders{N: 1, Members: []string{"b"}}, []string{"a"}, sealedAs{addr: "b", epoch: 4})
 		a.phase.at = now
 		c.learn(a)
-		if left := (&step{g: g, a: a, now: now}).readLeaseLeft(); left > 0 != c.waits {
+		if left := (&step{g: g, a: a, now: now}).oldReadsLeft(); left > 0 != c.waits {
 			t.Errorf("%s: the leader waits for %v", name, left)
 		}
 	}

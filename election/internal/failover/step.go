@@ -32,7 +32,7 @@ const (
 //     reports how much data it has (sealing). Only replies to this epoch's SEAL from
 //     processes that are still running count.
 //  4. Choose a master (choose.go) when the sealed nodes are certain to have every acknowledged write and
-//     the old master's leases have expired (lease.go, readlease.go).
+//     the old master's leases and its read time have ended (lease.go, readlease.go, readtime.go).
 //  5. Commit the chosen master to the raft log, together with its holders. Then send PROMOTE to that node and FOLLOW to
 //     the others in parallel (promoting).
 //  6. Barrier: the new master serves only after enough holders have acknowledged its first replication
@@ -115,7 +115,7 @@ func (s *step) sealing() {
 		s.wake(left)
 		return
 	}
-	if left := max(s.readLeaseLeft(), s.oldMasterGraceLeft()); left > 0 {
+	if left := max(s.oldReadsLeft(), s.oldMasterGraceLeft()); left > 0 {
 		s.wake(left)
 		return
 	}
