@@ -37,12 +37,17 @@ type ackGate struct {
 	lease lease
 	syncs health.SyncWatch // guarded by the engine lock
 
+	readTime ackgate.ReadTime
+
 	*engine.State
 	durable  *aof.DurableOffset
 	identity *identity.Identity
 	ports    *ports
 
 	holdersChange func() // called with the engine lock held, before the holders are announced
+
+	forcesSyncs   func() bool // see persist.AOF.ForcesSyncs
+	reliesOnSyncs func() bool // see persist.AOF.ReliesOnSyncs
 }
 
 // hold queues the encoded replies in b until enough replicas have acknowledged the replication stream
@@ -66,7 +71,7 @@ func (s *session) hold(b []byte, offset uint64, replies int) {
 // release sends the queued replies whose replication offset is at most the given confirmed offset. If
 // the client is a proxy, it is first told which replicas have acknowledged the writes.
 func (s *session) release(confirmed uint64) {
-	out, batches := s.pending.Ready(confirmed)
+	out, batches := s.pending.Ready(confirmed, s.node.gate.isProven)
 	if batches == 0 {
 		return
 	}
@@ -171,7 +176,7 @@ func (p *perLoop) endTurn(n *Node, l *netio.Loop) {
 }
 
 // releaseWritten writes the append-only file if replies wait for that, and sends those of loop l. A master that
-// acknowledges writes alone thus wakes no other thread for a write.
+// acknowledges writes alone without a sync thus wakes no other thread for a write.
 func (g *ackGate) releaseWritten(l *netio.Loop) {
 	log := g.durable.Awaited()
 	if log == nil {

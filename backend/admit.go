@@ -138,6 +138,10 @@ func (s *session) routing(h *handler, c *command.Command) string {
 	if s.linkToMaster && st.Managed && st.Kind != role.Master && h.shows != showsNothing { // the proxy would take the reply for the newest data
 		return readOnlyText
 	}
+	isFreshRead := s.freshReads && h.shows != showsNothing
+	if isFreshRead && st.Managed && !st.Serving { // rule 5 of readtime.go
+		return readOnlyText
+	}
 	if s.reach.epoch != 0 && s.reach.epoch != st.Epoch && h.shows != showsNothing { // rule 4 of reach.go
 		return laggingText
 	}

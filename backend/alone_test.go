@@ -52,7 +52,9 @@ func TestRecordOfAMasterThatWasAlone(t *testing.T) {
 		want    protocol.Alone
 	}{
 		"a crash":                         {want: protocol.Alone{Epoch: 1, HoldersVersion: 1, Complete: true}},
-		"a restart of the machine":        {change: set("cache", "another boot"), want: protocol.Alone{Epoch: 1, HoldersVersion: 1}},
+		"a restart of the machine":        {change: set("cache", "another boot"), want: protocol.Alone{Epoch: 1, HoldersVersion: 1, Complete: true}},
+		"a restart without syncs":         {command: "CONFIG SET appendfsync no", change: set("cache", "another boot"), want: protocol.Alone{Epoch: 1, HoldersVersion: 1}},
+		"a restart with suspended syncs":  {command: "CONFIG SET no-appendfsync-on-rewrite yes", change: set("cache", "another boot"), want: protocol.Alone{Epoch: 1, HoldersVersion: 1}},
 		"a copy of the directory":         {change: set("inode", 1)},
 		"a file that ends too early":      {change: set("offset", 1<<30)},
 		"only a snapshot":                 {command: "SAVE", change: remove("appendonlydir")},
@@ -66,6 +68,9 @@ func TestRecordOfAMasterThatWasAlone(t *testing.T) {
 			m.must("SET k v")
 			if c.command != "" {
 				m.must(c.command)
+			}
+			if c.want.Epoch > 0 {
+				m.awaitRecord(c.want.Complete)
 			}
 			dir := crashed(t, m.dir)
 			if c.change != nil {

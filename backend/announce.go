@@ -28,13 +28,21 @@ func (g *ackGate) AnnounceHolders() {
 	}
 	g.holdersChange()
 	if pairs, ok := g.Confirm.Pairs(); ok {
-		diskCounts := g.identity.SurvivesCrash() && len(pairs) > 0 && pairs[0].N > 0
+		hasHolders := len(pairs) > 0 && (pairs[0].N > 0 || len(pairs[0].Members) > 0)
+		diskCounts := g.forcesSyncs() || g.identity.SurvivesCrash() && hasHolders
 		g.masterDisk.Store(diskCounts)
 		if diskCounts {
 			pairs = append(pairs, repl.MasterDisk)
 		}
 		g.Unit.Record(func() bool { return g.Stream.AnnounceHolders(pairs) })
 	}
+}
+
+// onReprotect is called when replies begin or cease to wait for a sync because the master is alone. The replicas'
+// readers must do the same.
+func (g *ackGate) onReprotect() {
+	g.announceSoon()
+	g.onAckProgress()
 }
 
 // announceSoon schedules announceNow, which tells the replicas the confirmed offset. It runs on an
@@ -71,7 +79,8 @@ func (g *ackGate) announceCommits() {
 		g.AnnounceHolders()
 		confirmed, needed := g.Confirm.Reached(), g.Confirm.NeedsAnnouncement()
 		if g.masterDisk.Load() {
-			confirmed, needed = min(confirmed, g.durable.Releasable()), true
+			confirmed = g.committedOffset()
+			needed = g.Confirm.N() > 0 || g.Feeds.Any() // a report that nobody reads would cost a lone master a second sync
 		}
 		if needed {
 			g.Unit.Record(func() bool { return g.Stream.AnnounceConfirmed(confirmed) })
@@ -91,14 +100,15 @@ func (g *ackGate) committedOffset() uint64 {
 	return offset
 }
 
-// standbyOffset is committedOffset for a standby, which cannot undo a write. With appendfsync always, a master that is
-// alone keeps to its synced offset even after its disk has failed. The backup must not: it could take no snapshot then.
+// standbyOffset is committedOffset for a standby, which cannot undo a write. A master that syncs before it replies may
+// return from a crash with no more than it has synced, so it keeps to that offset even after its disk has failed. A
+// lone master's backup must not: it could take no snapshot then.
 func (g *ackGate) standbyOffset() uint64 {
 	offset := g.committedOffset()
-	if g.Confirm.AloneVersion() > 0 {
-		return min(offset, g.durable.Releasable())
+	if g.reliesOnSyncs() {
+		return min(offset, g.durable.ReleasableBySync())
 	}
-	return offset
+	return min(offset, g.durable.Releasable()) // for appendfsync always
 }
 
 // updateReadable updates the offset up to which a node that is not a master may serve reads, and releases

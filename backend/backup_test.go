@@ -160,6 +160,31 @@ func TestBackupHasEveryKindOfWrite(t *testing.T) {
 	v.expect(p, 0)
 }
 
+func TestBackupHasNoMessages(t *testing.T) {
+	v := newBackupDir(t)
+	m, r := v.pair(v.flags(), v.flags())
+	proxy := m.counted("aa", 2)
+	publish := func(p *process) {
+		p.mustAll("PUBLISH Private Private", "SPUBLISH Private Private", "MULTI", "INCR n", "PUBLISH Private Private", "INCR n", "EXEC",
+			"EVAL redis.call('publish',ARGV[1],ARGV[1])redis.call('incr','n') 0 Private", "SET last Visible")
+	}
+	proxy.ask("PUBLISH", "Private", "Private")
+	proxy.ask("EVAL", "redis.call('incr','n') return redis.call('spublish',ARGV[1],ARGV[1])", "0", "Private")
+	publish(m)
+	v.expect(m, 0)
+
+	v.disconnect() // the replica uploads the next messages
+	publish(m)
+	r.awaitCopyOf(m)
+	r.leadAlone(2)
+	m.followIn(2, r)
+	v.reconnect()
+	v.expect(r, 0)
+	if stored := string(v.contents("")); strings.Contains(stored, "Private") || !strings.Contains(stored, "Visible") {
+		t.Errorf("the backup has %q", stored)
+	}
+}
+
 func TestIdleMasterUploadsNothing(t *testing.T) {
 	v := newBackupDir(t)
 	m, r := v.pair(v.flags("--repl-ping-replica-period", "1"), v.flags())

@@ -16,6 +16,7 @@ import (
 type batch struct {
 	waitsFor       uint64 // replication offset that replicas must acknowledge before the replies are sent; 0 if the replies need not wait
 	needsReadIndex bool   // the batch has a linearizable read, so its replies also wait until the replicas confirm that this node is still the master
+	needsReadTime  bool   // the batch has a fresh read (readtime.go)
 	replies        int    // number of requests answered so far
 	framesFrom     int    // first index in the output at which status messages for a proxy may be inserted
 	pushed         bool   // the current request has appended push messages, which CLIENT REPLY does not suppress
@@ -238,18 +239,19 @@ func (n *Node) served(s *session, x *commands.Ctx, before int) {
 // queued instead, until those writes are confirmed.
 func (n *Node) endBatch(s *session, x *commands.Ctx, start int) {
 	b := &s.batch
+	gate := b.waitsFor // not stored in the batch, which a paused script continues
 	if s.native {
 		at, size := max(start, b.framesFrom), len(x.Out)
 		x.Out = n.insertPosition(s, x.Out, at)
 		x.Splices.Shift(at, len(x.Out)-size)
-		b.waitsFor = max(b.waitsFor, n.gate.readIndexFor(b))
+		gate = s.gateOf(b)
 	}
-	if len(x.Out) > start && (b.waitsFor > 0 && b.waitsFor > n.gate.confirmed() || !s.pending.Empty()) {
+	if len(x.Out) > start && s.mustHold(gate) {
 		at := start
 		if s.pending.Empty() && b.split && !s.native {
 			at, b.replies = b.splitAt, b.replies-b.splitReplies
 		}
-		s.holdFrom(x, at)
+		s.holdFrom(x, at, gate)
 	}
 	if s.replica.detached {
 		x.Inline(start)
@@ -261,9 +263,14 @@ func (n *Node) endBatch(s *session, x *commands.Ctx, start int) {
 	s.limitOutput()
 }
 
+// mustHold reports whether replies have to wait, for the given gate or behind earlier replies.
+func (s *session) mustHold(gate uint64) bool {
+	return gate > 0 && gate > s.node.gate.confirmed() || !s.pending.Empty()
+}
+
 // holdFrom moves the replies in x.Out[at:] to the session's queue of delayed replies. They wait there
 // until the writes that they depend on are confirmed.
-func (s *session) holdFrom(x *commands.Ctx, at int) {
+func (s *session) holdFrom(x *commands.Ctx, at int, gate uint64) {
 	x.Inline(at)
 	held := x.Out[at:]
 	x.Out = x.Out[:at]
@@ -271,7 +278,7 @@ func (s *session) holdFrom(x *commands.Ctx, at int) {
 		s.pending.UseBuffer(held)
 		x.Out = nil
 	}
-	s.hold(held, s.batch.waitsFor, s.batch.replies)
+	s.hold(held, gate, s.batch.replies)
 }
 
 // uncopiedReply is the size in bytes above which replies that wait for confirmation are not copied.

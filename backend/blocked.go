@@ -124,8 +124,8 @@ func (n *Node) endWait(s *session, w *waiter) {
 		return
 	}
 	gate := w.offsetShown(n)
-	if s.strongReads && w.h != nil {
-		gate = max(gate, n.gate.readIndex())
+	if w.h != nil {
+		gate = s.gateOf(&batch{waitsFor: gate, needsReadIndex: s.strongReads, needsReadTime: s.freshReads})
 	}
 	w.countEnd(s, false)
 	s.unblock()

@@ -102,7 +102,7 @@ func (n *Node) configChanged(next *conf.NodeConfig, changed []string) error {
 	n.refreshFlags()
 	n.tracker.limit(next.TrackingTableMaxKeys)
 	n.aof.ConfigChanged(next, changed)
-	n.alone.Update()
+	n.alone.Configure(next)
 	if slices.Contains(changed, "tcp-keepalive") && n.ports.server != nil {
 		n.ports.server.SetKeepAlive(next.TCPKeepalive)
 	}

@@ -39,7 +39,15 @@ func (n *Node) listenControl() (*controlport.Server, error) {
 	for _, host := range bindable(cfg) {
 		addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(port)))
 	}
-	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.protected, Slots: &n.ports.slots, Serve: n.serveControl, Log: n.Log})
+	return controlport.Listen(addrs, controlport.Config{TLS: n.ports.controlTLS, Refuse: n.refusesControl, Slots: &n.ports.slots, Serve: n.serveControl, Log: n.Log})
+}
+
+// refusesControl reports whether the control port turns a peer away. At a node that serves only TLS, a plain control
+// port would let other hosts bypass the encryption and the check of their certificates.
+func (n *Node) refusesControl(peer net.Addr) bool {
+	cfg := n.Config()
+	bypassesTLS := cfg.Port == 0 && cfg.TLS.Port != 0 && n.ports.controlTLS() == nil
+	return n.protected(peer) || bypassesTLS && !local(peer)
 }
 
 // serveControl answers the requests on one connection to the control port until the peer closes it, is
@@ -403,6 +411,7 @@ func (s *controlSession) seal(r *protocol.Request) error {
 		reply.Predecessors, reply.Alone = n.identity.Predecessors(), n.alone.Inherited()
 		reply.Cutoff, reply.LastRoleEpoch = n.roles.InheritedCutoff, n.roles.LastRoleEpoch()
 		reply.Stopping, reply.Restarted = n.shutdown.begun(), !n.upstream.Joined.Load()
+		reply.Quiet = n.upstream.Quiet(n.Started)
 	}
 	if r.KnowsMachines {
 		reply.Data = n.lastCopy.forSeal()

@@ -122,11 +122,11 @@ func (n *Node) callInUnit(s *session, x *commands.Ctx, h *handler, args [][]byte
 	}
 	if end := n.Unit.End(); end > 0 {
 		s.batch.waitsFor, s.lastWrite = max(s.batch.waitsFor, end), end
-	} else if n.Unit.Keys.Pending(s.batch.waitsFor) && s.waiting == nil {
-		s.waitForShown(h, args)
-	}
-	if s.strongReads && s.waiting == nil {
-		s.requireReadIndex(h)
+	} else if s.waiting == nil {
+		if n.Unit.Keys.Pending(s.batch.waitsFor) {
+			s.waitForShown(h, args)
+		}
+		s.noteCommand(h, args)
 	}
 }
 

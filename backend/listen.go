@@ -211,7 +211,7 @@ func (n *Node) accept(c *netio.Conn) netio.Session {
 
 const protectedText = "-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. " +
 	"In this mode connections are only accepted from the loopback interface. " +
-	"Set requirepass or a password of the default user, or protected-mode no where the network is trusted.\r\n"
+	"Set requirepass, HOLDFAST_PASSWORD or a password of the default user, or protected-mode no where the network is trusted.\r\n"
 
 // protected reports whether protected mode refuses a peer.
 func (n *Node) protected(peer net.Addr) bool {

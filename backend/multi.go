@@ -112,7 +112,7 @@ func exec(s *session, x *commands.Ctx) {
 		return
 	case changed:
 		s.waitForAll()
-		s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
+		s.noteRead()
 		x.NullArray()
 		return
 	case s.refusedAtExec(x, t):
@@ -136,14 +136,12 @@ func exec(s *session, x *commands.Ctx) {
 		if n.Unit.Keys.Pending(s.batch.waitsFor) {
 			s.waitForShown(q.h, q.args)
 		}
-		if s.strongReads {
-			s.requireReadIndex(q.h)
-		}
+		s.noteCommand(q.h, q.args)
 		x.Proto = s.proto
 	}
 	if watched { // a successful EXEC tells the client that the watched keys are unchanged; like any read, it must wait until replicas have acknowledged earlier writes
 		s.waitForAll()
-		s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
+		s.noteRead()
 	}
 	n.InExec = false
 	n.readLimit.Reset()

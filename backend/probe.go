@@ -27,6 +27,9 @@ func (n *Node) probe(r *protocol.Request) *protocol.ProbeReply {
 	if r.Lease != nil && r.Epoch == st.ActedEpoch && st.Kind == role.Master {
 		n.grantLease(r.Lease.Nonce, r.Lease.For)
 	}
+	if r.Epoch >= st.Epoch {
+		n.alone.WaiveSyncs(r.NoSync)
+	}
 	site := n.standby.Recorder.Probe(r) // before a new master serves
 	if r.HoldersVersion > 0 && r.Epoch == st.ActedEpoch {
 		if n.Confirm.Commit(r.HoldersVersion) {

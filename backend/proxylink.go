@@ -69,10 +69,11 @@ func nativeLink(s *session, x *commands.Ctx) {
 	n := s.node
 	args, named := protocol.CutProxySession(x.Args[2:])
 	args, grant := protocol.CutGrant(args)
-	args, expired := protocol.CutLinkExpired(args)
+	args, expired := protocol.CutLinkOption(args, protocol.LinkExpired)
+	args, fresh := protocol.CutLinkOption(args, protocol.LinkFresh)
 	id, shared, ok := protocol.ParseLinkArgs(args)
 	if !s.native || !ok {
-		x.Err("ERR HOLDFAST LINK id [SHARED] [EXPIRED] [GRANT grant] [SESSION session], after HOLDFAST HELLO 1 PROXY")
+		x.Err("ERR HOLDFAST LINK id [SHARED] [FRESH] [EXPIRED] [GRANT grant] [SESSION session], after HOLDFAST HELLO 1 PROXY")
 		return
 	}
 	if !s.proxy.mayName(id) {
@@ -103,6 +104,7 @@ func nativeLink(s *session, x *commands.Ctx) {
 	s.linkProxy, s.linkToMaster = protocol.ProxyOfLink(id), n.Role.Kind == role.Master
 	s.keeper, s.linkGrant, s.linkPass, s.linkExpired = nil, grant, pass, expired
 	n.links.conns.Put(id, s)
+	s.freshReads = fresh
 	if n.Role.Kind == role.Master { // a proxy opens new links to a replica that is promoted
 		n.links.dead.Add(s, s.conn, s.linkProxy)
 	}

@@ -23,6 +23,7 @@ import (
 //     could show a write whose reply has yet to reach the proxy, and reads at replicas (readlease_replica.go).
 //  3. The proxy learns the position of all output, also of messages and of replies to blocked clients.
 //  4. A master that drains or seals recalls the lease, and answers the sentinels only when it has ended.
+//  5. A grant needs the master's read time, like a fresh read (readtime.go).
 //
 // Package proxy/internal/readlease has the proxy's rules.
 
@@ -62,6 +63,7 @@ func nativeLease(s *session, x *commands.Ctx) {
 		x.OK()
 	case l.mayGrant(s, proxies):
 		x.Out = l.grant(s, proxies).AppendTo(x.Out)
+		s.batch.needsReadTime = true
 	default:
 		x.Null()
 	}
@@ -91,7 +93,7 @@ func (l *readLease) mayGrant(s *session, proxies []string) bool {
 }
 
 func (l *readLease) grant(s *session, proxies []string) protocol.ReadLease {
-	length := cmp.Or(time.Duration(l.length.Load()), protocol.MaxReadLease)
+	length := l.duration()
 	if l.owner == nil {
 		l.grants.Add(1)
 		l.isOut.Store(true)
@@ -102,6 +104,11 @@ func (l *readLease) grant(s *session, proxies []string) protocol.ReadLease {
 	l.lastUse[proxies[0]] = l.Uptime() // its reads may be under way at a replica after the lease has ended
 	l.timer = time.AfterFunc(length, l.expire)
 	return protocol.ReadLease{Head: l.Stream.Position(), Length: length}
+}
+
+// duration returns the length of a read lease, which is also that of the read time.
+func (l *readLease) duration() time.Duration {
+	return cmp.Or(time.Duration(l.length.Load()), protocol.MaxReadLease)
 }
 
 // setDownAfter keeps the lease so short that it has ended before the sentinels replace a silent master. It needs no lock.

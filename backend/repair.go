@@ -73,10 +73,15 @@ func (r *repair) note(file string) {
 // writes elsewhere, or announce their loss. What is left of them stays for the operator.
 func (r *repair) mayCut(file string, t aof.Tear) bool {
 	n, claim := r.n, r.n.identity.Claimed()
-	switch unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && n.alone.KeptPower(); {
+	keptPower, syncedEach := n.alone.KeptPower(), n.alone.PromisedSyncs()
+	if syncedEach && t.Long { // either the record is outdated, or synced writes are missing
+		n.alone.Retract()
+		syncedEach = false
+	}
+	switch unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && keptPower; {
 	case !n.SharedRole.Load().Managed:
 	case t.Remains:
-		return claim != nil && !unexplained // a damaged node has no claim at its next start, so the verdict lasts
+		return (claim != nil || syncedEach) && !unexplained // a damaged node has neither at its next start, so the verdict lasts
 	case unexplained:
 		r.note(file)
 		return n.identity.Forfeit() == nil

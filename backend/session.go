@@ -48,6 +48,7 @@ type session struct {
 	native       bool      // the client is a Holdfast proxy, and receives status messages between replies
 	checks       bool      // the client has sent HOLDFAST HELLO or protocol.CheckMark
 	strongReads  bool      // the client is a proxy that has asked for linearizable reads (see visible.go)
+	freshReads   bool      // the client is a proxy whose reads need the master's read time (see readtime.go)
 	refusedWith  string    // error that rejected an earlier request on this proxy connection; if set, all later requests get the same error
 	linkID       string    // ID that a proxy gave this connection with HOLDFAST LINK; empty if none
 	linkProxy    string    // protocol.ProxyOfLink of that ID

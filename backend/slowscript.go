@@ -206,7 +206,7 @@ func (n *Node) resumeScript() {
 	}
 	s := r.s
 	n.current.loop, n.current.client = s.conn.Loop(), s
-	s.batch = batch{waitsFor: s.batch.waitsFor, needsReadIndex: s.batch.needsReadIndex} // reset the session's batch state, except what the reply must still wait for because of commands that the script ran before it paused
+	s.batch = batch{waitsFor: s.batch.waitsFor, needsReadIndex: s.batch.needsReadIndex, needsReadTime: s.batch.needsReadTime} // reset the session's batch state, except what the reply must still wait for because of commands that the script ran before it paused
 	n.scripts.resumeEngine()
 	done := n.scripts.resumeCoroutine()
 	n.current.client = nil
@@ -241,7 +241,7 @@ func (n *Node) finishScript() {
 	}
 	if n.clients.all.Get(s.id) == s {
 		n.Counters.NetOut += int64(len(r.x.Out))
-		s.reply(r.x.Out, max(s.batch.waitsFor, n.gate.readIndexFor(&s.batch)))
+		s.reply(r.x.Out, s.gateOf(&s.batch))
 		s.push(pushed)
 	}
 	r.forget()

@@ -331,18 +331,42 @@ func TestRedisReplicaIsNoHolder(t *testing.T) {
 	}
 }
 
-// After a crash, a master that was alone returns with only what is on its disk.
-func TestStandbyIsFedNoWriteThatAFullDiskHasRefused(t *testing.T) {
+// After a crash, a master that needs no acknowledgements returns with only what is on its disk.
+func TestStandbyIsFedNoWriteThatAFailedDiskLacks(t *testing.T) {
 	t.Parallel()
-	disk := disktest.New()
-	m := beginOn(t, disk, t.TempDir(), "--managed", "yes", "--appendonly", "yes", "--appendfsync", "always", "--repl-ping-replica-period", "3600").loadedAsMember().serveAlone()
-	m.putSite(protocol.Site{Peer: fedPeer})
-	streamed := m.feed("other", m.streamEnd()).reply("+CONTINUE")
-	m.must("SET before v")
-	disk.Limit(0)
-	m.wire().command("SET refused v")
-	testkit.Eventually(t, "the write has failed", func() bool { return m.info("aof_last_write_status") == "err" })
-	streamed.lacks("refused")
-	disk.Limit(-1)
-	streamed.until("refused")
+	faults := map[string]func(*disktest.Disk){
+		"full disk":     func(d *disktest.Disk) { d.Limit(0) },
+		"failing syncs": func(d *disktest.Disk) { d.FailSyncs(true) },
+	}
+	masters := map[string]struct{ policy, holders string }{
+		"alone":                    {"everysec", ""},
+		"alone with always":        {"always", ""},
+		"write-acks 0 with always": {"always", "holder"},
+	}
+	for fault, fail := range faults {
+		for name, master := range masters {
+			t.Run(name+", "+fault, func(t *testing.T) {
+				t.Parallel()
+				disk := disktest.New()
+				flags := []string{"--managed", "yes", "--appendonly", "yes", "--appendfsync", master.policy, "--repl-ping-replica-period", "3600"}
+				m := beginOn(t, disk, t.TempDir(), flags...).loadedAsMember()
+				m.group("", fmt.Sprintf("PROMOTE g 1 %s 1 0 %s", m.sealFor(1).RunID, master.holders))
+				testkit.Eventually(t, "the master serves", func() bool { return m.fact("g 1 1 1", "serving") == "1" })
+				m.lease(1, time.Hour)
+				m.putSite(protocol.Site{Peer: fedPeer})
+				streamed := m.feed("other", m.streamEnd()).reply("+CONTINUE")
+				m.must("SET before v")
+
+				fail(disk)
+				m.wire().command("SET refused v")
+				testkit.Eventually(t, "the write has failed", func() bool { return m.info("aof_last_write_status") == "err" })
+				streamed.until("before")
+				streamed.lacks("refused")
+
+				disk.Limit(-1)
+				disk.FailSyncs(false)
+				streamed.until("refused")
+			})
+		}
+	}
 }

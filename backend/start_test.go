@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"holdfast/backend"
+	"holdfast/backend/netio/freeport"
+	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
 	"holdfast/conf"
 )
@@ -148,10 +150,8 @@ func TestUnixSocket(t *testing.T) {
 	w.expect("+PONG\r\n")
 }
 
-// Without a password, both ports serve only clients on this machine.
-func TestProtectedMode(t *testing.T) {
-	t.Parallel()
-	var outside net.IP
+// outsideAddress returns an address of this machine that is not a loopback address.
+func outsideAddress(t *testing.T) (outside net.IP) {
 	addrs, _ := net.InterfaceAddrs()
 	for _, a := range addrs {
 		if ip, ok := a.(*net.IPNet); ok && ip.IP.To4() != nil && !ip.IP.IsLoopback() {
@@ -161,6 +161,31 @@ func TestProtectedMode(t *testing.T) {
 	if outside == nil {
 		testkit.Require(t, "network", errors.New("this machine has only loopback addresses"))
 	}
+	return outside
+}
+
+func TestControlPortDoesNotBypassTLS(t *testing.T) {
+	t.Parallel()
+	outside, cert := outsideAddress(t).String(), selfsigned.File(t, "node")
+	p := begin(t, t.TempDir(), "--bind", "127.0.0.1 "+outside, "--protected-mode", "no",
+		"--tls-port", fmt.Sprint(freeport.Port(t)), "--tls-cert-file", cert, "--tls-key-file", cert, "--tls-ca-cert-file", cert)
+	_, control, _ := net.SplitHostPort(p.ctl.Addr())
+	dial := func(host string) *wire { return &wire{testkit.DialRaw(t, net.JoinHostPort(host, control))} }
+	serves := func(host string) {
+		w := dial(host)
+		w.command("PING")
+		w.expect("+PONG\r\n")
+	}
+	serves(outside)
+	p.must("CONFIG SET port 0")
+	dial(outside).ended()
+	serves("127.0.0.1")
+}
+
+// Without a password, both ports serve only clients on this machine.
+func TestProtectedMode(t *testing.T) {
+	t.Parallel()
+	outside := outsideAddress(t)
 	dial := func(port string) *wire {
 		return &wire{testkit.DialRaw(t, net.JoinHostPort(outside.String(), port))}
 	}

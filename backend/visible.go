@@ -116,11 +116,16 @@ func (g *ackGate) confirmedNow() uint64 {
 	if g.SharedRole.Load().Kind != role.Master {
 		return min(g.readable.Load(), g.durable.Releasable())
 	}
+	return min(g.replicated(), g.durable.Releasable())
+}
+
+// replicated returns the offset up to which a master's holders, or its lease, let replies leave.
+func (g *ackGate) replicated() uint64 {
 	confirmed, leased := g.Confirm.Releasable()
 	if leased && !g.lease.valid() {
 		return 0
 	}
-	return min(confirmed, g.durable.Releasable())
+	return confirmed
 }
 
 // touchAllKeys records that all keys have changed: a database was flushed or exchanged, or the
@@ -166,11 +171,16 @@ func (h *handler) needsReadIndex() bool {
 	return h.shows != showsNothing || h.cmd.Full == "holdfast|head"
 }
 
-// requireReadIndex is called for linearizable reads. If the command reveals data, the batch's replies
-// must wait until the node has proved that it is still the master (see readIndex).
-func (s *session) requireReadIndex(h *handler) {
-	if h.needsReadIndex() {
-		s.batch.needsReadIndex = true
+// noteRead records that the batch's replies show data, so that they wait for the proof which the link has asked for.
+func (s *session) noteRead() {
+	s.batch.needsReadIndex = s.batch.needsReadIndex || s.strongReads
+	s.batch.needsReadTime = s.batch.needsReadTime || s.freshReads
+}
+
+// noteCommand calls noteRead if the command's reply shows data.
+func (s *session) noteCommand(h *handler, args [][]byte) {
+	if h.needsReadIndex() && (s.strongReads || s.freshReads && !isProbe(h, args)) {
+		s.noteRead()
 	}
 }
 
@@ -181,13 +191,15 @@ func (s *session) confirmsNoOp(h *handler, args [][]byte) bool {
 	return h.cmd.Has(command.Write) && s.native && s.node.Unit.Empty() && s.node.Confirm.Confirmed() != repl.Everything && !isProbe(h, args)
 }
 
-// readIndexFor returns the offset that must be confirmed before the batch's linearizable reads are
-// answered, or 0 if the batch has none.
-func (g *ackGate) readIndexFor(b *batch) uint64 {
-	if !b.needsReadIndex {
-		return 0
+// gateOf returns what the replies of a batch must wait for, as an argument of session.hold. The engine lock is held.
+func (s *session) gateOf(b *batch) uint64 {
+	switch n := s.node; {
+	case b.needsReadIndex:
+		return max(b.waitsFor, n.gate.readIndex())
+	case b.needsReadTime:
+		return n.gate.freshGate(b.waitsFor, n.readLease.duration())
 	}
-	return g.readIndex()
+	return b.waitsFor
 }
 
 // readIndex returns the offset that must be confirmed before a linearizable read is answered; the
@@ -197,6 +209,11 @@ func (g *ackGate) readIndex() uint64 {
 	if !g.Unit.Leads || g.Confirm.Confirmed() == repl.Everything {
 		return 1 // no acknowledgement to wait for: offset 1 always counts as confirmed, unless the master's lease has expired
 	}
+	return g.appendProof()
+}
+
+// appendProof returns the end of a record that no replica has received yet. It appends one if necessary.
+func (g *ackGate) appendProof() uint64 {
 	if g.Stream.Published() == g.Stream.Offset() {
 		g.Unit.Record(func() bool { g.Stream.Ping(); return true })
 	}
@@ -222,6 +239,7 @@ func (n *Node) grantLease(nonce string, length time.Duration) {
 		}
 		until = ackgate.EndOf(issued, length)
 	}
+	n.gate.takeLeaseForReads(until, length)
 	if n.gate.lease.Extend(until, now, n.Uptime()) {
 		n.gate.onAckProgress() // send the replies that were waiting for the sentinels to renew this master's lease
 	}

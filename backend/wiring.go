@@ -105,6 +105,7 @@ func (n *Node) wirePersistence(state *engine.State) {
 	n.aof.AOFDeps = persist.AOFDeps{
 		Deps: deps, Saves: &n.saves, Durable: aof.NewDurableOffset(),
 		Released: n.gate.onAckProgress, Synced: n.synced, Failed: n.gate.failUnsynced, Vacate: n.watcher.Vacate,
+		Reprotected: n.gate.onReprotect, Stopping: n.alone.FileStops,
 	}
 }
 
@@ -163,6 +164,7 @@ func (n *Node) wireReplication(state *engine.State) {
 		FreeMemory: n.backup.FreeMemory,
 	}
 	n.gate = ackGate{State: state, durable: n.aof.Durable, identity: &n.identity, ports: &n.ports, holdersChange: n.hub.cursors.renew}
+	n.gate.forcesSyncs, n.gate.reliesOnSyncs = n.aof.ForcesSyncs, n.aof.ReliesOnSyncs
 	n.roles.Deps = rolechange.Deps{
 		State: state, Gate: &n.gate, Upstream: &n.upstream.Upstream, Identity: &n.identity,
 		Dirs: &n.dirs, Disk: &n.disk, AOF: &n.aof, Discarded: &n.discarded,

@@ -114,12 +114,10 @@ func (c *Conn) LogIn(ctx context.Context, user, password string) (resp.Value, er
 	return v, err
 }
 
-// SameHost reports whether both ends of the connection have the same IP address, which means that the
-// peer is on this machine.
+// SameHost reports whether the peer is on this machine: it has a loopback address, or the same address as this end.
 func (c *Conn) SameHost() bool {
-	here, _, err := net.SplitHostPort(c.nc.LocalAddr().String())
-	there, _, err2 := net.SplitHostPort(c.nc.RemoteAddr().String())
-	return err == nil && err2 == nil && here == there
+	there := c.RemoteHost()
+	return there != "" && there == c.LocalHost() || net.ParseIP(there).IsLoopback()
 }
 
 // LocalHost returns the address of this end, without its port.

@@ -180,3 +180,20 @@ func TestDialFails(t *testing.T) {
 		t.Fatalf("a refused AUTH: %v", err)
 	}
 }
+
+// The kernel connects to 127.0.1.1 from 127.0.0.1.
+func TestEveryLoopbackAddressIsOnThisHost(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.1.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	c, err := Dial(context.Background(), ln.Addr().String(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if !c.SameHost() {
+		t.Errorf("%s is not on the host of %s", c.RemoteHost(), c.LocalHost())
+	}
+}

@@ -6,7 +6,7 @@ package protocol
 type Alone struct {
 	Epoch          uint64 // that master's epoch; 0 if the node has no such file
 	HoldersVersion uint64
-	Complete       bool // false if the file may have lost its unsynced end, as in a power failure
+	Complete       bool // false if the file may have lost its unsynced end, as in a power failure without syncs
 }
 
 func (w *fieldWriter) alone(a Alone) {

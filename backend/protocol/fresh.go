@@ -9,6 +9,10 @@ import (
 // CapFresh is the capability of a node to answer HOLDFAST HEAD and HOLDFAST REACH.
 const CapFresh = "fresh"
 
+// LinkFresh may follow LinkArgs on a link to the master. The master then answers reads only while no other node can
+// have replaced it.
+const LinkFresh = "FRESH"
+
 // Lagging is the code with which a replica refuses the requests after a HOLDFAST REACH that it cannot satisfy.
 const Lagging = "LAGGING"
 

@@ -49,6 +49,9 @@ const CapZones = "zones"
 // it understands SealReply.Damaged.
 const CapRelease050 = "0.5.0"
 
+// CapRelease060 is the capability of a node to understand Request.NoSync and LinkFresh.
+const CapRelease060 = "0.6.0"
+
 // Capabilities lists the capabilities that were introduced before CapProgress, separated by spaces.
 // The value of an exported constant must not change, so newer capabilities are added to
 // AllCapabilities instead.
@@ -56,7 +59,7 @@ const Capabilities = CapFounding + " " + CapEndScript + " " + CapSentinels + " "
 
 // AllCapabilities returns the capabilities of a node of this release, separated by spaces.
 func AllCapabilities() string {
-	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapExpired + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapRelease040 + " " + CapRelease050
+	return Capabilities + " " + CapProgress + " " + CapNodes + " " + CapLastID + " " + CapSaves + " " + CapSettings + " " + CapRelease + " " + CapResyncs + " " + CapFieldExpiry + " " + CapRedirects + " " + CapFresh + " " + CapPipelines + " " + CapUser + " " + CapCursors + " " + CapExpired + " " + CapLogin + " " + CapZones + " " + CapRelease030 + " " + CapRelease040 + " " + CapRelease050 + " " + CapRelease060
 }
 
 // Roles, as HELLO and PROBE name them.

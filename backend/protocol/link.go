@@ -50,9 +50,9 @@ func LinkArgs(id string, shared bool) []string {
 // LinkExpired may follow LinkArgs, and requires CapExpired. It asks a replica for MetExpired frames without REACH.
 const LinkExpired = "EXPIRED"
 
-// CutLinkExpired removes LinkExpired from the end of args, and reports whether it was there.
-func CutLinkExpired(args [][]byte) (rest [][]byte, found bool) {
-	if last := len(args) - 1; last > 0 && string(args[last]) == LinkExpired {
+// CutLinkOption removes an option such as LinkExpired from the end of args, and reports whether it was there.
+func CutLinkOption(args [][]byte, option string) (rest [][]byte, found bool) {
+	if last := len(args) - 1; last > 0 && string(args[last]) == option {
 		return args[:last], true
 	}
 	return args, false

@@ -9,11 +9,5 @@ type ProxyMember struct {
 	Sidecar bool   `json:"sidecar,omitempty"` // it is replaced rather than restarted, as a container is
 }
 
-// Words that a proxy adds to that PING. A sentinel of 0.4.0 ignores them.
-const (
-	PingRemote     = "REMOTE"     // it serves applications on other hosts, outside the floating address
-	PingUnbalanced = "UNBALANCED" // and load-balanced is not set
-)
-
 // KindProxyPlain is the Condition.Kind that a sentinel with tls-group-optional reports while a proxy has no TLS.
 const KindProxyPlain = "proxy-plain"

@@ -48,6 +48,10 @@ type SealReply struct {
 	LastRoleEpoch uint64
 	Cutoff        Cutoff
 
+	// Quiet is how long the node has had no input from a master. It is sent only in the reply to SEAL, and is 0 from
+	// releases up to 0.5.0.
+	Quiet time.Duration
+
 	Alone Alone
 	Data  DataSet
 	Zone  string // availability-zone; sent only to sentinels with the capability CapZones
@@ -166,6 +170,9 @@ func (s SealReply) AppendTo(b []byte) []byte {
 	if s.Restarted {
 		w.flag("restarted", true)
 	}
+	if s.Quiet > 0 {
+		w.milliseconds("quiet-ms", s.Quiet)
+	}
 	if s.Predecessors != "" {
 		w.text("predecessors", s.Predecessors)
 	}
@@ -198,6 +205,7 @@ func ParseSealReply(v resp.Value) (SealReply, error) {
 
 func (r *fieldReader) sealReply() SealReply {
 	lastRole, _ := strconv.ParseUint(r.optional("last-role-epoch"), 10, 64)
+	quiet, _ := time.ParseDuration(r.optional("quiet-ms") + "ms")
 	verified, _ := strconv.ParseUint(r.optional("damaged"), 10, 64)
 	return SealReply{
 		RunID:       r.text("run-id"),
@@ -220,6 +228,7 @@ func (r *fieldReader) sealReply() SealReply {
 		VerifiedEpoch: verified,
 		LastRoleEpoch: lastRole,
 		Cutoff:        r.cutoff(),
+		Quiet:         quiet,
 	}
 }
 

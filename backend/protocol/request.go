@@ -54,6 +54,7 @@ type Request struct {
 	ProveDisk bool   // for PROBE: asks the node to write to its disk now, so that a later reply shows whether the disk works; ignored if Lease is set
 	Spare     string // for PROBE: the node's run ID if only its zone keeps it from being a holder (needs CapZones)
 	Grant     Grant  // for PROBE: the holder of the floating address (needs CapRelease040)
+	NoSync    bool   // for PROBE: a master without holders need not sync before it replies (needs CapRelease060)
 
 	Site SiteRecord // for PROBE: the group's role in a pair of sites (needs CapRelease040)
 
@@ -111,6 +112,9 @@ func (r *Request) Args(node HelloReply) []string {
 		}
 		if r.Spare != "" && node.Can(CapZones) {
 			args = append(args, "SPARE", r.Spare)
+		}
+		if r.NoSync && node.Can(CapRelease060) {
+			args = append(args, "NOSYNC")
 		}
 		args = append(args, r.Grant.Args(node)...)
 		args = append(args, r.Site.args(node)...)
@@ -178,6 +182,9 @@ func ParseRequest(args []string) (r Request, err error) {
 		var more []string
 		more, r.Site = cutSiteRecord(args[4:])
 		more, r.Grant = CutGrant(more)
+		if at := len(more) - 1; at >= 0 && more[at] == "NOSYNC" {
+			r.NoSync, more = true, more[:at]
+		}
 		if at := len(more) - 2; at >= 0 && more[at] == "SPARE" {
 			r.Spare, more = more[at+1], more[:at]
 		}

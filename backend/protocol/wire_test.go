@@ -44,7 +44,7 @@ const (
 // These are the replies of the current release.
 const (
 	hello = "*20|$7|version|:1|$6|run-id|$2|r1|$12|control-port|:33101|$4|role|$4|none|$7|managed|:1|$5|group|$1|g|$7|process|$1|p|" +
-		"$4|capa|$190|founding endscript sentinels shared watch rename progress nodes lastid saves settings release resyncs fieldexpiry redirects fresh pipelines user cursors expired login zones 0.3.0 0.4.0 0.5.0|$7|node-id|$2|n1|$10|scan-order|$2|77|"
+		"$4|capa|$196|founding endscript sentinels shared watch rename progress nodes lastid saves settings release resyncs fieldexpiry redirects fresh pipelines user cursors expired login zones 0.3.0 0.4.0 0.5.0 0.6.0|$7|node-id|$2|n1|$10|scan-order|$2|77|"
 	probe = "*58|$6|run-id|$2|r1|$11|incarnation|$2|i1|$5|group|$1|g|$14|promised-epoch|:3|$10|data-epoch|:2|$6|offset|:77|" +
 		"$4|role|$7|replica|$7|serving|:0|$6|replid|$1|x|$11|master-addr|$3|h:1|$4|link|$2|up|$8|priority|:100|$7|loading|:0|$10|write-acks|:1|" +
 		"$15|holders-version|:5|$15|holders-pending|:6|$13|holders-ready|:1|$5|nonce|$1|n|$4|addr|$6|:23101|$7|node-id|$2|n1|$8|founding|$2|f1|" +
@@ -74,6 +74,14 @@ func TestSealReply(t *testing.T) {
 	same(t, "sent", string(s.AppendTo(nil)), wire(releasedSeal))
 	got, err := ParseSealReply(value(t, releasedSeal))
 	same(t, "read", got, s)
+	same(t, "error", err, nil)
+}
+
+func TestSealReplySaysHowLongTheNodeWasQuiet(t *testing.T) {
+	s := SealReply{Quiet: 1500*time.Millisecond + 999*time.Microsecond}
+	v, _ := resp.Parse(s.AppendTo(nil))
+	got, err := ParseSealReply(v)
+	same(t, "rounded down", got.Quiet, 1500*time.Millisecond)
 	same(t, "error", err, nil)
 }
 
@@ -310,6 +318,20 @@ func TestIntroduction(t *testing.T) {
 	same(t, "accepted", ok, true)
 	if _, ok := ParseIntroduction([]string{"n1", "r1", "h:1", "17001"}); ok {
 		t.Error("an introduction without a proof was accepted")
+	}
+}
+
+// An earlier release would ignore a lease that NOSYNC follows.
+func TestNoSyncInProbe(t *testing.T) {
+	for _, r := range []Request{{}, {ProveDisk: true}, {Lease: &Lease{Nonce: "n"}}, {Spare: "r1"}} {
+		r.Command, r.Group = Probe, "g"
+		earlier := HelloReply{Capabilities: CapZones + " " + CapRelease050}
+		released := r.Args(earlier)
+		r.NoSync = true
+		same(t, "for an earlier release", r.Args(earlier), released)
+		got, err := ParseRequest(r.Args(HelloReply{Capabilities: AllCapabilities()})[1:])
+		same(t, "read", got, r)
+		same(t, "error", err, nil)
 	}
 }
 

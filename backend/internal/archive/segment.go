@@ -16,8 +16,8 @@ import (
 	"holdfast/backend/internal/repl"
 )
 
-// A segment is one zstd frame with a checksum. It has four annotations, and then the replication stream byte
-// for byte, from the end of one unit to the end of another:
+// A segment is one zstd frame with a checksum. It has four annotations, and then the replication stream from the
+// end of one unit to the end of another (see repl.Excerpt):
 //
 //	#HF:<replication id>:<offset of the first byte>:<the master's epoch>
 //	#HISTORY:<the master's repl.History>

@@ -33,6 +33,9 @@ type AOFDeps struct {
 	Failed   func(error)             // called with the engine lock held when the file cannot be written
 	Vacate   func(path string) error // see datadir.Ledger
 	Synced   func()                  // called by the file's writer, without the engine lock, when Durable has advanced
+
+	Reprotected func() // called with the engine lock held when the result of ForcesSyncs changes
+	Stopping    func() // called with the engine lock held before Stop releases replies whose writes the file may lack
 }
 
 // AOF manages the append-only file. The engine lock guards it.
@@ -44,7 +47,6 @@ type AOF struct {
 	ended   <-chan struct{} // closed when the previous writer has closed its file; nil if there was none
 	delay   atomic.Int64    // DEBUG AOF-FLUSH-SLEEP: pause before each write, ns
 	failed  error           // the current write error, or nil
-	awaited bool            // see AwaitWrites
 	existed bool            // the node has loaded the files, and not created them
 	loaded  uint64          // stream offset at the end of the loaded files
 	drift   uint64          // aof.Messages.Drift of the loaded files
@@ -54,6 +56,10 @@ type AOF struct {
 	exiting atomic.Bool // a shutdown waits for the base file
 
 	failingSince time.Time // when the current write error began
+
+	level       atomic.Int32 // a Protection; changed under the engine lock
+	forcesSyncs bool         // see ForcesSyncs
+	configured  aof.Policy   // appendfsync; during a change, Config still has the former value
 
 	DiskTimes protocol.TimingWindow // needs no lock
 }
@@ -81,28 +87,6 @@ func (a *AOF) Lagging() bool { return a.log != nil && a.Stream.Offset()-a.log.Po
 
 // Err returns the error that prevents writing the append-only file, or nil.
 func (a *AOF) Err() error { return a.failed }
-
-// AwaitWrites sets whether a reply waits until its write is in the file. That is suspended while the file cannot
-// be written: writes are refused then, and reads must not wait for the failed ones.
-func (a *AOF) AwaitWrites(on bool) {
-	if on != a.awaited {
-		a.awaited = on
-		a.Durable.AwaitWrites(on)
-		a.failReplies()
-	}
-}
-
-// Bypassed reports whether AwaitWrites is suspended. Replies then pass, or will as soon as appendfsync is not always. A
-// request that acknowledges a change must therefore fail by itself.
-func (a *AOF) Bypassed() bool { return a.awaited && a.failed != nil }
-
-// failReplies fails the replies that wait for a file that cannot be written, and then lets the others pass.
-func (a *AOF) failReplies() {
-	if a.failed != nil {
-		a.Failed(a.failed)
-		a.Durable.AwaitWrites(false)
-	}
-}
 
 // Dir returns the directory opened by OpenDir.
 func (a *AOF) Dir() *aof.Dir { return a.dir }
@@ -133,9 +117,10 @@ func (a *AOF) SetDelay(d time.Duration) { a.delay.Store(int64(d)) }
 func (a *AOF) start(cfg *conf.NodeConfig, file aof.File, size int64, head []byte) {
 	a.Stream.Activate()
 	a.Stream.Publish()
+	a.configured = aof.PolicyOf(cfg.AppendFsync)
 	a.log = aof.StartLog(aof.LogConfig{
 		Dir: a.dir, Source: a.Stream.Backlog().Reader(a.Stream.Offset(), nil).Unlimited(), Durable: a.Durable,
-		Policy: aof.PolicyOf(cfg.AppendFsync), File: file, Size: size, Head: head, Messages: a.messages(file != nil),
+		Policy: a.policy(), File: file, Size: size, Head: head, Messages: a.messages(file != nil),
 		Stamped:    file != nil && a.stamped,
 		Timestamps: func() bool { return a.Config().AOFTimestamps },
 		Lazy:       a.skipsSync,
@@ -154,20 +139,12 @@ func (a *AOF) messages(continues bool) aof.Messages {
 	m := aof.Messages{
 		End:     a.Stream.MessagesEnd,
 		EpochAt: func(offset uint64) uint64 { epoch, _ := a.Stream.History().EpochAt(offset); return epoch },
-		Durable: func() bool { return a.Config().WriteAcksDurable },
+		Durable: a.syncsMessages,
 	}
 	if continues {
 		m.Drift = a.drift
 	}
 	return m
-}
-
-// skipsSync reports whether fsync is suspended because a snapshot is being written
-// (no-appendfsync-on-rewrite). A node that guarantees that acknowledged writes are on disk
-// (FullyDurable) always syncs.
-func (a *AOF) skipsSync() bool {
-	cfg := a.Config()
-	return cfg.NoFsyncOnRewrite && !FullyDurable(cfg) && a.Snapshots.Busy()
 }
 
 // writerChanged is called when writing the append-only file starts or stops failing. During a failure
@@ -185,7 +162,7 @@ func (a *AOF) writerChanged() {
 	}
 	if err == nil && a.failed != nil {
 		a.rewrite.forgetFailures()
-		a.Durable.AwaitWrites(a.awaited)
+		a.enforce(a.protection())
 	}
 	if a.failed == nil {
 		a.failingSince = time.Now()
@@ -247,7 +224,8 @@ func (a *AOF) ConfigChanged(next *conf.NodeConfig, changed []string) {
 		a.Tasks.Go(a.dir.Purge)
 	}
 	if a.log != nil && slices.Contains(changed, "appendfsync") {
-		a.log.SetPolicy(aof.PolicyOf(next.AppendFsync))
+		a.configured = aof.PolicyOf(next.AppendFsync)
+		a.log.SetPolicy(a.policy())
 	}
 }
 
@@ -274,12 +252,13 @@ func (a *AOF) Stop() {
 	if log == nil {
 		return // the AOF has not been started yet, or Suspend has closed it for truncation
 	}
+	a.Stopping()
 	a.Stream.Publish()
 	log.StopAt(a.Stream.Offset())
 	a.log, a.failed, a.rewrite.scheduled = nil, nil, false
 	a.Disk.Set(byLog, nil)
 	a.Durable.Release()
-	a.Durable.AwaitWrites(a.awaited) // a failure may have suspended it
+	a.enforce(a.protection()) // a failure may have suspended it
 	a.Released()
 	a.RefreshFlags()
 	a.Tasks.Go(func() {

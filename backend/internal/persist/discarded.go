@@ -57,7 +57,7 @@ func (d *Discarded) DescribeTail(m repl.Master) *aof.DiscardedRange {
 	if told := d.Stream.CommitInfo(); d.AOF.JustLoaded() && told.Needed() { // otherwise the files lack the group's holders
 		// A restarted node does not know which replies were sent. The counter assumes one for each write that needed no
 		// confirmation, but that is no evidence of a loss.
-		about.Answered = max(about.Answered, told.Readable(0))
+		about.Answered = max(about.Answered, told.Answerable())
 	}
 	known := false
 	if m.History != nil {

@@ -73,6 +73,14 @@ func (t *CommitInfo) Readable(own uint64) uint64 {
 	return max(allowed, t.confirmed, t.visible)
 }
 
+// Answerable returns the offset up to which a master that had stored the stream could have replied without hearing from
+// another replica.
+func (t *CommitInfo) Answerable() uint64 {
+	stored := *t
+	stored.pairs = slices.DeleteFunc(slices.Clone(t.pairs), isMasterDisk)
+	return stored.Readable(0)
+}
+
 func (t *CommitInfo) confirmedBy(h *Holders, own uint64) uint64 {
 	switch {
 	case h.N == 0:
@@ -86,7 +94,7 @@ func (t *CommitInfo) confirmedBy(h *Holders, own uint64) uint64 {
 // IsHolder reports whether this replica is a member of the quorum that the sentinels have committed, and
 // of the one that is about to replace it, if any.
 func (t *CommitInfo) IsHolder() bool {
-	excludes := func(h Holders) bool { return !h.has(t.incarnation) && !slices.Equal(h.Members, MasterDisk.Members) }
+	excludes := func(h Holders) bool { return !h.has(t.incarnation) && !isMasterDisk(h) }
 	return t.follows && !t.barrier && len(t.pairs) > 0 && !slices.ContainsFunc(t.pairs, excludes)
 }
 
@@ -150,6 +158,8 @@ const CommitInfoPrefix = "hf:told:"
 // until the master has synced it to disk. MasterDisk has this effect because no replica belongs to it, so every replica
 // waits for the master to report the write as confirmed.
 var MasterDisk = Holders{N: 1, Members: []string{"master"}}
+
+func isMasterDisk(h Holders) bool { return slices.Equal(h.Members, MasterDisk.Members) }
 
 // GroupString encodes t like String, but includes only the acknowledgement requirements that the
 // sentinels have agreed on. It omits MasterDisk, the master's own requirement that writes be on its

@@ -8,7 +8,8 @@ import (
 // maxBlank is the largest part of the stream that an Excerpt replaces.
 const maxBlank = 64 << 20
 
-// Excerpt is a part of the stream for the backup, from the end of one unit to the end of another.
+// Excerpt is a part of the stream for the backup, from the end of one unit to the end of another. It has fillers in
+// place of Pub/Sub messages, which no restore needs.
 //
 // A node that has loaded a snapshot lacks the stream before it. If that part had no write, as in an idle group,
 // an Excerpt has spaces and a PING of the same length in its place. A reader can enter them at the end of any
@@ -43,7 +44,7 @@ func (s *Stream) quietUntil(from uint64) uint64 {
 func (s *Stream) Excerpt(from, limit, size uint64) *Excerpt {
 	if r := s.log.Reader(from, nil); r != nil {
 		tail := &Tail{From: from, end: min(s.log.nextUnitEnd(from+size), limit), r: r.Unlimited()}
-		return &Excerpt{tail, from, tail.end, tail}
+		return &Excerpt{padMessages(tail), from, tail.end, tail}
 	}
 	if !s.Reaches(from) {
 		return nil

@@ -176,6 +176,7 @@ type LinkStatus struct {
 	State     LinkState
 	Master    Master
 	LastIO    time.Time // last I/O on the current connection; zero if there is none
+	LastInput time.Time // when the master last sent something, on any connection; zero if never
 	Since     time.Time // start of the current connection; zero if there is none
 	LocalAddr string    // local address of the current connection
 	DownSince time.Time // since when the connection to the master has been down; zero while connected

@@ -169,7 +169,7 @@ func (l *Link) run() {
 // down returns the status after err has ended a connection.
 func (s LinkStatus) down(err error, now time.Time) LinkStatus {
 	next := LinkStatus{State: LinkConnect, Master: Master{Addr: s.Master.Addr}, Offset: s.Offset,
-		DownSince: s.DownSince, LastError: err.Error(), Refusal: s.Refusal, Stalled: s.Stalled}
+		LastInput: s.LastInput, DownSince: s.DownSince, LastError: err.Error(), Refusal: s.Refusal, Stalled: s.Stalled}
 	next.Stranger = errors.As(err, new(*protocol.StrangerError))
 	switch refused := refusalIn(err); {
 	case refused != nil:

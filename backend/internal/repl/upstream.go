@@ -103,7 +103,10 @@ func (u *upstream) read(p []byte, d time.Duration) (int, error) {
 	return 0, err
 }
 
-func (u *upstream) noteInput() { u.l.set(func(s *LinkStatus) { s.LastIO = time.Now() }) }
+func (u *upstream) noteInput() {
+	now := time.Now()
+	u.l.set(func(s *LinkStatus) { s.LastIO, s.LastInput = now, now })
+}
 
 func (u *upstream) write(p []byte) error {
 	_ = u.conn.SetWriteDeadline(time.Now().Add(u.l.cfg.Timeout()))

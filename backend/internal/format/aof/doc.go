@@ -44,7 +44,7 @@
 //
 // # Limitations
 //
-// Replies wait for a sync only with appendfsync always. A power failure may lose the last second of
+// Replies wait for a sync only with the policy Always. A power failure may lose the last second of
 // writes with everysec, and more with appendfsync no. With those two policies, a process that is
 // killed during a sync or at the start of a rewrite also loses the writes that it answered meanwhile
 // but had not yet written to the file. DurableOffset.AwaitWrites prevents that.

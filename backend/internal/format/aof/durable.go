@@ -57,6 +57,14 @@ func (d *DurableOffset) Releasable() uint64 {
 	return d.releasable.Load()
 }
 
+// ReleasableBySync is Releasable while replies wait for a sync, and Synced otherwise.
+func (d *DurableOffset) ReleasableBySync() uint64 {
+	if offset := d.releasable.Load(); offset != math.MaxUint64 {
+		return offset
+	}
+	return d.Synced()
+}
+
 // AwaitWrites sets whether replies wait until their writes are in the file, whatever the policy.
 func (d *DurableOffset) AwaitWrites(on bool) { d.awaited.Store(on) }
 

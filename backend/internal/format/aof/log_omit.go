@@ -58,8 +58,8 @@ type Messages struct {
 	End func() uint64
 	// EpochAt returns the epoch that an offset belongs to.
 	EpochAt func(offset uint64) uint64
-	// Durable reports whether a position must be on disk before it is acknowledged (write-acks-durable).
-	// Otherwise appendfsync always does not sync for messages.
+	// Durable reports whether a position must be on disk before it is acknowledged (as with write-acks-durable).
+	// Otherwise the policy Always does not sync for messages.
 	Durable func() bool
 	// Drift is by how many bytes earlier releases fall short when they count the offset of the existing files.
 	Drift uint64

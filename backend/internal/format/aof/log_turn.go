@@ -74,7 +74,7 @@ func (l *Log) turn() (idle bool, err error) {
 	if err := l.write(min(end, l.nextTask())); err != nil {
 		return false, err
 	}
-	if l.cfg.Durable.Awaited() == l {
+	if l.cfg.Durable.Awaited() == l && !l.is(Always) {
 		l.cfg.Moved()
 	}
 	l.runTasks()

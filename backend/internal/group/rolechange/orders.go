@@ -225,9 +225,9 @@ func (m *Manager) ChangeHolders(group string, epoch uint64, h repl.Holders) erro
 		return role.ErrNotMaster
 	}
 	if m.Confirm.Change(h, m.Stream.Offset()) { // Change needs the offset from before the new replica set is announced, because the set applies from that offset
+		m.HoldersProposed() // first, because it decides whether the master's disk is among the announced holders
 		m.Gate.AnnounceHolders()
 		m.Stream.Publish()
-		m.HoldersProposed()
 	}
 	return nil
 }

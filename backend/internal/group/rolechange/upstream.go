@@ -1,6 +1,7 @@
 package rolechange
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -22,6 +23,8 @@ type Upstream struct {
 	Crowded  atomic.Bool // a snapshot did not fit in memory beside the old data
 	DiskFull atomic.Bool // a snapshot fit neither in memory nor on disk, so the old data was dropped
 	MayDrop  atomic.Bool // an operator has allowed dropping the data (HOLDFAST DROPDATA)
+
+	lastInput atomic.Pointer[time.Time] // repl.LinkStatus.LastInput of the latest stopped link that had any
 
 	link  atomic.Pointer[repl.Link]
 	ended <-chan struct{} // closed when the latest connection to a master has ended; nil if there was none. Guarded by Manager.Changing.
@@ -68,10 +71,22 @@ func (u *Upstream) Stop() {
 		err := link.Stop(ctx)
 		cancel()
 		if err == nil {
-			return
+			break
 		}
 		u.Log.Warn("Still waiting for the replication link to end: this replica has not finished applying data from its master", "err", err)
 	}
+	if at := link.Status().LastInput; !at.IsZero() {
+		u.lastInput.Store(&at)
+	}
+}
+
+// Quiet returns how long a node that has left its master has had no input from it. An earlier process may have had
+// some until this one started.
+func (u *Upstream) Quiet(started time.Time) time.Duration {
+	if u.Link() != nil {
+		return 0
+	}
+	return time.Since(*cmp.Or(u.lastInput.Load(), &started))
 }
 
 // Link returns the connection to the master, or nil if the node has no master.

@@ -1,12 +1,15 @@
 // Package onlycopy protects the writes of a master that has no holders, and so acknowledges writes alone. Its
 // append-only file is then the only copy that outlives the process. The rules:
 //
-//  1. From the moment at which such holders are proposed, a reply waits until its write is in the file.
+//  1. From the moment at which such holders are proposed, a reply waits until its write is in the file and synced. It
+//     waits for no sync with appendfsync no, or if the sentinels waive that (see WaiveSyncs).
 //  2. The master syncs the file, and then names its epoch and these holders in a record (dir/alone). The
 //     sentinels commit the holders after that. A power failure thus loses nothing that replicas confirmed.
 //  3. A process that has loaded the same file reports the record in its reply to SEAL. The sentinels can then
 //     choose it without waiting for the other nodes.
 //  4. A master removes its record when the file is turned off or has lost writes.
+//  5. The record says whether every reply waits for a sync. If so, the file is complete even after a power failure, and
+//     the master keeps syncing until it has replaced that record or has other holders.
 //
 // The record is only evidence. Without it a failover waits for more nodes, so a master whose disk is slow or
 // full serves anyway. The holders do wait for a file that still lacks its base, which a crash would leave unusable.
@@ -23,6 +26,7 @@ import (
 	"holdfast/backend/internal/persist"
 	"holdfast/backend/internal/role"
 	"holdfast/backend/protocol"
+	"holdfast/conf"
 )
 
 // patience limits how long the holders wait for the record, and is the pause after a failed attempt.
@@ -42,6 +46,8 @@ type Keeper struct {
 	inherited atomic.Pointer[protocol.Alone]
 	last      atomic.Pointer[attempt] // nil if this process has stored no record; changed under the engine lock
 	file      sync.Mutex              // held while the record is written or removed; acquired after the engine lock
+	waived    atomic.Bool             // see WaiveSyncs
+	promised  bool                    // the stored record may say Synced for the current holders; guarded by the engine lock
 }
 
 // attempt is one attempt to store a record.
@@ -67,13 +73,27 @@ func (k *Keeper) Inherit() {
 		k.withdraw()
 		return
 	}
-	k.inherited.Store(&protocol.Alone{Epoch: r.Epoch, HoldersVersion: r.HoldersVersion, Complete: r.cached(k.Home)})
+	k.inherited.Store(&protocol.Alone{Epoch: r.Epoch, HoldersVersion: r.HoldersVersion, Complete: r.Synced || r.cached(k.Home)})
 }
 
 // KeptPower reports whether an earlier process has left a record, and nothing that it wrote can have been lost since.
 func (k *Keeper) KeptPower() bool {
 	r, err := readRecord(k.Home)
 	return err == nil && r.cached(k.Home)
+}
+
+// PromisedSyncs reports whether an earlier process has left a record that says Synced. If that process was still alone
+// when it ended, a power failure can have torn only the last batch of its file.
+func (k *Keeper) PromisedSyncs() bool {
+	r, err := readRecord(k.Home)
+	return err == nil && r.Synced
+}
+
+// Retract removes the record of an earlier process, because the file contradicts it. It acquires the engine lock.
+func (k *Keeper) Retract() {
+	k.Mu.Lock()
+	defer k.Mu.Unlock()
+	k.withdraw()
 }
 
 // Inherited returns what Inherit has found, for the reply to SEAL.
@@ -84,34 +104,78 @@ func (k *Keeper) Inherited() protocol.Alone {
 	return protocol.Alone{}
 }
 
-// Update applies rules 1, 2 and 4. The node calls it when holders are proposed, when its configuration changes,
-// and periodically. The engine lock is held.
-func (k *Keeper) Update() {
+// WaiveSyncs records whether the sentinels let the master reply without a sync, as in a group of one node. It takes
+// effect at the next Update, and needs no lock.
+func (k *Keeper) WaiveSyncs(waived bool) { k.waived.Store(waived) }
+
+// Update applies rules 1, 2, 4 and 5. The node calls it when holders are proposed, and periodically. The engine lock
+// is held.
+func (k *Keeper) Update() { k.Configure(k.Config()) }
+
+// Configure is Update for a configuration that is about to take effect.
+func (k *Keeper) Configure(cfg *conf.NodeConfig) {
 	version, last := k.Confirm.AloneVersion(), k.last.Load()
-	k.AOF.AwaitWrites(version > 0)
-	if last != nil && !last.failed.Load() && !k.AOF.Complete() {
+	promiseReplaced := last != nil && last.stored.Load() && !last.Synced
+	if version == 0 || promiseReplaced {
+		k.promised = false
+	}
+	if k.mayBeStored() && !k.AOF.Complete() {
 		k.withdraw()
 		last = nil
+	}
+	wanted := k.wanted(version, cfg)
+	if k.promised {
+		k.AOF.Protect(persist.AlwaysSynced)
+	} else {
+		k.AOF.Protect(wanted)
 	}
 	if version == 0 || k.Role.Kind != role.Master {
 		return
 	}
-	isNew := last == nil || last.Epoch != k.Role.ActedEpoch || last.HoldersVersion != version
+	r := record{Epoch: k.Role.ActedEpoch, HoldersVersion: version, Synced: wanted == persist.AlwaysSynced}
+	isNew := last == nil || last.Epoch != r.Epoch || last.HoldersVersion != version || last.Synced != r.Synced
 	if isNew || last.failed.Load() && last.overdue() || last.lacksBase && !k.AOF.WritesBase() {
-		k.store(version)
+		k.store(r)
 	}
 }
 
-// store syncs the append-only file and writes the record, in the background.
-func (k *Keeper) store(version uint64) {
+// FileStops applies rule 4 before the append-only file is turned off. The engine lock is held.
+func (k *Keeper) FileStops() {
+	if k.mayBeStored() {
+		k.withdraw()
+	}
+}
+
+// mayBeStored reports whether the disk may have a record of this process.
+func (k *Keeper) mayBeStored() bool {
+	last := k.last.Load()
+	return last != nil && (!last.failed.Load() || k.promised)
+}
+
+// wanted returns the protection that rule 1 requires. version is the result of Confirm.AloneVersion.
+func (k *Keeper) wanted(version uint64, cfg *conf.NodeConfig) persist.Protection {
+	switch {
+	case version == 0:
+		return persist.Unprotected
+	case !k.AOF.Enabled(), cfg.AppendFsync == "no", k.waived.Load():
+		return persist.Written
+	case cfg.NoFsyncOnRewrite:
+		return persist.Synced
+	}
+	return persist.AlwaysSynced
+}
+
+// store syncs the append-only file and writes r with the current offset, in the background.
+func (k *Keeper) store(r record) {
 	k.Stream.Publish()
-	a := &attempt{record: record{Epoch: k.Role.ActedEpoch, HoldersVersion: version, Offset: k.Stream.Offset()}, began: time.Now()}
-	a.lacksBase = k.AOF.WritesBase()
+	r.Offset = k.Stream.Offset()
+	a := &attempt{record: r, began: time.Now(), lacksBase: k.AOF.WritesBase()}
 	k.last.Store(a)
 	if !k.AOF.Complete() || k.AOF.Err() != nil {
 		a.failed.Store(true)
 		return
 	}
+	k.promised = k.promised || r.Synced
 	synced := k.AOF.Writer().Flush(a.Offset)
 	k.Tasks.Go(func() {
 		select {
@@ -141,6 +205,7 @@ func (k *Keeper) Ready(version uint64) bool {
 // withdraw durably removes the record. The engine lock is held.
 func (k *Keeper) withdraw() {
 	k.last.Store(nil)
+	k.promised = false
 	k.file.Lock()
 	defer k.file.Unlock()
 	if err := k.Files.Remove(recordPath(k.Home)); err != nil {

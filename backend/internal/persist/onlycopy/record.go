@@ -18,7 +18,8 @@ type record struct {
 	Epoch          uint64 `json:"epoch"`
 	HoldersVersion uint64 `json:"holders_version"`
 	Offset         uint64 `json:"offset"`
-	Cache          string `json:"cache"` // see cacheOf
+	Cache          string `json:"cache"`            // see cacheOf
+	Synced         bool   `json:"synced,omitempty"` // the master also synced each of those writes first
 	datadir.Mark
 }
 

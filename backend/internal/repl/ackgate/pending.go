@@ -21,6 +21,22 @@ type batch struct {
 	offset  uint64
 	replies int
 	since   time.Time
+
+	proof  uint64 // see ProofOnly; 0 if the batch needs none
+	readAt int64  // with a proof: when the batch began to wait, as a result of Now
+}
+
+const proofOnly = 1 << 63
+
+// ProofOnly marks an offset for Add. The replies show only confirmed data, and need the offset as proof that the node
+// is still the master. A ReadTime that ends after the call of Add is as good. The result is above any real offset.
+func ProofOnly(offset uint64) uint64 { return offset | proofOnly }
+
+// ProofCheck reports whether the given offset is confirmed, or the ReadTime ends after readAt.
+type ProofCheck func(proof uint64, readAt int64) bool
+
+func (b *batch) isReady(confirmed uint64, isProven ProofCheck) bool {
+	return b.offset <= confirmed && (b.proof <= confirmed || isProven(b.proof, b.readAt))
 }
 
 // Empty reports whether no reply waits.
@@ -43,13 +59,18 @@ func (p *PendingReplies) UseBuffer(buf []byte) { p.out = buf[:0] }
 // parameter is the number of replies in b. Add returns the offset that they actually wait for: replies
 // are sent in order, so it is never lower than the offset of earlier replies.
 func (p *PendingReplies) Add(b []byte, offset uint64, replies int) uint64 {
-	offset = max(offset, p.WaitsFor())
 	p.out = append(bufpool.Grow(p.out, len(b)), b...)
-	p.batches = append(p.batches, batch{len(p.out), offset, replies, time.Now()})
-	return offset
+	next := batch{end: len(p.out), offset: p.WaitsFor(), replies: replies, since: time.Now()}
+	if offset&proofOnly != 0 {
+		next.proof, next.readAt = offset&^proofOnly, Now()
+	} else {
+		next.offset = max(next.offset, offset)
+	}
+	p.batches = append(p.batches, next)
+	return max(next.offset, next.proof)
 }
 
-// WaitsFor returns the highest offset that a reply waits for, or 0 if none waits.
+// WaitsFor returns the highest offset of the data that the waiting replies show, or 0.
 func (p *PendingReplies) WaitsFor() uint64 {
 	if p.Empty() {
 		return 0
@@ -59,8 +80,8 @@ func (p *PendingReplies) WaitsFor() uint64 {
 
 // Ready returns the queued replies that wait for the given confirmed replication offset or a lower
 // one, and so may be sent now. It also returns how many batches they make up.
-func (p *PendingReplies) Ready(confirmed uint64) (out []byte, batches int) {
-	for batches < len(p.batches) && p.batches[batches].offset <= confirmed {
+func (p *PendingReplies) Ready(confirmed uint64, isProven ProofCheck) (out []byte, batches int) {
+	for batches < len(p.batches) && p.batches[batches].isReady(confirmed, isProven) {
 		batches++
 	}
 	if batches == 0 {

@@ -8,7 +8,7 @@ import (
 
 func TestRepliesLeaveInOrder(t *testing.T) {
 	var p PendingReplies
-	if _, n := p.Ready(100); n != 0 || !p.Empty() {
+	if _, n := p.Ready(100, nil); n != 0 || !p.Empty() {
 		t.Error("nothing waits, and something leaves")
 	}
 	p.Add([]byte("one"), 20, 1)
@@ -16,10 +16,10 @@ func TestRepliesLeaveInOrder(t *testing.T) {
 		t.Errorf("the second waits for %d, so that it would overtake the first", got)
 	}
 	p.Add([]byte("three"), 30, 3)
-	if _, n := p.Ready(19); n != 0 {
+	if _, n := p.Ready(19, nil); n != 0 {
 		t.Errorf("%d batches leave before they are confirmed", n)
 	}
-	out, n := p.Ready(20)
+	out, n := p.Ready(20, nil)
 	if string(out) != "onetwo" || n != 2 {
 		t.Errorf("%q leaves, of %d batches", out, n)
 	}
@@ -47,7 +47,7 @@ func TestPendingRepliesTakeABuffer(t *testing.T) {
 	large := bytes.Repeat([]byte("x"), 2*keepBuffer)
 	p.UseBuffer(large)
 	p.Add(large, 1, 1)
-	if out, _ := p.Ready(1); &out[0] != &large[0] || len(out) != len(large) {
+	if out, _ := p.Ready(1, nil); &out[0] != &large[0] || len(out) != len(large) {
 		t.Error("they were copied")
 	}
 	if p.Shift(1); p.Cap() != 0 {

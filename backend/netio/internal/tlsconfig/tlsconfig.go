@@ -8,8 +8,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
-	"slices"
 
 	"holdfast/conf"
 )
@@ -55,27 +53,12 @@ func Client(settings func() *conf.TLS) (*tls.Config, error) {
 	if g, err := NewGroup(settings, nil); g != nil || err != nil {
 		return g.Links(), err
 	}
-	return new(Inventory).client(settings, servesWithClientCertificate(settings()))
+	return new(Inventory).Client(settings)
 }
 
-// Client is like the function Client, for a component without tls-group-ca. It only warns of a server whose
-// certificate is not for servers, because groups of 0.2.0 run with such certificates.
+// Client is like the function Client, for a component without tls-group-ca.
 func (v *Inventory) Client(settings func() *conf.TLS) (*tls.Config, error) {
-	return v.client(settings, true)
-}
-
-// servesWithClientCertificate reports whether t belongs to a component of such a group. Its supervisor and the tools
-// that read its file must reach it.
-func servesWithClientCertificate(t *conf.TLS) bool {
-	if !t.Outgoing && t.Port == 0 {
-		return false
-	}
-	own, err := keyPair(t.CertFile, t.KeyFile, t.KeyFilePass)
-	return err == nil && slices.Contains(own.Leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) && !slices.Contains(own.Leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-}
-
-func (v *Inventory) client(settings func() *conf.TLS, anyUsage bool) (*tls.Config, error) {
-	r, err := newReloader(settings, func(t *conf.TLS) (*tls.Config, Certificates, error) { return buildClient(t, anyUsage) })
+	r, err := newReloader(settings, buildClient)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +74,7 @@ func (v *Inventory) client(settings func() *conf.TLS, anyUsage bool) (*tls.Confi
 	return cfg, nil
 }
 
-func buildClient(t *conf.TLS, anyUsage bool) (*tls.Config, Certificates, error) {
+func buildClient(t *conf.TLS) (*tls.Config, Certificates, error) {
 	cfg := &tls.Config{InsecureSkipVerify: true} // signedBy verifies the peer instead
 	certFile, keyFile, pass := t.ClientCertFile, t.ClientKeyFile, t.ClientKeyFilePass
 	if certFile == "" {
@@ -109,13 +92,13 @@ func buildClient(t *conf.TLS, anyUsage bool) (*tls.Config, Certificates, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.VerifyConnection = signedBy(roots, anyUsage)
+	cfg.VerifyConnection = signedBy(roots)
 	return cfg, dependencies(cfg, useClient, certFile, trusted), nil
 }
 
 // signedBy returns a function that verifies that a peer's certificate chain leads to a CA in roots. If
-// roots is nil, the system's CAs are used. Unless anyUsage is set, the chain must be valid for a server.
-func signedBy(roots *x509.CertPool, anyUsage bool) func(tls.ConnectionState) error {
+// roots is nil, the system's CAs are used. The chain must be valid for a server.
+func signedBy(roots *x509.CertPool) func(tls.ConnectionState) error {
 	return func(s tls.ConnectionState) error {
 		if len(s.PeerCertificates) == 0 {
 			return errors.New("the peer presented no certificate")
@@ -128,13 +111,6 @@ func signedBy(roots *x509.CertPool, anyUsage bool) func(tls.ConnectionState) err
 		_, err := leaf.Verify(o)
 		if invalid, is := errors.AsType[x509.CertificateInvalidError](err); is && invalid.Reason == x509.IncompatibleUsage {
 			err = fmt.Errorf("the server's certificate %q was not issued for servers: check the address, or give that server a certificate with the usage serverAuth", leaf.Subject.CommonName)
-			if anyUsage {
-				if news("", err) {
-					slog.Warn("Connecting although " + err.Error())
-				}
-				o.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageAny}
-				_, err = leaf.Verify(o)
-			}
 		}
 		return cmp.Or(refuseBearer(s), err)
 	}

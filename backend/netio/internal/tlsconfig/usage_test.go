@@ -38,8 +38,8 @@ func TestUsageOfTheServersCertificate(t *testing.T) {
 			"a tool":                      {Client, conf.TLS{CACertFile: file}, name != "client"},
 			"a tool with --cert":          {Client, conf.TLS{CACertFile: file, CertFile: file, KeyFile: file}, name != "client"},
 			"a tool with a proxy's file":  {Client, conf.TLS{CACertFile: file, Outgoing: true}, name != "client"},
-			"the server's own supervisor": {Client, conf.TLS{CACertFile: file, CertFile: file, KeyFile: file, Outgoing: true}, true},
-			"a component":                 {new(Inventory).Client, conf.TLS{CACertFile: file}, true},
+			"the server's own supervisor": {Client, conf.TLS{CACertFile: file, CertFile: file, KeyFile: file, Outgoing: true}, name != "client"},
+			"a component":                 {new(Inventory).Client, conf.TLS{CACertFile: file}, name != "client"},
 			"a component without that CA": {new(Inventory).Client, conf.TLS{}, false},
 		} {
 			cfg, err := c.build(func() *conf.TLS { return &c.settings })
