@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"crypto/tls"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -30,10 +29,9 @@ func listenAddrs(cfg *conf.ProxyConfig) []string {
 
 // admitsAnyHost reports whether the proxy itself asks other hosts for neither a password nor a certificate.
 func admitsAnyHost(cfg *conf.ProxyConfig) bool {
-	remote := func(b conf.BindAddr) bool { return b.Host != "localhost" && !net.ParseIP(b.Host).IsLoopback() }
 	return !cfg.ProtectedMode && cfg.RequirePass == "" && !cfg.PasswordRequired() &&
 		(cfg.Port != 0 || cfg.TLS.Port != 0 && cfg.TLS.AuthClients != "yes") &&
-		slices.ContainsFunc(withFloating(cfg.BindAddrs(), cfg.FloatingAddress), remote)
+		slices.ContainsFunc(withFloating(cfg.BindAddrs(), cfg.FloatingAddress), conf.BindAddr.IsRemote)
 }
 
 // withFloating adds the floating address, if there is one, unless the wildcard of its family includes it.

@@ -94,6 +94,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	p.report = &report.Report{
 		Config: cfg, Policy: p.settings.Policy, Started: time.Now(), Source: p.source, Group: &p.watch, Nodes: &p.nodes,
 		Monitor: p.monitor, Rehearsed: new(rehearsal.Tally), Certificates: &p.certificates, NotInForce: p.settings.NotInForce,
+		UnusedPolicy: p.settings.UnusedReadPolicy,
 	}
 	if addr, err := netip.ParseAddr(cfg.FloatingAddress); err == nil {
 		p.floating = floating.NewClients(addr)
@@ -106,7 +107,7 @@ func New(cfg *conf.ProxyConfig, log *slog.Logger) (p *Proxy, err error) {
 	p.engine = engine.New(engine.Shared{
 		Config: cfg, Log: log, Settings: p.settings, Nodes: &p.nodes, Monitor: p.monitor, Server: p.server, Memory: p.memory,
 		Tasks: p.tasks, Rehearsed: p.report.Rehearsed, Info: p.report.Info, Floating: p.floating,
-		Group: &p.watch, Ready: func() error { return p.readiness.check(p) },
+		Group: &p.watch, Ready: func() error { return p.readiness.checkLatest(p) },
 	})
 	p.report.Loops, p.server.LoopsInUse = p.engine, p.engine.LoopsInUse
 	return p, nil
@@ -179,9 +180,6 @@ func (p *Proxy) open() error {
 
 // discover passes each new map of the shards to those who need it.
 func (p *Proxy) discover(ctx context.Context) {
-	if _, _, set := p.settings.Loaded.FileOf("load-balanced"); p.cfg.LoadBalanced || !set { // an explicit false says that clients cannot move
-		p.source.ServesOtherHosts = p.engine.ServesOtherHosts
-	}
 	copier := functions.Copier{Nodes: &p.nodes, Tasks: p.tasks, Log: p.log}
 	p.source.Run(ctx, func(m discovery.Map) {
 		if m.Layout != nil {

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 
 	"holdfast/backend/netio/pace"
 	"holdfast/backend/protocol"
+	"holdfast/proxy/internal/proxysession"
 	"holdfast/proxy/internal/settings"
 )
 
@@ -18,11 +18,11 @@ import (
 // A proxy becomes ready when it has reached a master, so a rolling update stops at the first proxy with a
 // wrong address or password. It then stays ready until it is told to stop, or is stranded. All proxies lose
 // the master at the same time, and new clients must still reach one that holds their requests.
-// With load-balanced, it is also not ready while it is cut off, and QUIT gives the same answer.
+// A proxy that protects clients (package proxysession) is also not ready while it is cut off.
 type readiness struct {
 	proven  atomic.Bool           // the proxy has reached a master
 	leaving atomic.Bool           // the proxy was told to stop
-	tested  atomic.Pointer[error] // with load-balanced, the latest result of test
+	tested  atomic.Pointer[error] // with a balanced session, the latest result of test
 }
 
 var (
@@ -30,35 +30,43 @@ var (
 	errIsolated = errors.New("the proxy is cut off: it reaches neither a majority of the sentinels nor a master whose replicas confirm it")
 )
 
-// start repeats the test of a load-balanced proxy in the background, because an event loop must not wait for it.
+// start repeats the test in the background if QUIT needs it, because an event loop must not wait for it.
 func (r *readiness) start(p *Proxy) {
-	if !p.cfg.LoadBalanced {
+	if p.engine.Sessions().Scope == proxysession.NoClients {
 		return
 	}
 	r.tested.Store(new(r.test(p)))
 	p.tasks.Go(func(ctx context.Context) {
+		starting := p.established
 		for {
 			select {
+			case <-starting:
+				starting = nil
 			case <-time.After(pace.Until(protocol.AliveInterval)):
-				r.tested.Store(new(r.test(p)))
 			case <-ctx.Done():
 				return
 			}
+			r.tested.Store(new(r.test(p)))
 		}
 	})
 }
 
-// check returns nil if p is ready, or else the reason why it is not. With load-balanced, it does not block.
-func (r *readiness) check(p *Proxy) error {
-	switch {
-	case !p.cfg.LoadBalanced:
-		return r.test(p)
-	case r.leaving.Load():
+// check returns nil if p is ready, or else the reason why it is not.
+func (r *readiness) check(p *Proxy) error { return r.judge(p, r.test(p)) }
+
+// checkLatest is like check, but does not block. The proxy must have a balanced session.
+func (r *readiness) checkLatest(p *Proxy) error {
+	if r.leaving.Load() {
 		return errLeaving
-	case p.engine.Sessions().IsCutOff():
-		return cmp.Or(*r.tested.Load(), errIsolated) // a proxy that has never reached a master knows a better reason
 	}
-	return *r.tested.Load()
+	return r.judge(p, *r.tested.Load())
+}
+
+func (r *readiness) judge(p *Proxy, tested error) error {
+	if tested == nil && p.engine.Sessions().IsCutOff() { // a proxy that has never reached a master knows a better reason
+		return errIsolated
+	}
+	return tested
 }
 
 // test is the part of check that may connect to the master.

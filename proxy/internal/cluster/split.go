@@ -21,6 +21,9 @@ func Splits(cmd *command.Command) bool {
 	return false
 }
 
+// SplitAdvice ends the advice for a command that Splits accepts, and whose keys are in several slots.
+const SplitAdvice = ", or set cluster-split = true at the proxy; a split command is not atomic"
+
 // Split is a request divided by slot. Dividing it by shard would not do, because a node refuses keys of
 // different slots even if it owns them all.
 type Split struct {

@@ -143,6 +143,8 @@ type State struct {
 	Redis *redissentinel.State `json:",omitempty"` // set instead of Topology while the proxy follows Redis Sentinel
 
 	FollowedRedis bool `json:",omitempty"` // the proxy has once followed Redis Sentinel, so Holdfast nodes may lack older scripts
+
+	OtherProxiesKnownAt []string `json:",omitempty"` // the sentinels that know another proxy; nil from 0.5.0
 }
 
 // has reports whether t is a topology of the chosen group.

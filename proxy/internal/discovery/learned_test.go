@@ -73,13 +73,13 @@ func TestDiscoveryDoesNotWaitForOnSentinels(t *testing.T) {
 
 func TestDamagedSentinelsAreNotFollowed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, conf.CheckedJSON(learned{"g", "ours", []string{"a:1", "b:1"}}), 0o600); err != nil {
+	if err := os.WriteFile(file, conf.CheckedJSON(learned{"g", "ours", []string{"a:1", "b:1"}, true}), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	testkit.EachDamage(t, file, func(damage string) {
 		s := New(&conf.ProxyConfig{Group: "g", Sentinels: []string{"a:1"}}, nil, slog.New(slog.DiscardHandler), new(topology.Watch))
 		s.File = file
-		if got := fmt.Sprint(s.recall()); got != "{g ours [a:1 b:1]}" && s.group.recalledID != "" {
+		if got := fmt.Sprint(s.recall()); got != "{g ours [a:1 b:1] true}" && s.group.recalledID != "" {
 			t.Errorf("%s: it follows %s", damage, got)
 		}
 	})

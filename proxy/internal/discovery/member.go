@@ -46,14 +46,3 @@ func (s *Source) watchArgs(capabilities []string, localHost string) []string {
 	}
 	return args
 }
-
-// pingArgs returns the answer to a topology.
-func (s *Source) pingArgs() []string {
-	switch {
-	case s.ServesOtherHosts == nil || !s.ServesOtherHosts():
-		return []string{"PING"}
-	case s.cfg.LoadBalanced:
-		return []string{"PING", protocol.PingRemote}
-	}
-	return []string{"PING", protocol.PingRemote, protocol.PingUnbalanced}
-}

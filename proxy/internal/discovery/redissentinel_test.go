@@ -1,10 +1,13 @@
 package discovery
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/conf"
@@ -74,6 +77,67 @@ func TestReloadsRememberThatRedisSentinelWasFollowed(t *testing.T) {
 			t.Errorf("WasFollowed is %v after two reloads, want %v", got, followed)
 		}
 	}
+}
+
+// Each process follows the sentinels that it hears: "r" stands for Redis Sentinel, and "h" for Holdfast's.
+func TestRestartsRememberTheMigration(t *testing.T) {
+	type process struct{ kind, hears string }
+	for name, c := range map[string]struct {
+		before       []process
+		followsRedis bool
+	}{
+		"before the migration":   {[]process{{"auto", "r"}}, true},
+		"after the migration":    {[]process{{"auto", "rh"}}, false},
+		"after another restart":  {[]process{{"auto", "rh"}, {"auto", "h"}}, false},
+		"after the way back":     {[]process{{"auto", "rh"}, {"redis", "r"}}, true},
+		"after a second attempt": {[]process{{"auto", "rh"}, {"redis", "r"}, {"auto", "rh"}}, false},
+	} {
+		file := filepath.Join(t.TempDir(), "file")
+		synctest.Test(t, func(t *testing.T) {
+			for _, p := range c.before {
+				runSource(t, file, p.kind, p.hears)
+			}
+			if got := runSource(t, file, "auto", "r").watch.Current() != nil; got != c.followsRedis {
+				t.Errorf("%s: follows Redis Sentinel is %v", name, got)
+			}
+		})
+	}
+}
+
+// The record is out of date if the proxy has returned to Redis Sentinel in another way, as under 0.5.0.
+func TestReloadKeepsFollowingRedisSentinelDespiteTheRecord(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	synctest.Test(t, func(t *testing.T) {
+		runSource(t, file, "auto", "rh")
+		s := sourceOfKind("auto")
+		s.File = file
+		s.Inherit(runSource(t, filepath.Join(t.TempDir(), "other"), "auto", "r").State())
+		s.useFile(t.Context())
+		if _, err := s.RedisSentinel().Hear("1", &redissentinel.Report{Master: topology.Node{Addr: "a"}}, time.Now()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// runSource runs a Source until it has stored what two of its sentinels report.
+func runSource(t *testing.T, file, kind, hears string) *Source {
+	s := sourceOfKind(kind)
+	s.File = file
+	ctx, stop := context.WithCancel(t.Context())
+	s.useFile(ctx)
+	for _, from := range hears {
+		for _, addr := range []string{"1", "2"} {
+			if from == 'r' {
+				_, _ = s.RedisSentinel().Hear(addr, &redissentinel.Report{Master: topology.Node{Addr: "a"}}, time.Now())
+			} else {
+				_ = s.group.hear(addr, reportOf("a1"))
+			}
+		}
+	}
+	time.Sleep(2 * time.Second)
+	stop()
+	s.watchers.Wait()
+	return s
 }
 
 func sourceOfKind(kind string) *Source {

@@ -75,19 +75,18 @@ func (s *sentinelSet) heard(from string, names []string) (fresh []string) {
 	return fresh
 }
 
-// lost records that the connection to a sentinel has ended or could not be made. It returns true if
-// the proxy should stop reconnecting, because the sentinel is not configured and its peers no longer
-// list it.
-func (s *sentinelSet) lost(addr string) (gone bool) {
+// lost records that the connection to a sentinel has ended or could not be made. The sentinel is gone if its peers
+// do not list it any more. The proxy should then stop reconnecting, unless the sentinel is configured.
+func (s *sentinelSet) lost(addr string) (gone, configured bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.all[addr]
 	f.connected = false
-	if f.configured || !s.isGone(addr) {
-		return false
+	gone = s.isGone(addr)
+	if gone && !f.configured {
+		delete(s.all, addr)
 	}
-	delete(s.all, addr)
-	return true
+	return gone, f.configured
 }
 
 // connected returns the sentinels that the proxy currently listens to.

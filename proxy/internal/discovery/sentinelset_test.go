@@ -20,7 +20,11 @@ func TestSentinelSet(t *testing.T) {
 	}
 	step("a:1", []string{"a:1", "b:1"}, nil, nil)
 	step("a:1", []string{"a:1", "b:1", "c:1"}, []string{"c:1"}, nil)
-	if s.lost("b:1") || s.lost("c:1") {
+	forgets := func(addr string) bool {
+		gone, configured := s.lost(addr)
+		return gone && !configured
+	}
+	if forgets("b:1") || forgets("c:1") {
 		t.Error("a configured sentinel, or one that the others name, was given up")
 	}
 	step("a:1", []string{"a:1", "c:1"}, nil, nil) // nobody was reached by an address from there
@@ -30,7 +34,7 @@ func TestSentinelSet(t *testing.T) {
 	step("d:1", []string{"c:1", "d:1"}, nil, []string{"c:1", "d:1"})
 	step("d:1", []string{"c:1", "d:1"}, nil, nil)
 	step("d:1", []string{"d:1"}, nil, nil)
-	if !s.lost("c:1") {
+	if !forgets("c:1") {
 		t.Error("not given up, though nobody names it")
 	}
 	step("d:1", []string{"d:1"}, nil, []string{"d:1"})

@@ -41,8 +41,8 @@ type Source struct {
 	OnMissed func(epoch uint64)
 	// OnEcho, if set before Run, makes the Source ping the sentinels. It is told which one has answered the PING of what time.
 	OnEcho func(id string, asked time.Time)
-	// ServesOtherHosts, if set before Run, tells whether clients may be coming through a load balancer.
-	ServesOtherHosts func() bool
+	// OtherProxies tells whether clients could leave for another proxy.
+	OtherProxies OtherProxies
 	// File, if set before Run, stores the learned sentinels.
 	File string
 	// Member describes this proxy to the sentinels. It must not change once Run is called.
@@ -106,9 +106,8 @@ func (s *Source) Run(ctx context.Context, publish func(Map)) {
 	}
 	defer s.roles.stop()
 	defer s.watchers.Wait()
-	if s.File != "" && len(s.cfg.Sentinels) > 0 && s.cfg.SentinelKind != "redis" {
-		stored := s.recall()
-		s.watchers.Go(func() { s.keepLearned(ctx, stored) })
+	if s.File != "" && len(s.cfg.Sentinels) > 0 {
+		s.useFile(ctx)
 	}
 	defer time.AfterFunc(MajorityWait, s.group.endWait).Stop()
 	for _, addr := range s.sentinels.addrs() {
@@ -133,6 +132,7 @@ func (s *Source) State() State {
 	state.Sentinels = s.sentinels.addrs()
 	state.Name, state.Redis = s.cfg.Group, s.group.redis.State()
 	state.FollowedRedis = s.group.redis.WasFollowed()
+	state.OtherProxiesKnownAt = s.OtherProxies.sentinels()
 	return state
 }
 
@@ -149,6 +149,9 @@ func (s *Source) Inherit(state State) bool {
 		return false
 	}
 	s.sentinels.inherit(state.Sentinels)
+	for _, addr := range state.OtherProxiesKnownAt {
+		s.OtherProxies.note(addr, true)
+	}
 	return true
 }
 
@@ -216,7 +219,11 @@ func (s *Source) watchSentinel(ctx context.Context, addr string) {
 		if !IsOtherGroup(err) {
 			s.group.lost(addr)
 		}
-		if s.sentinels.lost(addr) {
+		gone, configured := s.sentinels.lost(addr)
+		if gone {
+			s.OtherProxies.note(addr, false)
+		}
+		if gone && !configured {
 			s.forgetSentinel(addr)
 			return
 		}
@@ -292,11 +299,14 @@ func (s *Source) followTopology(ctx context.Context, addr string) error {
 		if err != nil {
 			return err
 		}
+		before := s.group.known()
+		isStranger := before.Confirmed && !before.has(t)
+		s.OtherProxies.note(addr, t.OtherProxies && !isStranger) // before the topology, which releases the requests that wait
 		if err := s.noteStranger(addr, s.group.hear(addr, t)); err != nil {
 			return err
 		}
 		if slices.Contains(capabilities, protocol.CapRelease030) {
-			c.Tell(s.pingArgs()...)
+			c.Tell("PING")
 		}
 		if s.SetError(addr, "") {
 			s.log.Info("connected to sentinel", "sentinel", addr)

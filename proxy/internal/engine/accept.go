@@ -2,7 +2,6 @@ package engine
 
 import (
 	"net"
-	"time"
 
 	"holdfast/backend/netio"
 )
@@ -15,7 +14,7 @@ func (eng *Engine) Accept(conn *netio.Conn) netio.Session {
 		conn.Write(why)
 		return nil
 	}
-	proxySession, admitted := eng.sessions.Admit(func() time.Time { return openedAt(conn) })
+	proxySession, admitted := eng.sessionFor(conn)
 	if !admitted {
 		conn.Write(errSessionEnded)
 		return nil

@@ -50,6 +50,7 @@ type client struct {
 	lastActive         uint64 // time of the last request, in ms since the proxy started
 	overflowSince      uint64 // since when hold-max-bytes or hold-max-commands has blocked the next request; 0 if not blocked
 	overSoftLimitSince uint64 // when the unsent output exceeded the soft limit of client-output-buffer-limit; 0 while it is below
+	roomWait           roomWait
 	unblocker          unblocker
 	transfer           transferState
 
@@ -63,7 +64,6 @@ type client struct {
 	isRedirectTarget bool      // named by another client's CLIENT TRACKING REDIRECT
 	monitors         bool      // the client has run MONITOR
 	isCheck          bool      // the client is one of Holdfast's own checks, which no statistic of the applications counts
-	kind             clientKind
 }
 
 func newClient(l *loop, conn *netio.Conn, connectedAt uint64) *client {
@@ -124,10 +124,7 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 				break
 			}
 			c.totals.Commands++
-			if c.kind == undecidedClient {
-				c.kind = kindOfClient(c, args)
-				c.isCheck = c.isCheck && continuesCheck(args)
-			}
+			c.isCheck = c.isCheck && continuesCheck(args)
 			c.access.queryUnanswered = false
 			c.reads.waitingSince = 0
 			if c.lookup != nil { // the XREAD has been dispatched, so the lookup of the stream IDs for its "$" arguments is no longer needed
@@ -144,9 +141,6 @@ func (c *client) Data(conn *netio.Conn, in []byte) int {
 		}
 		off += n
 		c.totals.NetIn += uint64(n)
-	}
-	if c.kind == remoteClient {
-		c.loop.engine.lastRemote.note(c.lastActive)
 	}
 	if c.pending > route.MinShare {
 		measureShare(c, false)

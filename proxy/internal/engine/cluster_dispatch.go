@@ -202,6 +202,10 @@ func blankInvalidKeyCount(cmd *command.Command, args [][]byte, frame []byte) ([]
 // crossSlotReply returns the error for a request whose keys are in several slots. It begins with the
 // text of Redis, which clients may match.
 func crossSlotReply(cmd *command.Command) []byte {
-	return appendError("CROSSSLOT Keys in request don't hash to the same slot: give all keys of " + upper(cmd.Full) +
-		" the same hash tag, as in {user1}:a and {user1}:b")
+	text := "CROSSSLOT Keys in request don't hash to the same slot: give all keys of " + upper(cmd.Full) +
+		" the same hash tag, as in {user1}:a and {user1}:b"
+	if cluster.Splits(cmd) {
+		text += cluster.SplitAdvice
+	}
+	return appendError(text)
 }

@@ -23,7 +23,7 @@ type wholeCluster struct {
 func TestClusterActsAsOneServer(t *testing.T) {
 	t.Parallel()
 	servers := clustertest.Start(t, 3, 1, "--enable-debug-command", "yes")
-	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--hold-timeout", "1m", "--connect-timeout", "1m")
+	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--cluster-split", "yes", "--hold-timeout", "1m", "--connect-timeout", "1m")
 	for _, story := range []struct {
 		name string
 		run  func(wholeCluster)
@@ -117,7 +117,7 @@ func (c wholeCluster) reportsPartialWrites() {
 }
 
 func (c wholeCluster) refusesToSplit() {
-	c = c.through("--cluster-split", "no")
+	c = c.through()
 	for _, name := range []string{"MGET", "DEL", "UNLINK", "EXISTS", "TOUCH", "MSET"} {
 		c.wantPart("-CROSSSLOT", name, "a", "a", "b", "b")
 		c.value(name, "a", "a", "{a}b", "{a}b")
@@ -289,7 +289,7 @@ func (c wholeCluster) splitsDuringMove() {
 
 func (c wholeCluster) failsWithoutAShard() {
 	patient := c
-	c = c.through("--hold-timeout", "100ms")
+	c = c.through("--hold-timeout", "100ms", "--cluster-split", "yes")
 	testkit.Eventually(c.t, "the proxy serves", func() bool { return c.do("DBSIZE") == "0" })
 	lost := c.Key(c.Nodes[2], "lost")
 	c.Nodes[2].Kill()

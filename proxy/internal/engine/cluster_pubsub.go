@@ -19,13 +19,23 @@ import (
 // proxy writes the confirmations itself (pubsub_subscribe.go).
 
 func init() {
-	handleInCluster(func(c *client, cmd *command.Command, args [][]byte, _ []byte) bool {
-		return c.shared.orNew(c).change(cmd, args)
-	},
-		"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
+	handleInCluster(subscribeInCluster, "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe")
 	handleInCluster(publishToShard, "spublish")
 	handleInCluster(sendToHomeShard, "publish", "pubsub|numsub", "pubsub|numpat")
 	handleInCluster(routePubSub, "pubsub|channels")
+}
+
+// subscribeInCluster serves the SUBSCRIBE family. A new subscriber first waits to learn whether it gets its own hub.
+func subscribeInCluster(c *client, cmd *command.Command, args [][]byte, _ []byte) bool {
+	if v := c.loop.cluster; c.shared == nil {
+		for _, sh := range v.active {
+			sh.room.refresh()
+		}
+		if ready, answered := mainShard(firstTopic(cmd, args), c.loop.anyShard()).room.await(c); !ready {
+			return answered
+		}
+	}
+	return c.shared.orNew(c).change(cmd, args)
 }
 
 // sendToHomeShard sends a request to the master that has the subscriptions. The request waits for the

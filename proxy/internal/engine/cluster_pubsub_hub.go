@@ -2,32 +2,43 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
+	"holdfast/backend/command"
 	"holdfast/backend/resp"
 	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/subscriber"
 )
 
-// subscriberSet returns the connections for the hub of a new subscriber. It gets its own, so that PUBLISH
-// counts it, until the proxy's hubs could need maxOwnSubscribers connections. Its own connections speak its
-// protocol, because only a subscriber with RESP3 can change its user (followUser).
-func (v *clusterView) subscriberSet(s *session) *queueSet {
+// subscriberSet returns the connections for the hub of a new subscriber, whose first topic is at sh. It gets its own
+// if there is room (pubsub_room.go). They speak its protocol, because only a subscriber with RESP3 can change its user
+// (followUser).
+func (v *clusterView) subscriberSet(s *session, sh *shard) *queueSet {
 	l, key := v.loop, sessionKey{Selection: defaults, cred: s.queues.key.cred}
-	if int(l.engine.hubs.Load())*max(1, len(v.active)) < maxOwnSubscribers && l.makeRoomForDedicated() == "" {
+	if sh.room.admit() && l.makeRoomForDedicated() == "" {
 		key.Proto, key.stripe = s.proto(), l.engine.cfg.SharedConnections+int(s.id) // above the stripes that clients share
 	}
 	return l.queueSetFor(key)
 }
 
 // mainShard returns the shard at which messages for the topic are published.
-func (h *hub) mainShard(t topic) *shard {
-	if h.view != nil && t.Kind == subscriber.ShardChannels {
-		if owner := h.view.owner(cluster.Slot([]byte(t.Name))); owner != nil {
-			return owner
-		}
+func (h *hub) mainShard(t topic) *shard { return mainShard(t, h.home) }
+
+func mainShard(t topic, home *shard) *shard {
+	if v := home.loop.cluster; v != nil && t.Kind == subscriber.ShardChannels {
+		return cmp.Or(v.owner(cluster.Slot([]byte(t.Name))), home)
 	}
-	return h.home
+	return home
+}
+
+// firstTopic returns the first topic in a command of the SUBSCRIBE family. Its name is empty if there is none.
+func firstTopic(cmd *command.Command, args [][]byte) topic {
+	kind := subscriber.Changes[cmd.Name].Kind
+	if len(args) == 1 {
+		return kind.Named("")
+	}
+	return kind.Named(string(args[1]))
 }
 
 // hearsEvents reports whether the topic may deliver keyspace events.

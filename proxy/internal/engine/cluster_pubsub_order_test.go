@@ -65,7 +65,7 @@ func TestClusterSubscriptionsFollowTheUser(t *testing.T) {
 // A pattern that may match keyspace events is subscribed at the next home shard before the channels are.
 func TestClusterPatternMessageWaitsForThePreviousHome(t *testing.T) {
 	t.Parallel()
-	p, addr := startProxy(t, "--cluster", clustertest.Start(t, 2, 0).Seeds(), "--event-loops", "1")
+	p, addr := startProxy(t, "--cluster", clustertest.Start(t, 2, 0).Seeds(), "--event-loops", "1", "--subscriber-gaps", "allow")
 	c := connect(t, addr)
 	c.want("nil", "GET", "a") // waits for the layout
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")

@@ -148,7 +148,7 @@ func TestClusterSubscriptionsFollowTheLayout(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 1, "--notify-keyspace-events", "E$")
-	_, addr := startProxy(t, "--cluster", servers.Seeds())
+	_, addr := startProxy(t, "--cluster", servers.Seeds(), "--subscriber-gaps", "allow")
 	const events, lastSlot = "__keyevent@0__:set", 16383
 	sub, monitor, app := connect(t, addr), connect(t, addr), connect(t, addr)
 	sub.want("[subscribe news 1]", "SUBSCRIBE", "news")
@@ -221,18 +221,18 @@ func TestClusterSubscribersSurviveReloads(t *testing.T) {
 	}
 	subscriberID := func() string { return strings.Fields(servers.Nodes[0].Do("CLIENT", "LIST", "TYPE", "pubsub").Text)[0] }
 
-	p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s")
+	p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s", "--subscriber-gaps", "allow")
 	check("moving in", servers.Nodes[0].Addr)
 	if v, err := tracked.Receive(tracked.ctx); err == nil || tracked.ctx.Err() != nil {
 		t.Errorf("the tracking client got %q, %v, want a closed connection", text(v), err)
 	}
 	before := subscriberID()
-	p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s")
+	p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s", "--subscriber-gaps", "allow")
 	check("staying", servers.Nodes[0].Addr)
 	if after := subscriberID(); after != before {
 		t.Errorf("the subscriber's connection changed from %s to %s, so messages could be lost", before, after)
 	}
-	replace(t, p, addr, "--master", single.Addr)
+	replace(t, p, addr, "--master", single.Addr, "--subscriber-gaps", "allow")
 	check("moving out", single.Addr)
 }
 

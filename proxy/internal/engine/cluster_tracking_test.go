@@ -11,7 +11,7 @@ import (
 func TestClusterTracking(t *testing.T) {
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 0)
-	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--drain-timeout", "60s")
+	p, addr := startProxy(t, "--cluster", servers.Seeds(), "--drain-timeout", "60s", "--cluster-split", "yes")
 	app, reader, target := connect(t, addr), connect(t, addr), connect(t, addr)
 	id := target.do("CLIENT", "ID")
 	target.do("SUBSCRIBE", "__redis__:invalidate")
@@ -47,7 +47,9 @@ func TestClusterTracking(t *testing.T) {
 					}
 				}
 			},
-			func() { p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s") },
+			func() {
+				p = replace(t, p, addr, "--cluster", servers.Seeds(), "--drain-timeout", "60s", "--cluster-split", "yes")
+			},
 		} {
 			disturb()
 			testkit.Eventually(t, "all keys are invalidated", func() bool { return next() == "" })

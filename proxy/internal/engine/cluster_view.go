@@ -77,6 +77,7 @@ func (v *clusterView) ownerOfHighestSlot() *shard {
 // records only when keys were written, which stays true when they move to another shard.
 func (l *loop) addShard() {
 	sh := &shard{loop: l, index: len(l.shards), fresh: l.shards[0].fresh, lookups: l.engine.lookupGateOf(len(l.shards))}
+	sh.room.shard = sh
 	l.shards = append(l.shards, sh)
 	for s := range l.queueSets.Values {
 		s.addPool(sh)

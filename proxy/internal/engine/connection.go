@@ -43,7 +43,19 @@ func (qc *queueConn) Closed(_ *netio.Conn, err error) {
 }
 
 // nodeProcess names the process at the other end, as far as the handshake has shown it.
-func (qc *queueConn) nodeProcess() string { return qc.addr + cmp.Or(qc.hello.RunID, qc.process) }
+func (qc *queueConn) nodeProcess() nodeProcess {
+	return nodeProcess{qc.addr, cmp.Or(qc.hello.RunID, qc.process)}
+}
+
+type nodeProcess struct {
+	addr  string
+	runID string // empty if unknown, as for a connection to Redis that a reload has handed over
+}
+
+func (p nodeProcess) mayBe(other nodeProcess) bool {
+	runUnknown := p.runID == "" || other.runID == ""
+	return p.addr == other.addr && (runUnknown || p.runID == other.runID)
+}
 
 // fail drops the connection and schedules a reconnect.
 func (qc *queueConn) fail(why string) {
@@ -79,6 +91,7 @@ func (nq *nodeQueue) detach() *queueConn {
 	qc := nq.conn
 	nq.graceTimer.Stop()
 	nq.conn, nq.graceTimer = nil, nil
+	nq.wasOpen = nq.wasOpen || qc.open
 	return qc
 }
 
@@ -88,13 +101,11 @@ func (nq *nodeQueue) connected() {
 	nq.closeAtLinkGap(nq.conn, "the proxy was not connected to a master")
 	nq.closeAfterGap(nq.attempts.reason)
 	nq.attempts.noteOpen()
-	nq.applicant, nq.cutBy = nil, ""
+	nq.applicant, nq.cutBy = nil, nodeProcess{}
 	if nq.leadsToMaster() {
 		nq.shard.unreachable = false
 		nq.shard.noteMasterProcess(nq.conn)
-	}
-	if nq.leadsToMaster() && nq.conn.release050 {
-		nq.loop.engine.links.noteRoom(int64(nq.conn.hello.Room))
+		nq.shard.room.noteConnected(nq)
 	}
 	nq.loop.engine.logReached(nq.conn.addr)
 	nq.resolveLost() // the requests that were in flight get their outcomes

@@ -8,6 +8,7 @@ import (
 	"holdfast/backend/netio"
 	"holdfast/proxy/internal/contact"
 	"holdfast/proxy/internal/nodeconn"
+	"holdfast/proxy/internal/proxysession"
 )
 
 // cutOff stops a shard from using a master that may have been replaced without the proxy's knowledge (package
@@ -88,22 +89,30 @@ func isDoubtfulTimeout(nq *nodeQueue, frame []byte) bool {
 	return isNull && nq.fifo.peek().kind == kindBlocking && !trustsMaster(nq.shard)
 }
 
-// quitReply returns the reply to QUIT. As the first request of a connection, QUIT is a load balancer's check, which a
-// proxy fails while it is cut off. A long request at the master is no reason: it would take out all proxies. With
-// load-balanced, the check is that of /readyz.
+// quitReply returns the reply to QUIT. As the first request of a connection, QUIT is a load balancer's check.
 func quitReply(c *client) []byte {
-	switch eng := c.loop.engine; {
-	case c.input.from != 0:
-	case eng.cfg.LoadBalanced:
-		if err := eng.ready(); err != nil {
+	if c.input.from == 0 {
+		if err := c.loop.checkForBalancer(); err != nil {
 			return appendError("UNAVAILABLE " + err.Error())
-		}
-	case eng.source.Contact.IsCutOff(time.Now()):
-		if master := c.loop.anyShard().master; master == nil || !master.executesLong {
-			return appendError("UNAVAILABLE " + contact.ErrCutOff.Error())
 		}
 	}
 	return ok
+}
+
+// checkForBalancer returns why a balancer should use another proxy. With a balanced session, the check is that of
+// /readyz. A proxy that protects no clients fails while it is cut off. A long request at the master is no reason for
+// that: it would take out all proxies.
+func (l *loop) checkForBalancer() error {
+	eng := l.engine
+	if !eng.sessions.Protects() && eng.source.Contact.IsCutOff(time.Now()) {
+		if master := l.anyShard().master; master == nil || !master.executesLong {
+			return contact.ErrCutOff
+		}
+	}
+	if eng.sessions.Scope == proxysession.NoClients {
+		return nil
+	}
+	return eng.ready()
 }
 
 // CheckContact implements monitor.Loops.

@@ -94,7 +94,7 @@ func TestCutOffProxyAnswersNoRead(t *testing.T) {
 	}
 	tests["the master confirms"] = func(t *testing.T) {
 		g, c := loseSentinel(t, false, "--read-policy", "master", "--hold-timeout", "1m")
-		testkit.Eventually(t, "the sentinel's proof has ended", func() bool { return g.a.times("strong HEAD") >= 3 })
+		testkit.Eventually(t, "the sentinel's proof has ended", func() bool { return g.a.confirmations.Load() >= 3 })
 		c.want("old", "GET", "k")
 	}
 	for _, request := range []string{"GET k", "SET k v", "SUBSCRIBE news", "WATCH k"} {

@@ -220,12 +220,6 @@ func (c *client) onlySubscriber() bool {
 	return (c.dedicated != nil || c.shared != nil) && c.proto() == 2 && c.subscriptionCount() > 0
 }
 
-// sharesSubscriptions reports whether the client subscribes through a connection that is shared with
-// other subscribers (a broadcast), rather than through a dedicated connection.
-func (c *client) sharesSubscriptions() bool {
-	return c.shared != nil || c.dedicated == nil && !c.loop.engine.links.admitsSubscriber()
-}
-
 func (c *client) kindName() string {
 	if c.subscriptionCount() > 0 {
 		return "pubsub"

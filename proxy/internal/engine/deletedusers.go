@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"holdfast/backend/acl"
 	"holdfast/backend/protocol"
 	"holdfast/backend/resp"
@@ -54,6 +56,14 @@ func (s *queueSet) watchUser(from *queueSet) {
 	if nq := s.to(s.loop.anyShard()).master; nq.conn == nil && nq.watchesUser() {
 		nq.settleSoon()
 	}
+}
+
+// userMayBeDeleted reports whether a refused login points to a deletion rather than to an old password: the same
+// process has closed the previous connection, or the set's first one (rule 1) has come too late, as after a reload.
+func (nq *nodeQueue) userMayBeDeleted(refusedBy nodeProcess) bool {
+	hasLoggedIn := func(p *queuePool) bool { return p.master.wasOpen || p.master.ready() }
+	isFirst := nq == nq.pool.master && !slices.ContainsFunc(nq.set.pools, hasLoggedIn)
+	return nq.set.hasDeletableUser() && (isFirst || nq.cutBy.mayBe(refusedBy))
 }
 
 // askGeneration adds the handshake step for rule 3.

@@ -55,6 +55,9 @@ func (q *dialQueue) limit() int {
 	return maxDials * min(max(int(q.quickest/nearbyDial), 1), maxDialFactor)
 }
 
+// free returns how many more attempts could begin at once. It is negative if some are waiting.
+func (q *dialQueue) free() int { return q.limit() - q.running - len(q.urgent) - len(q.waiting) }
+
 func (q *dialQueue) advance() {
 	for q.running < q.limit() && len(q.urgent)+len(q.waiting) > 0 {
 		line := &q.urgent

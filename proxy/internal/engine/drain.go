@@ -114,7 +114,8 @@ func (c *client) hasAllReplies() bool {
 // available, or include a blocking command.
 func (c *client) awaitsMoreThanReplies() bool {
 	nq := c.current
-	return c.overflowSince != 0 || c.router.awaitsMaster() || nq != nil && (nq.isDown() || nq.dedicated && nq.fifo.hasBlocking())
+	unqueued := c.overflowSince != 0 || c.roomWait.since != 0
+	return unqueued || c.router.awaitsMaster() || nq != nil && (nq.isDown() || nq.dedicated && nq.fifo.hasBlocking())
 }
 
 // isDown reports whether the node queue has lost its connection or its master, or cannot get one. A new node queue,

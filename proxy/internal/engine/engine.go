@@ -41,7 +41,7 @@ type Shared struct {
 	Rehearsed *rehearsal.Tally  // counts the requests that cluster-rehearsal finds
 	Floating  *floating.Clients // nil without floating-address
 	Info      func() string     // returns the text of INFO proxy without blocking
-	Ready     func() error      // says without blocking why a load-balanced proxy should get no clients, or returns nil
+	Ready     func() error      // says without blocking why a balancer should send no clients, or returns nil
 }
 
 // Engine holds what all event loops share. Its exported methods are safe for concurrent use.
@@ -58,7 +58,7 @@ type Engine struct {
 	rehearsed *rehearsal.Tally
 	floating  *floating.Clients
 	grants    floating.Grants
-	sessions  *proxysession.Keeper
+	sessions  *proxysession.Sessions
 	info      func() string
 	ready     func() error
 
@@ -82,8 +82,7 @@ type Engine struct {
 	links        linkBudget
 	nextID       atomic.Int64
 	lastActivity lastActivity
-	lastRemote   lastActivity // of a remoteClient
-	quiescing    atomic.Bool  // see QuiesceFloating
+	quiescing    atomic.Bool // see QuiesceFloating
 
 	peers      peers.Peers
 	lists      peers.Shared // of CLIENT LIST
@@ -117,9 +116,9 @@ func New(s Shared) *Engine {
 	}
 	eng.masters.serving, eng.masters.changed = map[int]*topology.Topology{}, map[int]bool{}
 	eng.rounds = eng.policy != route.MasterOnly && cfg.Consistency == "fresh"
-	eng.sessions = proxysession.NewKeeper(proxysession.Options{
-		Balanced: cfg.LoadBalanced, HasSentinels: len(cfg.Sentinels) > 0,
-		Group: s.Group, Nodes: s.Nodes, Loops: eng, Confirm: s.Monitor.Confirm, Log: s.Log,
+	eng.sessions = proxysession.New(proxysession.ScopeOf(cfg), proxysession.Options{
+		HasSentinels: len(cfg.Sentinels) > 0,
+		Group:        s.Group, Nodes: s.Nodes, Loops: eng, Confirm: s.Monitor.Confirm, Log: s.Log,
 	})
 	eng.leases = readlease.NewKeeper(s.Nodes, link.NewID(""))
 	if eng.policy != route.MasterOnly && !eng.eventual && !eng.rounds {

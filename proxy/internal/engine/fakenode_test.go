@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -61,6 +62,8 @@ type fakeNode struct {
 	reach     func()        // what happens when HOLDFAST REACH finds it behind; if it still is, it refuses
 	withheld  int           // so many bytes at the end of the next reply of over piecesFrom bytes wait for rest
 	rest      chan struct{} // they leave when this is closed
+
+	confirmations atomic.Int32 // how often the monitor has asked whether it is still the master
 }
 
 func startNode(t testing.TB, runID, role string) *fakeNode {
@@ -309,8 +312,8 @@ func (n *fakeNode) execute(s *fakeConn, out []byte, args []string) []byte {
 
 // fresh is HOLDFAST HEAD and HOLDFAST REACH.
 func (n *fakeNode) fresh(s *fakeConn, out []byte, args []string) []byte {
-	if s.strong { // the monitor asks after any pause of the test, which must not count as a round
-		n.log = append(n.log, "strong "+args[1])
+	if s.strong { // the monitor asks after any pause of the test, which must not count as a client's request
+		n.confirmations.Add(1)
 	} else {
 		n.log = append(n.log, args[1])
 	}

@@ -25,7 +25,7 @@ import (
 //  5. The master answers if the query fails, if the epoch has changed since, if a node lacks the two commands, and
 //     if the back end has no epochs.
 //  6. With the read lease (package readlease), the proxy knows the position, and a round needs no query. A lease is no
-//     proof for a proxy that is cut off, because a replaced master can renew it.
+//     proof for a proxy that is cut off, because a replaced master of 0.5.0 can renew it.
 //  7. The master repeats reads that a replica has executed so late that another proxy may have got the lease. They could
 //     show a write that the other has not seen yet.
 //
@@ -141,6 +141,9 @@ func (r *readRounds) useLease(c *client) {
 func (r *readRounds) choose(c *client, spec *commandSpec, covered bool) *nodeQueue {
 	if c.current != nil {
 		return nil
+	}
+	if r.pool.shard.term != 0 { // rule 5
+		return r.pool.master
 	}
 	if c.loop.engine.policy == route.PreferReplica {
 		costly := c.loop.readCost.FavorsReplica(spec.cmd)

@@ -326,7 +326,7 @@ func TestMasterAnswersFreshReadsBesideARedisReplica(t *testing.T) {
 func TestFixedMasterAnswersFreshReads(t *testing.T) {
 	t.Parallel()
 	a, b := startNode(t, "a", "master"), startNode(t, "b", "replica")
-	_, addr := startProxy(t, "--master", a.addr, "--replicas", b.addr, "--consistency", "fresh", "--read-policy", "replica")
+	_, addr := startProxy(t, "--master", a.addr, "--replicas", b.addr, "--read-policy", "replica")
 	a.write("new")
 	connect(t, addr).want("new", "GET", "k")
 }

@@ -57,7 +57,7 @@ func (eng *Engine) CancelHandover() {
 // Bequeath adds to w what the next process passes to Inherit.
 func (eng *Engine) Bequeath(w *reload.Welcome) {
 	w.NextID, w.Counters, w.Scripts = eng.nextID.Load()+idMargin, eng.counters.load(), eng.scripts.Snapshot()
-	w.ProxySession = eng.sessions.Current()
+	w.ProxySession, w.SecondSession = eng.sessions.State()
 	w.Monitored = eng.masterOnly.groupMonitor.active(eng.clock)
 	if until, now := eng.masterOnly.pausedUntil.Load(), eng.clock.coarse(); until > now {
 		w.PausedMS = until - now

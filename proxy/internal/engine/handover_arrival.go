@@ -81,7 +81,9 @@ func (a *arrival) placeClient(item *reload.BatchItem) {
 
 func (a *arrival) placeLink(item *reload.BatchItem) {
 	s := item.Link.NodeQueue
-	if s.Connection == nil || a.engine.lacksTLS(item.Conns[0]) || a.engine.cfg.LoadBalanced && a.engine.lacksSession(s.Connection, item.Set.Key.ProxySession) {
+	clients := a.engine.inheritSession(item.Set.Key.ProxySession)
+	unfenced := clients != "" && a.engine.lacksSession(s.Connection, clients)
+	if s.Connection == nil || a.engine.lacksTLS(item.Conns[0]) || unfenced {
 		reload.CloseConns(item.Conns)
 		s.Connection = nil
 		return

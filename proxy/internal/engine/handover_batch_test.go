@@ -147,7 +147,7 @@ var statesAcrossReloads = []func(*reloadScene) (check func()){
 	},
 	func(s *reloadScene) func() { // own and shared subscriptions in a flow of messages
 		all := []*conn{s.client("SUBSCRIBE c")}
-		s.p.sumLoops(func(l *loop) int { l.engine.links.subscribers.Add(maxOwnSubscribers); return 0 })
+		shareSubscriptions(s.p)
 		testkit.Eventually(s.t, "sharing on both loops", func() bool {
 			all = append(all, s.client("SUBSCRIBE c"))
 			return len(all) > 4 && s.direct.do("PUBSUB", "NUMSUB", "c") == "[c 3]"
@@ -214,7 +214,7 @@ func TestSuccessorFailsWithTheClientBatch(t *testing.T) {
 	s := &reloadScene{t: t, direct: connect(t, r.Addr)}
 	s.p, s.addr = startProxy(t, "--master", r.Addr, "--event-loops", "1", "--hold-timeout", "2s")
 	c := s.client("PING")
-	s.p.sumLoops(func(l *loop) int { l.engine.links.subscribers.Add(maxOwnSubscribers); return 0 })
+	shareSubscriptions(s.p)
 	c.want("[subscribe c 1]", "SUBSCRIBE", "c")
 	for _, failure := range []string{"ended", "not answered"} {
 		ours, next, err := unixmsg.PairOfConns()

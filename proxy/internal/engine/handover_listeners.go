@@ -26,7 +26,7 @@ func (b *broadcast) adoptTopics(topics subscriber.Topics) {
 func (s *sharedSubscriptions) restore(names [3][][]byte) *sharedSubscriptions {
 	topics := subscriber.TopicsOf(names)
 	for t := range topics.All {
-		h := s.nextHub()
+		h := s.nextHub(t)
 		s.join(h, t)
 		h.place(t)
 	}

@@ -105,6 +105,7 @@ func (l *loop) adoptSession(nc *netio.Conn, s *reload.Client, stripe int) *clien
 	c.lastCommand = command.Named(s.LastCommand)
 	c.access.authenticated, c.requests.Unauthenticated = s.Authenticated, !s.Authenticated
 	eng.inheritGrant(nc, s)
+	eng.protectInherited(nc, s)
 	c.moveTo(c.loop.queueSetFor(eng.keyOf(s.Key, stripe)))
 	c.queues.checkEnded()
 	if !eng.reload.otherData {
@@ -174,7 +175,7 @@ func (c *client) adoptQueue(s *reload.NodeQueue, own []net.Conn) {
 		nq.reconnect(s)
 		return
 	}
-	if l.engine.lacksTLS(own[0]) || nq.set.lacksGrant(s.Connection) || unnamed && l.engine.cfg.LoadBalanced {
+	if l.engine.lacksTLS(own[0]) || nq.set.lacksGrant(s.Connection) || unnamed && nq.set.key.proxySession != "" {
 		_ = own[0].(interface{ CloseRead() error }).CloseRead() // the node queue finds it broken, and sends a blocked request again
 	}
 	c.suspend()

@@ -9,7 +9,7 @@ import (
 )
 
 // everySubscriber subscribes in each way and protocol, on connections of their own and then on shared ones.
-func everySubscriber(t *testing.T, addr string, onLoops func(func(*loop))) (all []*conn) {
+func everySubscriber(t *testing.T, p *Proxy, addr string) (all []*conn) {
 	for range 2 {
 		for _, kind := range []string{"subscribe", "psubscribe", "ssubscribe"} {
 			for _, proto := range []string{"2", "3"} {
@@ -24,7 +24,7 @@ func everySubscriber(t *testing.T, addr string, onLoops func(func(*loop))) (all 
 				all = append(all, c)
 			}
 		}
-		onLoops(func(l *loop) { l.engine.links.subscribers.Add(maxOwnSubscribers) })
+		shareSubscriptions(p)
 	}
 	return all
 }
@@ -35,7 +35,7 @@ func TestAnotherBackEndClosesSubscribers(t *testing.T) {
 		t.Run(fmt.Sprint("held=", held), func(t *testing.T) {
 			next, old := startSentinelGroup(t, 1), redistest.Start(t)
 			p, addr := startProxy(t, "--master", old.Addr, "--hold-timeout", "5m")
-			subscribers, writer := everySubscriber(t, addr, func(f func(*loop)) { runOnLoops(p, f) }), connect(t, addr)
+			subscribers, writer := everySubscriber(t, p, addr), connect(t, addr)
 			if held {
 				connect(t, old.Addr).want("OK", "REPLICAOF", "127.0.0.1", "0")
 			}
@@ -56,7 +56,7 @@ func TestSubscribersAreClosedAgainAfterAFixedMaster(t *testing.T) {
 	next := startSentinelGroup(t, 1)
 	p, addr := startProxy(t, "--master", redistest.Start(t).Addr)
 	p = replace(t, p, addr, next.flags("--hold-timeout", "3s")...)
-	for _, c := range everySubscriber(t, addr, func(f func(*loop)) { runOnLoops(p, f) }) {
+	for _, c := range everySubscriber(t, p, addr) {
 		c.wantEnd()
 	}
 }

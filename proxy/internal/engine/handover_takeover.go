@@ -21,8 +21,10 @@ func (eng *Engine) Inherit(w *reload.Welcome, otherData, fixed bool) {
 	if w.NextID >= minClientID {
 		eng.nextID.Store(w.NextID)
 	}
-	w.ProxySession.Continued = w.ProxySession.Continued && !otherData
-	eng.sessions.Inherit(w.ProxySession)
+	for _, s := range []protocol.ProxySession{w.ProxySession, w.SecondSession} {
+		s.Continued = s.Continued && !otherData
+		eng.sessions.Inherit(s)
+	}
 	eng.counters.store(w.Counters)
 	eng.scripts.Restore(w.Scripts)
 	if w.Monitored {

@@ -305,7 +305,7 @@ func TestReplacedWhileAClientLeaves(t *testing.T) {
 // A master that is busy cannot say where it is. Until it does, no replica answers what another process has shown.
 func TestBusyMasterKeepsTheReads(t *testing.T) {
 	n := startNode(t, "run-a", "master")
-	p, addr := startProxy(t, "--master", n.addr)
+	p, addr := startProxy(t, "--master", n.addr, "--consistency", "session")
 	connect(t, addr).want("OK", "SET", "k", "v")
 	left := func() (busy int) { n.set(func() { busy = n.busy }); return busy }
 	n.set(func() { n.busy = 2 })

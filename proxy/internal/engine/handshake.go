@@ -266,6 +266,9 @@ func (h *handshake) numberRequests(qc *queueConn) {
 	}
 	id, shared := link.NewID(qc.nodeQueue.loop.engine.own.LinkOwner()), qc.hello.Can(protocol.CapShared) && !qc.nodeQueue.dedicated
 	args := protocol.LinkArgs(id, shared)
+	if qc.nodeQueue.leadsToMaster() && qc.nodeQueue.loop.engine.cfg.Consistency == "fresh" && qc.hello.Can(protocol.CapRelease060) {
+		args = append(args, protocol.LinkFresh)
+	}
 	var grant, session []string
 	named := qc.nodeQueue.loop.engine.sessions.ForLink(qc.nodeQueue.set.key.proxySession)
 	g, known := qc.nodeQueue.loop.engine.grants.Resolve(qc.nodeQueue.set.key.grant)
@@ -293,6 +296,9 @@ func (h *handshake) numberRequests(qc *queueConn) {
 		if v.Kind == ':' && v.Int > 0 { // the number of replies that the node stores
 			qc.link = link.Open(id, int(v.Int), qc.position)
 			qc.noteSession(named.ID)
+			if l := qc.nodeQueue.loop; qc.namesWrongSession() { // it has changed during the handshake
+				l.arm(&l.endedTimer, 0, l.closeEnded)
+			}
 		}
 		return ""
 	}, slices.Concat(args, grant, session)...)

@@ -18,8 +18,8 @@ func (qc *queueConn) loginFailed(text string) {
 	}
 	owner, reply, barred := nq.owner, resp.AppendError(nil, text), qc.handshake.loginRefused
 	nq.login.Refuse(reply, nq.loop.engine.clock.now())
-	deleted := barred && nq.lost != nil && nq.lost.Addr == qc.addr            // the same node has ended the connection and refuses the user, as after ACL DELUSER
-	mayBeDeleted := nq.set.hasDeletableUser() && nq.cutBy == qc.nodeProcess() // Redis closes such clients without an error
+	deleted := barred && nq.lost != nil && nq.lost.Addr == qc.addr // the same node has ended the connection and refuses the user, as after ACL DELUSER
+	mayBeDeleted := nq.userMayBeDeleted(qc.nodeProcess())          // Redis closes such clients without an error
 	explain := func(c *client) {
 		c.access.oldPassword = c.access.oldPassword || barred && !mayBeDeleted && c.access.authenticated && !c.leaving && strings.HasPrefix(text, "WRONGPASS ")
 	}

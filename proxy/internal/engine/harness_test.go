@@ -27,6 +27,7 @@ const patience = time.Minute
 
 // Process is the face of package proxy.
 type Process interface {
+	UseSettings(*conf.Settings[conf.ProxyConfig], func([]string))
 	OnReady(func())
 	Run(context.Context) error
 	HandOver(*unixmsg.Conn) error
@@ -90,6 +91,7 @@ func startProxyWithLog(t testing.TB, out io.Writer, addr string, previous *unixm
 	}
 	p := &Proxy{Process: process, Engine: fieldOf[Engine](process, "engine"), watch: fieldOf[topology.Watch](process, "watch"), report: fieldOf[report.Report](process, "report")}
 	p.lookups = p.lookupGateOf(0)
+	p.UseSettings(settings, nil)
 	if previous != nil {
 		p.TakeOver(previous)
 	}

@@ -83,7 +83,7 @@ func BenchmarkAnswered(b *testing.B) {
 // What was answered on one connection is seen on all others, also after reads that are still
 // unanswered, and on other event loops.
 func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
-	g := startGroup(t, "--event-loops", "2")
+	g := startSessionGroup(t, "--event-loops", "2")
 	g.b.set(func() { g.b.data["k"], g.b.data["l"] = "old", "old" })
 	writer := connect(t, g.addr)
 	testkit.Eventually(t, "a replica answers reads", func() bool {
@@ -129,7 +129,7 @@ func TestConnectionsSeeWhatOthersWrote(t *testing.T) {
 // A node does not say where the history is after a FLUSHALL that waits for a snapshot, so the proxy
 // asks. No replica shows the old keys meanwhile, or later.
 func TestReplyWithoutAPosition(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	g.a.set(func() { g.a.confirm = g.b })
 	writer, reader := connect(t, g.addr), connect(t, g.addr)
 	writer.want("OK", "SET", "k", "old")

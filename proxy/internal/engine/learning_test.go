@@ -24,7 +24,7 @@ func TestLearnedCommandsAtOneMaster(t *testing.T) {
 	t.Parallel()
 	master := redistest.Start(t, moduleCommands...)
 	replica := redistest.Start(t, append([]string{"--replicaof", master.Host, master.Port}, moduleCommands...)...)
-	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--event-loops", "1")
+	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--consistency", "session", "--event-loops", "1")
 	atMaster, atReplica, blocked, c := connect(t, master.Addr), connect(t, replica.Addr), connect(t, addr), connect(t, addr)
 
 	blocked.Send("M.BMOVE", "from", "to", "LEFT", "LEFT", "0")

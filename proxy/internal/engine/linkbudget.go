@@ -20,17 +20,9 @@ type linkBudget struct {
 	dedicated   atomic.Int64 // links that serve one client at a time, including idle ones
 	idle        atomic.Int64
 	subscribers atomic.Int64 // dedicated links that carry pub/sub, MONITOR or tracking messages
-	withheld    atomic.Int64 // the part of maxOwnSubscribers for which the master has no room
 }
 
 const (
-	// maxOwnSubscribers is how many links a proxy gives to single subscribers, so that PUBLISH and PUBSUB NUMSUB count
-	// each of them. That does not scale: each link uses one of the node's maxclients and a file descriptor on both
-	// sides. Further subscribers of the same user therefore share a hub, and PUBLISH counts them as one.
-	maxOwnSubscribers = 1000
-	// minOwnSubscribers applies however full the master is. The handshakes of these links tell when it has room again.
-	minOwnSubscribers = 16
-
 	maxForeignIdle = 128
 	maxUnusedSets  = 1024
 	// maxUnusedLogins limits the unused sets of one user and database. A nopass user accepts any password, and each
@@ -38,16 +30,18 @@ const (
 	maxUnusedLogins = 64
 )
 
-// admitsSubscriber reports whether a new subscriber may have a link of its own.
-func (b *linkBudget) admitsSubscriber() bool {
-	return b.subscribers.Load()+b.withheld.Load() < maxOwnSubscribers
+// busyLinks returns how many open files the single clients of all loops may need for the links that they use.
+func (l *loop) busyLinks() int64 {
+	eng := l.engine
+	return eng.links.dedicated.Load() - eng.links.idle.Load() + int64(eng.hubs.Load())*int64(l.linksPerHub())
 }
 
-// noteRoom keeps subscribers, who can share a link, from taking the master's last places from clients who cannot.
-// room is protocol.HelloReply.Room, to which idle links add because they give way.
-func (b *linkBudget) noteRoom(room int64) {
-	allowed := max(b.subscribers.Load()+b.idle.Load()+room, minOwnSubscribers)
-	b.withheld.Store(max(maxOwnSubscribers-allowed, 0))
+// linksPerHub returns how many links the hub of a single subscriber may need. Only a cluster has such hubs.
+func (l *loop) linksPerHub() int {
+	if l.cluster == nil {
+		return 0
+	}
+	return max(1, len(l.cluster.active))
 }
 
 func (l *loop) countDedicated(more int) {
@@ -63,9 +57,9 @@ func (l *loop) makeRoomForDedicated() (limit string) {
 			return "dedicated-max"
 		}
 	}
-	switch most, open := eng.settings.Current().DedicatedLimit, eng.links.dedicated.Load(); {
-	case most == 0 || open < most:
-	case open-eng.links.idle.Load() >= most:
+	switch most, busy := eng.settings.Current().DedicatedLimit, l.busyLinks(); {
+	case most == 0 || busy+eng.links.idle.Load() < most:
+	case busy >= most:
 		return "ulimit -n"
 	case !l.closeOldestIdle():
 		eng.eachLoop(func(l *loop) { l.closeOldestIdle() })

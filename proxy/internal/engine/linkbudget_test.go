@@ -78,15 +78,3 @@ func TestRushLeavesFewIdleLinksAtRedis(t *testing.T) {
 		return nil
 	})
 }
-
-func TestSubscribersLeaveTheMasterRoom(t *testing.T) {
-	for room, want := range map[int64]int64{0: minOwnSubscribers, 100: 100, 9000: maxOwnSubscribers} {
-		var b linkBudget
-		for b.noteRoom(room); b.admitsSubscriber(); {
-			b.subscribers.Add(1)
-		}
-		if got := b.subscribers.Load(); got != want {
-			t.Errorf("room for %d: %d subscribers have their own links, want %d", room, got, want)
-		}
-	}
-}

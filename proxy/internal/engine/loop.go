@@ -31,6 +31,7 @@ type loop struct {
 	toSend        []*nodeQueue // node queues on which to call send at the end of the loop iteration
 	toResume      []*client    // stalled clients to resume when the handler ends
 	overflow      []*client    // clients blocked by hold-max-bytes or hold-max-commands
+	publishers    []*nodeQueue // node queues whose next request waits for a newSubscriber
 	waitingReads  waitingReads
 	readCost      route.ReadCost
 	turnBegan     time.Time
@@ -73,6 +74,7 @@ func newLoop(eng *Engine, io *netio.Loop) *loop {
 	l.learner = learner{l, catalog.Catalog{}}
 	l.memory.loop = l
 	l.shards = []*shard{{loop: l, fresh: eng.fresh, lookups: eng.lookupGateOf(0)}}
+	l.shards[0].room.shard = l.shards[0]
 	l.fence.loop, l.fence.shard = l, l.anyShard()
 	l.timings.loop = l
 	l.beginTurn(time.Now())

@@ -64,17 +64,17 @@ func TestDedicatedMax(t *testing.T) {
 	connect(t, addr).want("-ERR too many dedicated connections: see dedicated-max", "BLPOP", "jobs", "0")
 }
 
-// Past a thousand, subscribers share a connection. None of them notices.
-func TestThousandsOfSubscribers(t *testing.T) {
-	testkit.Long(t)
-	const n = maxOwnSubscribers + 200
-	r := redistest.Start(t)
+// When the master has no room, subscribers share a connection. None of them notices.
+func TestMoreSubscribersThanMaxClients(t *testing.T) {
+	t.Parallel()
+	const n, maxClients = 300, 200
+	r := redistest.Start(t, "--maxclients", itoa(maxClients))
 	p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
 	subscribers := connectMany(t, addr, n, "SUBSCRIBE news")
 	for _, s := range subscribers {
 		s.expect("*3|$9|subscribe|$4|news|:1|")
 	}
-	if links := p.Counts().Links; links > maxOwnSubscribers+2 {
+	if links := p.Counts().Links; links > maxClients*3/4 {
 		t.Errorf("%d connections to the master", links)
 	}
 	publisher := connect(t, addr)

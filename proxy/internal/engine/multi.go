@@ -35,6 +35,7 @@ type transaction struct {
 	aborted           bool // a command was rejected, so EXEC will fail
 	writes            bool // true if a command queued since MULTI may modify data
 	publishes, stores bool // a queued command is PUBLISH or SPUBLISH; one is a write that a replica refuses
+	onlyWaits         bool // the queued commands are reads, WAIT and WAITAOF
 	administers       bool // a queued command changes users or settings
 	changesConnection bool // true if a command queued since MULTI changes connection state
 	hasPrerequisite   bool // a command since MULTI decides what the requests after EXEC mean (prerequisite.go)
@@ -141,6 +142,8 @@ func (t *transaction) queue(cmd *command.Command, args [][]byte, frame []byte) b
 	} else if k != freshness.NoKeys && k != t.keys {
 		t.keys = freshness.AnyKey
 	}
+	isWait := cmd != nil && unconfirmedReplies[cmd.ID] != nil
+	t.onlyWaits = (t.onlyWaits || !t.writes) && (isWait || k.Repeatable())
 	t.writes = t.writes || !k.Repeatable()
 	t.administers = t.administers || route.ConcernsSettings(cmd) && !k.Repeatable()
 	t.publishes, t.stores = t.publishes || route.SendsMessage(cmd), t.stores || cmd != nil && cmd.Has(command.Write)
@@ -230,7 +233,10 @@ func (t *transaction) send(nq *nodeQueue) {
 		c.router.send(q)
 	} else {
 		x := &extra{lastOnly: true, replies: replies, prerequisite: t.hasPrerequisite || t.changesConnection}
-		x.exec = multi.Exec{Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection, Publishes: t.publishes, Stores: t.stores, Administers: t.administers}
+		x.exec = multi.Exec{
+			Watched: t.watching(), Guard: t.guard, Reconfigures: t.changesConnection,
+			Publishes: t.publishes, Stores: t.stores, Administers: t.administers, OnlyWaits: t.onlyWaits,
+		}
 		e := entry{client: c, cmd: execCommand, repliesLeft: replies, kind: kindWrite, keys: t.keys, extra: x, noReply: muted}
 		if read {
 			e.kind = kindRead

@@ -103,7 +103,7 @@ func TestEveryClientIsToldOfItsOldPassword(t *testing.T) {
 		master := redistest.Start(t, strings.Fields("--user app on >new ~* &* +@all")...)
 		admin := connect(t, master.Addr)
 		admin.want("OK", "ACL", "SETUSER", "app", ">old")
-		p, addr := startProxy(t, "--master", master.Addr, "--event-loops", "1")
+		p, addr := startProxy(t, "--master", master.Addr, "--event-loops", "1", "--subscriber-gaps", "allow")
 		connect(t, addr).want("PONG", "PING")
 		prepare(p)
 		clients := map[string]*conn{}
@@ -138,7 +138,7 @@ func TestRequestsWaitForWhatAClustersNewMasterLacks(t *testing.T) {
 	old := nodes.Masters()[0]
 	next := nodes.ReplicaOf(old)
 	next.Do("CONFIG", "SET", "min-replicas-to-write", "1")
-	_, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "120s")
+	_, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--hold-timeout", "120s", "--subscriber-gaps", "allow")
 	connect(t, addr).want("[subscribe c 1]", "SUBSCRIBE", "c")
 	writer, reader := connect(t, addr), connect(t, addr)
 	old.Kill()

@@ -45,7 +45,8 @@ type nodeQueue struct {
 	arriving   bool         // a reload is in progress, and the old proxy process is handing the connection over
 	graceTimer *netio.Timer // limits how long a replaced master may still answer the requests in flight
 	login      login.Status
-	cutBy      string           // the node process that has closed the last open connection, if one has
+	wasOpen    bool             // an earlier connection has completed its handshake
+	cutBy      nodeProcess      // the node process that has closed the last open connection, if one has
 	applicant  *client          // whose login has begun the connection attempt, even if it has left since; nil once connected
 	rights     login.Comparison // used only for a replica
 

@@ -12,7 +12,15 @@ import (
 // it were resent on a new connection it would find no subscriptions. CLIENT REPLY OFF suppresses only
 // errors, since the confirmations count as pub/sub messages.
 func (c *client) subscribe(cmd *command.Command, args [][]byte) bool {
-	if c.sharesSubscriptions() {
+	shares := c.shared != nil
+	if !shares && c.dedicated == nil {
+		room := &c.loop.anyShard().room
+		if ready, answered := room.await(c); !ready {
+			return answered
+		}
+		shares = !room.admit()
+	}
+	if shares {
 		return c.shared.orNew(c).change(cmd, args)
 	}
 	if c.pendingOutside(c.dedicated) || len(args) == 1 && c.current.changesSubscriptions() || c.pending > 0 && !c.current.endsWithSubscribe() {

@@ -158,10 +158,10 @@ func (s *sharedSubscriptions) countOf(kind subscriber.Kind) int {
 	return s.names[subscriber.Channels].Len() + s.names[subscriber.Patterns].Len()
 }
 
-// nextHub returns the hub for the client's next subscription. The client keeps its hub, and so the order
+// nextHub returns the hub for the client's subscription to t. The client keeps its hub, and so the order
 // of its messages, unless that hub is logged in as another user: the master has to check the right
 // permissions.
-func (s *sharedSubscriptions) nextHub() *hub {
+func (s *sharedSubscriptions) nextHub(t topic) *hub {
 	c := s.client
 	for _, h := range s.topics().All {
 		if h.set.key.cred.UserName() == c.queues.key.cred.UserName() {
@@ -169,7 +169,7 @@ func (s *sharedSubscriptions) nextHub() *hub {
 		}
 	}
 	if v := c.loop.cluster; v != nil {
-		return v.subscriberSet(&c.session).hub()
+		return v.subscriberSet(&c.session, mainShard(t, c.loop.anyShard())).hub()
 	}
 	return c.queues.hub()
 }

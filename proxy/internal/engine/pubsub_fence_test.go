@@ -50,7 +50,7 @@ func awaitReadAtReplica(t *testing.T, p *Proxy, reader *conn, want string) {
 // A message reveals a write that the proxy never saw. The replica gets no read until it has that write.
 func TestReadsSeeTheCauseOfAMessage(t *testing.T) {
 	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
-		g := startGroup(t, "--event-loops", "2")
+		g := startSessionGroup(t, "--event-loops", "2")
 		reader, subscriber := connect(t, g.addr), connect(t, g.addr)
 		awaitReadAtReplica(t, g.p, reader, "nil")
 		subscriber.do("PING")
@@ -85,7 +85,7 @@ func TestReadsSeeTheCauseOfAnyPushAtPlainRedis(t *testing.T) {
 	master := redistest.Start(t, "--repl-diskless-sync-delay", "0", "--notify-keyspace-events", "KA")
 	host, port := hostPort(master.Addr)
 	replica := redistest.Start(t, "--replicaof", host, port)
-	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "300ms")
+	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--consistency", "session", "--max-replica-lag", "300ms")
 	writer, lagging, reader := connect(t, master.Addr), connect(t, replica.Addr), connect(t, addr)
 	awaitReadAtReplica(t, p, reader, "nil")
 	for i, listen := range []string{

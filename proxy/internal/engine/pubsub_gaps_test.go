@@ -29,7 +29,7 @@ func (c *conn) wantEnd() {
 func TestSubscriberGapsCloseInACluster(t *testing.T) {
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 0)
-	flags := []string{"--cluster", servers.Seeds(), "--subscriber-gaps", "close", "--drain-timeout", "60s"}
+	flags := []string{"--cluster", servers.Seeds(), "--drain-timeout", "60s"}
 	p, addr := startProxy(t, flags...)
 	const channel, pattern, events, shardA, shardB = "SUBSCRIBE news", "PSUBSCRIBE *", "SUBSCRIBE __keyevent@0__:set", "SSUBSCRIBE a", "SSUBSCRIBE b"
 	const lastSlot = 16383
@@ -61,7 +61,7 @@ func TestSubscriberGapsCloseAtANewShard(t *testing.T) {
 	testkit.Long(t)
 	t.Parallel()
 	servers := clustertest.Start(t, 2, 0)
-	_, addr := startProxy(t, "--cluster", servers.Seeds(), "--subscriber-gaps", "close")
+	_, addr := startProxy(t, "--cluster", servers.Seeds())
 	events, news := subscriberOf(t, addr, "PSUBSCRIBE __keyspace@0__:*"), subscriberOf(t, addr, "SUBSCRIBE news")
 	servers.MoveSlots(0, 0, servers.AddMaster())
 	events.wantEnd()
@@ -71,12 +71,12 @@ func TestSubscriberGapsCloseAtANewShard(t *testing.T) {
 func TestSubscriberGapsCloseAtAFixedMaster(t *testing.T) {
 	t.Parallel()
 	first, second := redistest.Start(t), redistest.Start(t)
-	p, addr := startProxy(t, "--master", first.Addr, "--subscriber-gaps", "close")
+	p, addr := startProxy(t, "--master", first.Addr)
 	subscriber, other := subscriberOf(t, addr, "SUBSCRIBE news"), connect(t, addr)
-	p = replace(t, p, addr, "--master", first.Addr, "--subscriber-gaps", "close")
+	p = replace(t, p, addr, "--master", first.Addr)
 	other.want("1", "PUBLISH", "news", "x")
 	subscriber.wantFrames("[message news x]")
-	replace(t, p, addr, "--master", second.Addr, "--subscriber-gaps", "close")
+	replace(t, p, addr, "--master", second.Addr)
 	subscriber.wantEnd()
 	other.want("PONG", "PING")
 }

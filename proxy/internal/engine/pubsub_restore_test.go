@@ -21,14 +21,17 @@ func runOnLoops(p *Proxy, f func(*loop)) {
 	}
 }
 
+// shareSubscriptions makes further subscribers share connections, as if others had taken all local ports.
+func shareSubscriptions(p *Proxy) { p.links.subscribers.Add(p.settings.Current().PortLimit) }
+
 // eachSubscriberConnection runs a test with own and with shared connections. The test calls prepare once
 // its loops have served a client.
 func eachSubscriberConnection(t *testing.T, test func(t *testing.T, prepare func(*Proxy))) {
 	t.Parallel()
-	for name, others := range map[string]int{"own": 0, "shared": maxOwnSubscribers} {
+	for name, prepare := range map[string]func(*Proxy){"own": func(*Proxy) {}, "shared": shareSubscriptions} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, func(p *Proxy) { runOnLoops(p, func(l *loop) { l.engine.links.subscribers.Add(int64(others)) }) })
+			test(t, prepare)
 		})
 	}
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -152,7 +153,13 @@ func (nq *nodeQueue) sendable() int {
 		return math.MaxInt
 	}
 	for i, e := range nq.fifo.unsentEntries {
-		if r != nil && r.holdsBack(e) || e.waitsForSubscribers(newOnes) {
+		if r != nil && r.holdsBack(e) {
+			return i
+		}
+		if e.waitsForSubscribers(newOnes) {
+			if l := nq.loop; !slices.Contains(l.publishers, nq) {
+				l.publishers = append(l.publishers, nq)
+			}
 			return i
 		}
 	}
@@ -226,8 +233,16 @@ func (n *newSubscriber) end() {
 	}
 	n.over = true
 	if n.loop.engine.newSubscribers.Add(-1) == 0 {
-		n.loop.engine.eachLoop((*loop).settleAll)
+		n.loop.engine.eachLoop(releasePublishers)
 	}
+}
+
+// releasePublishers visits only the queues that wait, because settleAll takes long with thousands of subscribers.
+func releasePublishers(l *loop) {
+	for _, nq := range l.publishers {
+		nq.settleSoon()
+	}
+	l.publishers = nil
 }
 
 // waitsForSubscribers reports whether request e, such as a PUBLISH, must wait for subscribers that are

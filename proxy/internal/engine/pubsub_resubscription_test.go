@@ -80,7 +80,7 @@ func TestSubscribersReturnToARestartedMasterBeforeMessages(t *testing.T) {
 				if test.relayed {
 					master = delayLastByte(t, r.Addr, "no such reply", 0)
 				}
-				p, addr := startProxy(t, "--master", master, "--event-loops", "2")
+				p, addr := startProxy(t, "--master", master, "--event-loops", "2", "--subscriber-gaps", "allow")
 				subscriber, publisher := connect(t, addr), connect(t, addr) // one at each loop
 				subscriber.want("PONG", "PING")
 				prepare(p)
@@ -105,7 +105,7 @@ func TestSubscribersOutlastTheLoadingOfAMaster(t *testing.T) {
 	eachSubscriberConnection(t, func(t *testing.T, prepare func(*Proxy)) {
 		r := redistest.Start(t, strings.Fields("--enable-debug-command yes --key-load-delay 1000 --loading-process-events-interval-bytes 1024")...)
 		connect(t, r.Addr).wantPipeline("", "DEBUG POPULATE 700 => OK", "SAVE => OK")
-		p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1")
+		p, addr := startProxy(t, "--master", r.Addr, "--event-loops", "1", "--subscriber-gaps", "allow")
 		subscriber := connect(t, addr)
 		subscriber.want("PONG", "PING")
 		prepare(p)

@@ -18,7 +18,7 @@ func (s *sharedSubscriptions) change(cmd *command.Command, args [][]byte) bool {
 	if c.pending > 0 {
 		return false
 	}
-	x := &subscriptionChange{client: c, cmd: cmd, kind: what.Kind, hub: s.nextHub(), names: copyArgs(args[1:])}
+	x := &subscriptionChange{client: c, cmd: cmd, kind: what.Kind, hub: s.nextHub(firstTopic(cmd, args)), names: copyArgs(args[1:])}
 	begin := x.unsubscribe
 	if what.Add {
 		nq := x.nextFeed().nq

@@ -75,7 +75,7 @@ func TestReloadMovesASharedSubscriberThatPipelines(t *testing.T) {
 	p, addr := startProxy(t, flags...)
 	quiet, busy := connect(t, addr), connect(t, addr)
 	quiet.want("PONG", "PING")
-	runOnLoops(p, func(l *loop) { l.engine.links.subscribers.Add(maxOwnSubscribers) })
+	shareSubscriptions(p)
 	quiet.want("[subscribe a 1]", "SUBSCRIBE", "a")
 	busy.want("[subscribe b 1]", "SUBSCRIBE", "b")
 	var stop atomic.Bool
@@ -118,7 +118,7 @@ func TestUnsubscribingNeedsNoOtherPermission(t *testing.T) {
 func TestSharedSubscriberReturnsAfterAChangeOfItsPassword(t *testing.T) {
 	t.Parallel()
 	g := startMasterPair(t)
-	runOnLoops(g.p, func(l *loop) { l.engine.links.subscribers.Add(maxOwnSubscribers) })
+	shareSubscriptions(g.p)
 	awaitNoHub := func() {
 		testkit.Eventually(t, "the hub is gone", func() bool { return g.p.sumLoops(func(l *loop) int { return l.hubs.Len() }) == 0 })
 	}

@@ -40,7 +40,7 @@ func mixed(t *testing.T, addr string, conns, rounds int) {
 }
 
 func TestReadsReachReplicasAndSeeTheirOwnWrites(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	g.a.set(func() { g.a.confirm = g.b })
 	awaitReadAtReplica(t, g.p, connect(t, g.addr), "nil")
 	before := g.p.Counts()
@@ -54,7 +54,7 @@ func TestReadsReachReplicasAndSeeTheirOwnWrites(t *testing.T) {
 
 // Without confirmations only the replica itself can tell how far it is.
 func TestReplicaThatLagsIsNotRead(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
 	for range 20 {
@@ -78,7 +78,7 @@ func TestReplicaThatLagsIsNotRead(t *testing.T) {
 // A replica's address leads to another replica from now on. The connections that remain with the first one must not
 // count as fresh because the second has confirmed a write.
 func TestConnectionIsAsFreshAsItsOwnProcess(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	c := connect(t, g.addr)
 	awaitReadAtReplica(t, g.p, c, "nil")
 
@@ -99,7 +99,7 @@ func TestConnectionIsAsFreshAsItsOwnProcess(t *testing.T) {
 }
 
 func TestReplicaOfTheOldEpochIsNotRead(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	g.b.set(func() { g.b.data["k"] = "old"; g.b.offset = 1 << 40 })
 	g.a.set(func() { g.a.data["k"] = "new"; g.a.epoch = 2 })
 	g.s.say(2, topology.Stable, g.a, g.b)
@@ -111,7 +111,7 @@ func TestReplicaOfTheOldEpochIsNotRead(t *testing.T) {
 }
 
 func TestReplicaThatFailsHandsItsReadsToTheMaster(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	g.a.set(func() { g.a.confirm = g.b })
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
@@ -127,14 +127,14 @@ func TestReplicaThatFailsHandsItsReadsToTheMaster(t *testing.T) {
 }
 
 func TestPolicyReplicaWaitsForOne(t *testing.T) {
-	g := startGroup(t, "--read-policy", "replica", "--hold-timeout", "300")
+	g := startSessionGroup(t, "--read-policy", "replica", "--hold-timeout", "300")
 	c := connect(t, g.addr)
 	testkit.Eventually(t, "connected", func() bool { return c.do("SET", "k", "1") == "OK" })
 	c.want("-UNAVAILABLE no replica was fresh enough for this read within 300ms", "GET", "k")
 }
 
 func TestPolicyReplicaServesWhoWaits(t *testing.T) {
-	g := startGroup(t, "--read-policy", "replica")
+	g := startSessionGroup(t, "--read-policy", "replica")
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
 	c.Send("GET", "k")
@@ -150,7 +150,7 @@ func TestPolicyReplicaServesWhoWaits(t *testing.T) {
 // A read that waits for a replica may end up at the master. Its wait must not count for the next read.
 func TestEachReadHasItsOwnWaitForAReplica(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, "--read-policy", "replica", "--event-loops", "1")
+	g := startSessionGroup(t, "--read-policy", "replica", "--event-loops", "1")
 	c := connect(t, g.addr)
 	c.want("OK", "SET", "k", "1")
 	monitors := &g.p.allLoops()[0].engine.masterOnly.monitors
@@ -180,7 +180,7 @@ func TestPlainReplicas(t *testing.T) {
 	testkit.Long(t)
 	master := redistest.Start(t)
 	replica := redistest.Start(t, "--replicaof", master.Host, master.Port)
-	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "1000")
+	p, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--consistency", "session", "--max-replica-lag", "1000")
 	writer, reader := connect(t, addr), connect(t, addr)
 	direct := connect(t, replica.Addr)
 	writer.want("OK", "SET", "k", "1")
@@ -258,7 +258,7 @@ func TestPlainMasterThatBecameAReplica(t *testing.T) {
 func TestHoldfastReplicaOfAPlainMasterIsNotReadAfterAWrite(t *testing.T) {
 	master, replica := startNode(t, "a", "master"), startNode(t, "b", "replica")
 	master.set(func() { master.plain = true })
-	p, addr := startProxy(t, "--master", master.addr, "--replicas", replica.addr, "--max-replica-lag", "10m")
+	p, addr := startProxy(t, "--master", master.addr, "--replicas", replica.addr, "--consistency", "session", "--max-replica-lag", "10m")
 	c := connect(t, addr)
 	c.want("OK", "SET", "k", "1")
 	testkit.Eventually(t, "the replica is ready for reads", func() bool {
@@ -273,4 +273,10 @@ func TestHoldfastReplicaOfAPlainMasterIsNotReadAfterAWrite(t *testing.T) {
 		}) > 0
 	})
 	c.want("1", "GET", "k")
+}
+
+// startSessionGroup is startGroup for tests of reads at replicas. Its nodes lack the commands for fresh reads.
+func startSessionGroup(t testing.TB, flags ...string) *group {
+	t.Helper()
+	return startGroup(t, append([]string{"--consistency", "session"}, flags...)...)
 }

@@ -106,9 +106,7 @@ func (all *receipts) send() {
 
 func (all *receipts) takeReply(reply []byte) {
 	all.sending = false
-	if v, _ := resp.Parse(reply); v.Kind == ':' {
-		all.loop.engine.links.noteRoom(v.Int)
-	} else if v.Err() == nil { // LATER
+	if v, _ := resp.Parse(reply); v.Kind == '+' { // LATER
 		all.repeat()
 	}
 }

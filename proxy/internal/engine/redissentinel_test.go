@@ -94,7 +94,7 @@ func TestRequestsWaitForRedisSentinelsFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := startSentinelGroup(t, 3)
-			_, writer := g.client()
+			_, writer := g.client("--subscriber-gaps", "allow")
 			_, reader := g.client("--read-policy", "master")
 			subscriber := connect(t, writer.Addr())
 			subscriber.want("[subscribe news 1]", "SUBSCRIBE", "news")
@@ -187,6 +187,7 @@ func TestWaitNeverConfirmsWhatTheNewMasterLacks(t *testing.T) {
 	idle.want("0", "WAIT", "1", "0")
 	idle.want("nil", "GET", "lost")
 	idle.want("0", "WAIT", "1", "0")
+	g.await(g.successor, "state=online", "INFO", "replication")
 	idle.want("OK", "MULTI")
 	idle.want("QUEUED", "WAIT", "1", "0")
 	idle.want("[0]", "EXEC")
@@ -259,7 +260,7 @@ func TestEndlessScriptBehindRedisSentinelCanBeKilled(t *testing.T) {
 
 func TestReplicasServeReadsBehindRedisSentinel(t *testing.T) {
 	g := startSentinelGroup(t, 1, "user proxy on >secret +sentinel")
-	_, c := g.client("--sentinel-user", "proxy", "--sentinel-pass", "secret")
+	_, c := g.client("--sentinel-user", "proxy", "--sentinel-pass", "secret", "--consistency", "session")
 	c.want("OK", "SET", "k", "1")
 	replicas := []*conn{connect(t, g.successor.Addr), connect(t, g.other.Addr)}
 	hits := func(c *conn) int64 { return resp.ParseInfo(c.do("INFO", "stats")).Int("keyspace_hits") }

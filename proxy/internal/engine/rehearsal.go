@@ -22,7 +22,7 @@ func (c *client) rehearse(cmd *command.Command, args [][]byte, frame []byte) boo
 		return false
 	}
 	if eng.rehearsed.Count(cmd, reason) {
-		eng.log.Warn("a cluster would refuse this request: "+reason.Advice(), "command", cmd.Full, "reason", reason,
+		eng.log.Warn("a cluster would refuse this request: "+reason.Advice(cmd), "command", cmd.Full, "reason", reason,
 			"client", c.conn.RemoteAddr(), "name", c.Name, "user", c.queues.key.cred.UserName())
 	}
 	return true

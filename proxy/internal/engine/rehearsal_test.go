@@ -7,6 +7,7 @@ import (
 
 	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/redistest"
+	"holdfast/proxy/internal/cluster"
 	"holdfast/proxy/internal/rehearsal"
 )
 
@@ -20,12 +21,12 @@ func TestRehearsalAgreesWithCluster(t *testing.T) {
 	want := new(rehearsal.Tally).ByReason()
 	for reason, sessions := range map[rehearsal.Reason][]string{
 		"": {
-			"MSET a 1 b 2; MGET a b; DEL a b", "SUNION {s}1 {s}2", "SELECT 0; COPY {c}1 {c}2 DB 0", "SORT l BY nosort",
+			"MSET {m}a 1 {m}b 2; MGET {m}a {m}b; DEL a", "SUNION {s}1 {s}2", "SELECT 0; COPY {c}1 {c}2 DB 0", "SORT l BY nosort",
 			"SORT {get} STORE get ALPHA", "EVAL return(1) 1 a", "DBSIZE; SCAN 0; PUBLISH a b",
 			"WATCH {t}1; MULTI; PING; INCR {t}2; EXEC; MULTI; GET b; EXEC", "WATCH a; UNWATCH; WATCH b", "CLIENT TRACKING on",
 			"MULTI; ROLE; CONFIG GET port; EXEC", "MULTI; SSUBSCRIBE a b; DISCARD",
 		},
-		rehearsal.CrossSlot: {"SET a 1; RENAME a b", "MSETNX a 1 b 2", "GET a; BLPOP l m 0.01", "EVAL return(1) 2 a b", "SORT l STORE m"},
+		rehearsal.CrossSlot: {"MSET a 1 b 2", "MGET a b", "SET a 1; RENAME a b", "MSETNX a 1 b 2", "GET a; BLPOP l m 0.01", "EVAL return(1) 2 a b", "SORT l STORE m"},
 		rehearsal.Transaction: {
 			"MULTI; GET a; GET b; EXEC", "MULTI; MGET a b; EXEC", "WATCH a b", "WATCH a; MULTI; GET b; EXEC", "MULTI; DBSIZE; EXEC",
 			"MULTI; SET a 1; WAIT 0 0; EXEC", "MULTI; INFO server; EXEC", "MULTI; CLIENT TRACKING on; EXEC",
@@ -39,7 +40,7 @@ func TestRehearsalAgreesWithCluster(t *testing.T) {
 			if got := firstErrorOf(t, counting, session); got != "" {
 				t.Errorf("%s: while counting: %s", session, got)
 			}
-			if got := firstErrorOf(t, refusing, session); (got == "") != (reason == "") || !strings.Contains(got, reason.Advice()) {
+			if got := firstErrorOf(t, refusing, session); (got == "") != (reason == "") || !strings.Contains(got, reason.Advice(nil)) {
 				t.Errorf("%s: refused with %q, want reason %q", session, got, reason)
 			}
 			if got := firstErrorOf(t, clustered, session); (got == "") != (reason == "") {
@@ -57,10 +58,19 @@ func TestRehearsalAgreesWithCluster(t *testing.T) {
 	awaitInfo(connect(t, counting), "proxy", "command=rename,reason=cross-slot,calls=1")
 
 	firstErrorOf(t, refusing, "MULTI; SET x 1; SET y 1; EXEC")
-	connect(t, refusing).want("0", "EXISTS", "x", "y")
-	_, strict := startProxy(t, "--master", master.Addr, "--cluster-rehearsal", "refuse", "--cluster-split", "no")
-	if got := firstErrorOf(t, strict, "MGET a b"); !strings.HasPrefix(got, "-CROSSSLOT") {
-		t.Errorf("MGET without cluster-split: %q", got)
+	connect(t, master.Addr).want("0", "EXISTS", "x", "y")
+
+	for _, addr := range []string{refusing, clustered} {
+		for request, splits := range map[string]bool{"DEL a b": true, "MSETNX a 1 b 2": false, "MULTI; DEL a b; EXEC": false} {
+			got := firstErrorOf(t, addr, request)
+			if !strings.HasPrefix(got, "-CROSSSLOT") || strings.HasSuffix(got, cluster.SplitAdvice) != splits {
+				t.Errorf("%s: got %q", request, got)
+			}
+		}
+	}
+	_, splitting := startProxy(t, "--master", master.Addr, "--cluster-rehearsal", "refuse", "--cluster-split", "yes")
+	if got := firstErrorOf(t, splitting, "MSET a 1 b 2; MGET a b; DEL a b"); got != "" {
+		t.Errorf("with cluster-split: %q", got)
 	}
 }
 

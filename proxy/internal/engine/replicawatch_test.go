@@ -17,7 +17,7 @@ import (
 
 // readingGroup is a group whose client reads from the replica. The key "who" names the node that answers.
 func readingGroup(t *testing.T, flags ...string) (*group, *conn) {
-	g := startGroup(t, flags...)
+	g := startSessionGroup(t, flags...)
 	g.a.set(func() { g.a.data["who"], g.a.info = "master", replicationInfo("master", "", 100) })
 	g.b.set(func() {
 		g.b.data["who"], g.b.info, g.b.capa = "replica", replicationInfo("slave", "up", 100), protocol.CapShared
@@ -189,7 +189,7 @@ func TestMovedReadsKeepTheirOrder(t *testing.T) {
 func TestMasterAmongTheReplicasIsPolledOnceARound(t *testing.T) {
 	t.Parallel()
 	a, began := startNode(t, "run-a", "master"), time.Now()
-	startProxy(t, "--master", a.addr, "--replicas", a.addr)
+	startProxy(t, "--master", a.addr, "--replicas", a.addr, "--consistency", "session")
 	const fastPoll = 250 * time.Millisecond
 	var asked int
 	testkit.Eventually(t, "the master is polled again", func() bool {
@@ -210,7 +210,7 @@ func reportNextAsLong(nq *nodeQueue) {
 
 func TestSessionReadShowsNoEpochThatTheProxyDoesNotKnow(t *testing.T) {
 	t.Parallel()
-	g, c := readingGroup(t, "--consistency", "session")
+	g, c := readingGroup(t)
 	g.b.set(func() { g.b.epoch++ })
 	c.want("master", "GET", "who")
 }

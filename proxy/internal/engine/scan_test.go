@@ -8,7 +8,7 @@ import (
 
 // Cursors are understood by nodes of the same scan order. All nodes answer SSCAN with their names.
 func TestScansGoToReplicasOfTheMastersOrder(t *testing.T) {
-	g := startGroup(t)
+	g := startSessionGroup(t)
 	g.a.set(func() { g.a.confirm, g.a.order = g.b, "1" })
 	g.b.set(func() { g.b.order = "1" })
 	g.a.cut() // the next connections hear of it
@@ -27,7 +27,7 @@ func TestScansGoToReplicasOfTheMastersOrder(t *testing.T) {
 func TestScansStayAtTheMasterWhenReplicasHaveAnotherOrder(t *testing.T) {
 	for _, policy := range []string{"prefer-replica", "replica"} {
 		for _, order := range []string{"", "2"} {
-			g := startGroup(t, "--read-policy", policy)
+			g := startSessionGroup(t, "--read-policy", policy)
 			g.a.set(func() { g.a.confirm, g.a.order = g.b, "1" })
 			g.b.set(func() { g.b.order = order })
 			g.a.cut()

@@ -22,7 +22,7 @@ type sessionKey struct {
 // The client keeps it for as long as it is connected.
 type tenure struct {
 	grant        protocol.Grant // set for a client at the floating address (floating_fence.go)
-	proxySession string         // set with load-balanced (proxysession.go)
+	proxySession string         // set for a client that may leave for another proxy (proxysession.go)
 }
 
 // defaults is what a new connection has selected.

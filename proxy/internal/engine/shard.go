@@ -28,6 +28,8 @@ type shard struct {
 	newMaster      *newMaster         // nil unless the master has changed lately
 	toRecall       map[string][]int64 // by address, the IDs of the blocked connections that are about to be recalled
 
+	room subscriberRoom
+
 	held        heldUsage // the loop's requests that wait for this shard
 	retired     bool      // the shard has left its cluster
 	unreachable bool      // in a cluster: the latest connection to the master has failed

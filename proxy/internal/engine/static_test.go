@@ -166,7 +166,7 @@ func TestSubscriber(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		t.Run("RESP"+proto, func(t *testing.T) {
 			r := redistest.Start(t)
-			p, addr := startProxy(t, "--master", r.Addr)
+			p, addr := startProxy(t, "--master", r.Addr, "--subscriber-gaps", "allow")
 			sub, pub := rawConnect(t, addr), connect(t, addr)
 			push := map[string]string{"2": "*", "3": ">"}[proto]
 			sub.send("HELLO", proto)

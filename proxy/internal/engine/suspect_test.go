@@ -173,7 +173,7 @@ func TestLongRequestThatEndsTooLateStaysASuspect(t *testing.T) {
 // A read that a replica died of is not sent to the master.
 func TestLongReadOfADeadReplicaIsASuspect(t *testing.T) {
 	for _, long := range []bool{true, false} {
-		g := startGroup(t)
+		g := startSessionGroup(t)
 		g.a.set(func() { g.a.confirm = g.b })
 		g.b.set(func() { g.b.capa = "shared" })
 		c := connect(t, g.addr)

@@ -99,6 +99,7 @@ func mayChangeLoop(c *client) bool {
 	case c.dedicated != nil, c.shared != nil, c.delayed != nil, c.monitors, c.isRedirectTarget, c.queues.key.tracker != nil:
 	case c.tx.inMulti, c.tx.watching(), c.tx.guard != nil, c.completion != nil:
 	case c.awaitsAnswer, c.wait.round != nil, c.lookup != nil, c.reserved != nil, c.overflowSince != 0:
+	case c.roomWait != roomWait{}:
 	case c.pinnedPool().shard.resubscription != nil: // a new loop would not delay its PUBLISH
 	default:
 		return true

@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"errors"
 	"io"
 	"strings"
 	"testing"
 
+	"holdfast/backend/netio/clustertest"
 	"holdfast/backend/netio/redistest"
 	"holdfast/backend/netio/testkit"
 )
@@ -90,6 +92,59 @@ func TestBlockedUserThatIsDeletedIsClosed(t *testing.T) {
 	}
 }
 
+// As in Redis, the idle clients of a deleted user get nothing before the end, whatever has become of their links.
+func TestDeletedUserGetsNoError(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t)
+	node := connect(t, r.Addr)
+	states := []struct{ request, reply string }{
+		{"PING", "+PONG|"}, {"SELECT 2", "+OK|"}, {"MULTI", "+OK|"}, {"WATCH k", "+OK|"},
+		{"SUBSCRIBE news", "*3|$9|subscribe|$4|news|:1|"},
+	}
+	for _, steps := range []string{"delete", "reload delete", "disable reload delete"} {
+		t.Run(steps, func(t *testing.T) {
+			p, addr := startProxy(t, "--master", r.Addr)
+			node.want("OK", "ACL", "SETUSER", "bob", "on", ">p", "+@all", "~*", "&*")
+			clients := map[string]*raw{}
+			for _, state := range states {
+				c := rawConnect(t, addr)
+				c.send("AUTH bob p\r\n" + state.request)
+				c.expect("+OK|" + state.reply)
+				clients[state.request] = c
+			}
+			for step := range strings.FieldsSeq(steps) {
+				switch step {
+				case "disable": // a reload then hands the links over, because new ones would be refused
+					node.want("OK", "ACL", "SETUSER", "bob", "off")
+				case "reload":
+					replace(t, p, addr, "--master", r.Addr)
+				case "delete":
+					node.want("1", "ACL", "DELUSER", "bob")
+				}
+			}
+			for request, c := range clients {
+				if got, err := io.ReadAll(c.r); len(got) > 0 || err != nil {
+					t.Errorf("after %s: got %q, %v; want the end of the connection", request, got, err)
+				}
+			}
+		})
+	}
+}
+
+// HELLO opens its link in the background, so the deletion can come before that link has logged in.
+func TestUserThatIsDeletedBeforeItsLinkOpensGetsNoError(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t, "--user", "bob", "on", ">p", "+@all", "~*")
+	_, addr := startProxy(t, "--master", r.Addr)
+	c := connect(t, addr)
+	c.want("OK", "AUTH", "bob", "p")
+	connect(t, r.Addr).want("OK", "ACL", "SETUSER", "bob", "off") // refuses that link as a deletion would
+	c.do("HELLO", "3")
+	if v, err := c.Receive(c.ctx); !errors.Is(err, io.EOF) {
+		t.Errorf("got %q, %v; want the end of the connection", text(v), err)
+	}
+}
+
 // A client stays logged in when its password changes. If it then needs another connection to
 // the node, it is closed and has to log in again.
 func TestUserWhosePasswordChanged(t *testing.T) {
@@ -112,7 +167,7 @@ func TestUserWhosePasswordChanged(t *testing.T) {
 func TestUserThatOnlyTheMasterKnows(t *testing.T) {
 	master := redistest.Start(t, "--user", "bob", "on", ">p", "+@all", "~*", "&*")
 	replica := redistest.Start(t, "--replicaof", master.Host+" "+master.Port)
-	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "200ms")
+	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--consistency", "session", "--max-replica-lag", "200ms")
 	c := connect(t, addr)
 	c.want("OK", "AUTH", "bob", "p")
 	for range 100 {
@@ -125,7 +180,7 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 	users := strings.Fields("--user bob on >p +@all ~* &* --user eve on >p +@read ~*")
 	master := redistest.Start(t, users...)
 	replica := redistest.Start(t, append(users, "--replicaof", master.Host+" "+master.Port)...)
-	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--max-replica-lag", "200ms")
+	_, addr := startProxy(t, "--master", master.Addr, "--replicas", replica.Addr, "--consistency", "session", "--max-replica-lag", "200ms")
 	bob, eve, at := as(t, addr, "bob"), as(t, addr, "eve"), connect(t, replica.Addr)
 	served := func(user string) bool {
 		return strings.Contains(at.do("CLIENT", "LIST"), "cmd=get user="+user)
@@ -142,6 +197,26 @@ func TestRulesThatOnlyTheMasterKnows(t *testing.T) {
 				t.Errorf("after %s: %s", rule, got)
 			}
 		}
+	}
+}
+
+// The first link to a new master is not the user's first, so its refusal means an old password.
+func TestOldPasswordIsReportedAfterASlotMove(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	nodes := clustertest.Start(t, 1, 0, "--user", "bob", "on", ">old", "+@all", "~*", "&*")
+	_, addr := startProxy(t, "--cluster", nodes.Seeds(), "--event-loops", "1", "--shared-connections", "1")
+	idle, reader := rawConnect(t, addr), rawConnect(t, addr)
+	for _, c := range []*raw{idle, reader} {
+		c.send("AUTH bob old")
+		c.expect("+OK|")
+	}
+	added, slot := nodes.AddMaster(), nodes.Slot("k")
+	nodes.Each("ACL", "SETUSER", "bob", "resetpass", ">new")
+	nodes.MoveSlots(slot, slot, added)
+	reader.send("GET k")
+	if got, err := io.ReadAll(idle.r); !strings.HasPrefix(string(got), "-WRONGPASS ") || err != nil {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 

@@ -25,6 +25,11 @@ func (qc *queueConn) noteWrite(e *entry) {
 		return
 	}
 	w := &e.client.wait.writes
+	if e.cmd == execCommand && e.extra != nil && e.extra.exec.OnlyWaits {
+		if _, lost := w.shards(qc.shard.loop); lost { // only a real write ends rule 2 of replicaWait
+			return
+		}
+	}
 	if w.settled {
 		w.clear()
 	}

@@ -20,6 +20,8 @@ type Replication struct {
 	Zone   string // empty if the node reports none
 	Hidden bool   // the replica has replica-announced no, or its data may differ from the master's
 	Holder bool   // its acknowledgements count toward write-acks; guessed from the priority for earlier releases
+
+	IsRedis bool // the node is a Redis or Valkey server
 }
 
 // LagTracker estimates replica lag by comparing a replica's offset with timestamped offsets of the
@@ -99,5 +101,7 @@ func ParseReplication(text string) Replication {
 		Role: info["role"], LinkUp: info["master_link_status"] == "up", ReplID: info["master_replid"], Offset: info.Int("master_repl_offset"),
 		Hidden: info["replica_announced"] == "0" || info["holdfast_withheld"] == "1",
 		Holder: info.Int("slave_priority") > 0 && info["holdfast_holder"] != "0",
+
+		IsRedis: info["role"] != "" && info["holdfast_role"] == "",
 	}
 }

@@ -43,7 +43,7 @@ func (m *Monitor) confirmMaster(ctx context.Context) {
 func (m *Monitor) Confirm(ctx context.Context) error {
 	t, changed := m.group.Next()
 	err := m.askConfirmation(ctx, t.Master.Addr, m.nodes.Own, changed)
-	if isDenied(err) && m.cfg.LoadBalanced { // its clients would be disconnected
+	if isDenied(err) && m.cfg.LoadBalanced != "no" { // its clients would be disconnected
 		err = m.askConfirmation(ctx, t.Master.Addr, m.loops.AnyLogin(), changed)
 	}
 	return err

@@ -22,6 +22,7 @@ type Exec struct {
 	Publishes    bool // a command is PUBLISH or SPUBLISH
 	Stores       bool // a command is a write that a replica refuses
 	Administers  bool // a command changes users or settings
+	OnlyWaits    bool // the commands are reads, WAIT and WAITAOF
 
 	Guard *Guard // of its WATCH; may be nil
 

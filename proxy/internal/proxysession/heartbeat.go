@@ -20,7 +20,7 @@ const (
 var errOlderMaster = errors.New("the master is not a Holdfast node of 0.5.0 or later")
 
 // sendHeartbeats sends the heartbeats that are due to the current master, until ctx is done.
-func (k *Keeper) sendHeartbeats(ctx context.Context) {
+func (k *keeper) sendHeartbeats(ctx context.Context) {
 	for await(ctx, k.beatDue) {
 		if t := k.Group.Current(); namesMaster(t) {
 			whileMaster(ctx, k.Group, t.Master, func(ctx context.Context) { k.follow(ctx, t.Master.Addr) })
@@ -46,9 +46,12 @@ func whileMaster(ctx context.Context, group *topology.Watch, master topology.Nod
 
 // follow connects to one master again and again. The first attempts are short, so that the proxy is back soon after an
 // outage. Later ones are long enough for a master with slow commands.
-func (k *Keeper) follow(ctx context.Context, addr string) {
+func (k *keeper) follow(ctx context.Context, addr string) {
 	patience := protocol.SessionLimit
 	for due := true; due; due = await(ctx, k.beatDue) {
+		if k.current().dormant {
+			continue
+		}
 		login := k.Nodes.Own
 		answered, err := k.beat(ctx, k.Nodes.To(addr, login), patience)
 		if isDenied(err) { // a proxy needs no login of its own
@@ -58,7 +61,7 @@ func (k *Keeper) follow(ctx context.Context, addr string) {
 		if patience = min(2*patience, maxPatience); answered || isUnreachable(err) {
 			patience = protocol.SessionLimit
 		}
-		if isDenied(err) && !k.denied.Swap(true) && k.Balanced {
+		if isDenied(err) && !k.denied.Swap(true) && k.balanced {
 			k.Log.Warn("The master takes no heartbeats from this proxy, and so cannot refuse its old requests (load-balanced). Check auth-user and auth-pass", "err", err)
 		}
 		if isDenied(err) || err == errOlderMaster {
@@ -75,7 +78,7 @@ func isUnreachable(err error) bool {
 }
 
 // rest waits for retryDenied or, if the proxy lacks a login, until a client has brought one.
-func (k *Keeper) rest(ctx context.Context, lacksLogin bool) {
+func (k *keeper) rest(ctx context.Context, lacksLogin bool) {
 	for began := time.Now(); time.Since(began) < retryDenied && await(ctx, k.beatDue); {
 		if lacksLogin && k.Loops.AnyLogin() != k.Nodes.Own {
 			return
@@ -87,9 +90,9 @@ func isDenied(err error) bool { return nodeconn.HasCode(err, "NOAUTH", "WRONGPAS
 
 // beat uses one connection until it fails or the session ends. It has a connection of its own, so that a heartbeat waits
 // behind no client's request.
-func (k *Keeper) beat(ctx context.Context, master *nodeconn.Conn, patience time.Duration) (answered bool, err error) {
+func (k *keeper) beat(ctx context.Context, master *nodeconn.Conn, patience time.Duration) (answered bool, err error) {
 	defer master.Close()
-	id := k.Current().ID
+	id := k.current().ID
 	clock, err := k.greet(ctx, master, id, patience)
 	for ; err == nil; answered = true {
 		readAt := time.Now() // the master has read its clock before, so its limit ends no later than the proxy's
@@ -97,19 +100,19 @@ func (k *Keeper) beat(ctx context.Context, master *nodeconn.Conn, patience time.
 			break
 		}
 		s := k.current()
-		if s.ID != id {
+		if s.ID != id || s.dormant {
 			break
 		}
 		clock, err = ask(ctx, master, protocol.AliveArgs(s.ProxySession, clock+s.left(readAt)), protocol.SessionLimit)
 	}
 	if nodeconn.HasCode(err, protocol.SessionEndedText) {
-		k.NoteRefusal(id)
+		k.noteRefusal(id)
 	}
 	return answered, err
 }
 
 // greet connects, and sends the first heartbeat of the session with the given ID. It returns the master's clock.
-func (k *Keeper) greet(ctx context.Context, master *nodeconn.Conn, id string, patience time.Duration) (time.Duration, error) {
+func (k *keeper) greet(ctx context.Context, master *nodeconn.Conn, id string, patience time.Duration) (time.Duration, error) {
 	connecting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := master.Connect(connecting); err != nil {
@@ -125,9 +128,9 @@ func (k *Keeper) greet(ctx context.Context, master *nodeconn.Conn, id string, pa
 	if !master.Hello.Can(protocol.CapRelease050) {
 		return 0, errOlderMaster
 	}
-	clock, err := ask(ctx, master, protocol.AliveArgs(k.Current(), 0), patience)
+	clock, err := ask(ctx, master, protocol.AliveArgs(k.current().ProxySession, 0), patience)
 	if err == nil {
-		if k.denied.Store(false); k.Balanced {
+		if k.denied.Store(false); k.balanced {
 			k.Loops.CloseEnded()
 		}
 		k.update(func(s *session) { s.Continued = s.Continued || s.ID == id })

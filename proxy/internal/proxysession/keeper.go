@@ -15,20 +15,19 @@ import (
 	"holdfast/proxy/internal/tasks"
 )
 
-// Loops is the Keeper's view of the event loops.
+// Loops is the sessions' view of the event loops.
 type Loops interface {
 	// Visit returns once every loop has run. It reports whether a client may be waiting for a job.
 	Visit() (mayWait bool)
-	// CloseEnded closes the clients whose session has ended, and the links that have to name one but did not. It does
-	// not block.
+	// CloseEnded closes the clients whose session has ended, and their links that do not name what ForLink returns.
+	// It does not block.
 	CloseEnded()
 	// AnyLogin returns the credentials of a client, or the proxy's own if no client has others.
 	AnyLogin() nodeconn.Credentials
 }
 
-// Options are what a Keeper works with.
+// Options are what Sessions work with.
 type Options struct {
-	Balanced     bool
 	HasSentinels bool // sentinels name the master
 	Group        *topology.Watch
 	Nodes        *nodeconn.Dialer
@@ -37,11 +36,13 @@ type Options struct {
 	Log          *slog.Logger
 }
 
-// Keeper keeps the session of one proxy. It is safe for concurrent use.
-type Keeper struct {
+// keeper keeps one session. It is safe for concurrent use.
+type keeper struct {
 	Options
-	echoes *contact.Tracker // the sentinels' answers to PING; their reports are too rare
-	denied atomic.Bool      // the master takes no heartbeats from this proxy
+	balanced bool
+	echoes   *contact.Tracker // the sentinels' answers to PING; their reports are too rare
+	denied   atomic.Bool      // the master takes no heartbeats from this proxy
+	used     atomic.Bool      // the session may have clients
 
 	mu     sync.Mutex // orders the changes of latest
 	latest atomic.Pointer[session]
@@ -49,12 +50,14 @@ type Keeper struct {
 	wanted, ended, beatDue, proofDue chan struct{}
 }
 
-// NewKeeper returns a Keeper with a new session. It must be called before the source of o.Nodes runs.
-func NewKeeper(o Options) *Keeper {
+func newKeeper(o Options, balanced bool) *keeper {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
-	k := &Keeper{Options: o, echoes: contact.New(o.Group, 0, time.Now()), wanted: signal(), ended: signal(), beatDue: signal(), proofDue: signal()}
-	k.latest.Store(new(newSession(o.Balanced, "", time.Now())))
-	if o.Balanced {
+	k := &keeper{
+		Options: o, balanced: balanced, echoes: contact.New(o.Group, 0, time.Now()),
+		wanted: signal(), ended: signal(), beatDue: signal(), proofDue: signal(),
+	}
+	k.latest.Store(new(newSession(balanced, "", time.Now())))
+	if balanced {
 		o.Nodes.Source.OnEcho = func(id string, asked time.Time) {
 			k.echoes.NoteReport(id, o.Group.Current(), asked)
 			k.countEchoes()
@@ -63,20 +66,20 @@ func NewKeeper(o Options) *Keeper {
 	return k
 }
 
-// Inherit continues the session of the previous process, unless load-balanced has changed. It must precede Run.
-func (k *Keeper) Inherit(previous protocol.ProxySession) {
-	s := newSession(k.Balanced, "", time.Now())
-	if previous.ID != "" && previous.Balanced == k.Balanced {
-		s.ProxySession = previous
+// inherit continues a session of the previous process, if it is of the same kind.
+func (k *keeper) inherit(previous protocol.ProxySession) {
+	k.used.Store(true)
+	if previous.ID == "" || previous.Balanced != k.balanced {
+		return
 	}
+	s := newSession(k.balanced, "", time.Now())
+	s.ProxySession, s.dormant = previous, k.latest.Load().dormant
 	k.latest.Store(&s)
 }
 
-// Current returns the session. It reads the clock instead of relying on a timer, because a proxy that was frozen finds
+// current returns the session. It reads the clock instead of relying on a timer, because a proxy that was frozen finds
 // its clients' requests first. It takes a lock only to end a session.
-func (k *Keeper) Current() protocol.ProxySession { return k.current().ProxySession }
-
-func (k *Keeper) current() *session {
+func (k *keeper) current() *session {
 	if now := time.Now(); k.latest.Load().lapse(now) != "" {
 		k.update(func(*session) {})
 	}
@@ -84,7 +87,7 @@ func (k *Keeper) current() *session {
 }
 
 // update changes the session. It applies rule 1 first, so that no proof revives a session.
-func (k *Keeper) update(change func(*session)) {
+func (k *keeper) update(change func(*session)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s, now := *k.latest.Load(), time.Now()
@@ -94,56 +97,56 @@ func (k *Keeper) update(change func(*session)) {
 	change(&s)
 	if before := k.latest.Swap(&s); before.ID != s.ID {
 		tasks.TrySend(k.ended, struct{}{})
-		if !before.isCutOff() {
-			k.Log.Warn("Disconnecting all clients, because they may have left for another proxy (load-balanced)", "reason", string(s.after))
+		if k.used.Swap(false) && !before.isCutOff() {
+			k.Log.Warn("Disconnecting the clients that may have left for another proxy (load-balanced)", "reason", string(s.after))
 		}
 	}
 }
 
-// Admit returns the ID of a new client's session, which is "" without load-balanced. opened says when the client has
-// opened the connection.
-func (k *Keeper) Admit(opened func() time.Time) (id string, admitted bool) {
-	if !k.Balanced {
-		return "", true
-	}
+// noteOtherProxies applies rule 5.
+func (k *keeper) noteOtherProxies(known bool) {
+	k.update(func(s *session) {
+		s.dormant = !known
+		s.Continued = false // the master drops a dormant session
+	})
+	tasks.TrySend(k.ended, struct{}{}) // the links have to name the other session
+}
+
+func (k *keeper) admit(opened func() time.Time) (id string, admitted bool) {
 	s := k.current()
+	k.used.Store(true)
 	return s.ID, s.admits(opened, time.Now())
 }
 
-// ForLink returns what a link to the master names if its clients have the given ID. It is zero for the own links of a
-// load-balanced proxy, which outlast sessions, and if the master would miss the heartbeats.
-func (k *Keeper) ForLink(id string) protocol.ProxySession {
-	if s := k.Current(); (s.ID == id || !k.Balanced) && !k.denied.Load() {
-		return s
+// forLink returns the session, or zero if the master would miss its heartbeats.
+func (k *keeper) forLink() protocol.ProxySession {
+	if k.denied.Load() {
+		return protocol.ProxySession{}
 	}
-	return protocol.ProxySession{}
+	return k.current().ProxySession
 }
 
-// NoteRefusal applies rule 2 to the session with the given ID. During a failover, the next master decides: with
+// noteRefusal applies rule 2 to the session with the given ID. During a failover, the next master decides: with
 // write-acks 0, the old one may have taken its own isolation for the silence of all proxies.
-func (k *Keeper) NoteRefusal(id string) {
+func (k *keeper) noteRefusal(id string) {
 	if t := k.Group.Current(); t != nil && !t.Serves() {
 		return
 	}
 	k.update(func(s *session) {
-		if s.ID == id {
-			*s = newSession(k.Balanced, fenced, time.Now())
+		if s.ID == id && !s.dormant {
+			*s = newSession(k.balanced, fenced, time.Now())
 		}
 	})
 }
 
-// IsCutOff reports whether a load-balanced proxy is isolated now.
-func (k *Keeper) IsCutOff() bool { return k.current().isCutOff() }
+func (k *keeper) want() { tasks.TrySend(k.wanted, struct{}{}) }
 
-// Want tells the Keeper that a client may wait for a job. Only then does a proxy without load-balanced need heartbeats.
-func (k *Keeper) Want() { tasks.TrySend(k.wanted, struct{}{}) }
-
-// Run keeps the session until ctx is done.
-func (k *Keeper) Run(ctx context.Context) {
+// run keeps the session until ctx is done.
+func (k *keeper) run(ctx context.Context) {
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	helpers.Go(func() { k.sendHeartbeats(ctx) })
-	if k.Balanced {
+	if k.balanced {
 		helpers.Go(func() { k.closeEnded(ctx) })
 		helpers.Go(func() { k.visitLoops(ctx) })
 		helpers.Go(func() { k.confirmMaster(ctx) })
@@ -158,13 +161,13 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) closeEnded(ctx context.Context) {
+func (k *keeper) closeEnded(ctx context.Context) {
 	for await(ctx, k.ended) {
 		k.Loops.CloseEnded()
 	}
 }
 
-func (k *Keeper) visitLoops(ctx context.Context) {
+func (k *keeper) visitLoops(ctx context.Context) {
 	for tick(ctx, 2*protocol.AliveInterval) {
 		k.Loops.Visit()
 		k.update(func(s *session) { s.visited = time.Now() })
@@ -173,7 +176,7 @@ func (k *Keeper) visitLoops(ctx context.Context) {
 
 // confirmMaster asks for the proofs that are due. A query does not wait for the previous one: each opens a connection,
 // and one lost SYN delays that for almost as long as a session lasts.
-func (k *Keeper) confirmMaster(ctx context.Context) {
+func (k *keeper) confirmMaster(ctx context.Context) {
 	var askers sync.WaitGroup
 	defer askers.Wait()
 	for range protocol.SessionLimit / protocol.AliveInterval {
@@ -189,7 +192,7 @@ func (k *Keeper) confirmMaster(ctx context.Context) {
 
 // awaitFirstMaster counts the first news of a master as a proof. The others are asked for only after it, and the
 // session could end before they arrive.
-func (k *Keeper) awaitFirstMaster(ctx context.Context) {
+func (k *keeper) awaitFirstMaster(ctx context.Context) {
 	for t, changed := k.Group.Next(); !namesMaster(t); t, changed = k.Group.Next() {
 		if !await(ctx, changed) {
 			return
@@ -201,7 +204,7 @@ func (k *Keeper) awaitFirstMaster(ctx context.Context) {
 func namesMaster(t *topology.Topology) bool { return t != nil && t.Master.Addr != "" }
 
 // renew shows that the process runs, and sets the pace of the goroutines that wait for the network.
-func (k *Keeper) renew(ctx context.Context) {
+func (k *keeper) renew(ctx context.Context) {
 	for tick(ctx, protocol.AliveInterval) {
 		k.update(func(s *session) { s.ran = time.Now() })
 		if asksMaster(k.Group.Current(), k.countEchoes()) {
@@ -212,7 +215,7 @@ func (k *Keeper) renew(ctx context.Context) {
 }
 
 // countEchoes renews the session by the latest answers of a majority of the sentinels, and returns their age.
-func (k *Keeper) countEchoes() time.Duration {
+func (k *keeper) countEchoes() time.Duration {
 	t, now := k.Group.Current(), time.Now()
 	if k.HasSentinels && !namesMaster(t) { // the proxy may have been cut off since its start
 		return contact.Limit
@@ -230,7 +233,7 @@ func asksMaster(t *topology.Topology, age time.Duration) bool {
 	return t != nil && t.Serves() && (age > protocol.SessionLimit || t.WriteAcks > 0 && age > protocol.AliveInterval*3/2)
 }
 
-func (k *Keeper) noteContact(at time.Time) {
+func (k *keeper) noteContact(at time.Time) {
 	k.update(func(s *session) {
 		if at.After(s.reached) && !k.Nodes.Source.Contact.IsCutOff(at) { // a sentinel may answer, and yet not report
 			s.reached = at

@@ -28,15 +28,15 @@ func TestSessionOutlastsLostConnectionRequests(t *testing.T) {
 				return nil
 			}
 			nodes := &nodeconn.Dialer{Source: new(discovery.Source)}
-			k := NewKeeper(Options{Balanced: true, Group: &group, Nodes: nodes, Confirm: confirm, Log: slog.New(slog.DiscardHandler)})
-			first := k.Current().ID
+			k := newKeeper(Options{Group: &group, Nodes: nodes, Confirm: confirm, Log: slog.New(slog.DiscardHandler)}, true)
+			first := k.current().ID
 
 			ctx, cancel := context.WithTimeout(t.Context(), busyLimit-time.Millisecond)
 			defer cancel()
 			go k.renew(ctx)
 			go k.confirmMaster(ctx)
 			<-ctx.Done()
-			if got := k.Current().ID == first; got != lasts {
+			if got := k.current().ID == first; got != lasts {
 				t.Errorf("with %d lost packets, the session lasts: %v", lost, got)
 			}
 			time.Sleep(time.Second) // the last queries end
@@ -62,13 +62,13 @@ func TestSessionOfAProxyThatKnowsNoMaster(t *testing.T) {
 				group.Replace(c.known)
 			}
 			nodes := &nodeconn.Dialer{Source: new(discovery.Source)}
-			k := NewKeeper(Options{Balanced: true, HasSentinels: c.hasSentinels, Group: &group, Nodes: nodes, Log: slog.New(slog.DiscardHandler)})
-			first := k.Current().ID
+			k := newKeeper(Options{HasSentinels: c.hasSentinels, Group: &group, Nodes: nodes, Log: slog.New(slog.DiscardHandler)}, true)
+			first := k.current().ID
 
 			ctx, cancel := context.WithTimeout(t.Context(), busyLimit-time.Millisecond)
 			defer cancel()
 			k.renew(ctx)
-			if got := k.Current().ID == first; got != c.lasts {
+			if got := k.current().ID == first; got != c.lasts {
 				t.Errorf("%s: the session lasts: %v", name, got)
 			}
 		})
@@ -80,8 +80,8 @@ func TestFirstNewsOfAMasterRenewsTheSessionOnce(t *testing.T) {
 		const justInTime = protocol.SessionLimit - time.Millisecond
 		var group topology.Watch
 		nodes := &nodeconn.Dialer{Source: new(discovery.Source)}
-		k := NewKeeper(Options{Balanced: true, HasSentinels: true, Group: &group, Nodes: nodes, Log: slog.New(slog.DiscardHandler)})
-		first := k.Current().ID
+		k := newKeeper(Options{HasSentinels: true, Group: &group, Nodes: nodes, Log: slog.New(slog.DiscardHandler)}, true)
+		first := k.current().ID
 		go k.renew(t.Context())
 		go k.awaitFirstMaster(t.Context())
 
@@ -89,7 +89,7 @@ func TestFirstNewsOfAMasterRenewsTheSessionOnce(t *testing.T) {
 		for epoch, lasts := range []bool{true, false} {
 			group.Replace(&topology.Topology{Epoch: uint64(epoch + 1), Master: topology.Node{Addr: "master:1"}, Replicas: make([]topology.Node, 2)})
 			time.Sleep(justInTime)
-			if got := k.Current().ID == first; got != lasts {
+			if got := k.current().ID == first; got != lasts {
 				t.Errorf("after news %d, the session lasts: %v", epoch+1, got)
 			}
 		}

@@ -1,7 +1,8 @@
 // Package proxysession tells the master that this proxy runs, so that a frozen or lost proxy takes no jobs.
 //
-// With load-balanced, the clients of such a proxy leave for another, and their old requests would undo newer writes.
-// Each client then belongs to the session in which it has connected, and is closed when that ends:
+// A plain session does only that. But some clients of such a proxy (Scope) leave for another, and their old requests
+// would undo newer writes. Each of them belongs to the balanced session in which it has connected, and is closed when
+// that ends. The rules for balanced sessions:
 //
 //  1. A session ends when the process has been frozen or isolated for protocol.SessionLimit, or an event loop has been
 //     busy for busyLimit. The proofs of package contact tell isolation from a failover. The master's answer alone would
@@ -9,6 +10,8 @@
 //  2. A session also ends when the master refuses it (backend/internal/clients/proxysession).
 //  3. The next session begins at once, so a proxy that remains cut off closes its clients again and again.
 //  4. A connection that has waited to be accepted belongs to the session in which its client has opened it.
+//  5. With RemoteClients, the session is dormant while the sentinels know no other proxy. It does not end then, and its
+//     clients' links name the plain session. If it wakes without a recent proof, it ends at once by rule 1.
 package proxysession
 
 import (
@@ -44,6 +47,7 @@ const (
 // session is the state of a session at one moment. Its methods are pure.
 type session struct {
 	protocol.ProxySession
+	dormant bool // see rule 5
 	began   time.Time
 	after   cause     // what has ended the previous session; "" for the first
 	ran     time.Time // the process has run since
@@ -52,7 +56,8 @@ type session struct {
 }
 
 func newSession(balanced bool, after cause, now time.Time) session {
-	return session{protocol.ProxySession{ID: strings.ToLower(rand.Text()), Balanced: balanced}, now, after, now, now, now}
+	named := protocol.ProxySession{ID: strings.ToLower(rand.Text()), Balanced: balanced}
+	return session{ProxySession: named, began: now, after: after, ran: now, visited: now, reached: now}
 }
 
 // left returns for how long after now the session lasts without further proofs.
@@ -64,7 +69,7 @@ func (s *session) left(now time.Time) time.Duration {
 // lapse applies rule 1. It returns "" while the session lasts.
 func (s *session) lapse(now time.Time) cause {
 	switch {
-	case !s.Balanced || s.left(now) > 0:
+	case !s.Balanced || s.dormant || s.left(now) > 0:
 		return ""
 	case contact.Elapsed(s.ran, now) >= protocol.SessionLimit/2:
 		return frozen
@@ -75,12 +80,14 @@ func (s *session) lapse(now time.Time) cause {
 }
 
 // isCutOff reports whether the isolation that has ended the previous session continues.
-func (s *session) isCutOff() bool { return s.after == isolated && !s.reached.After(s.began) }
+func (s *session) isCutOff() bool {
+	return !s.dormant && s.after == isolated && !s.reached.After(s.began)
+}
 
 // admits applies rule 4. It calls opened only while that can matter.
 func (s *session) admits(opened func() time.Time, now time.Time) bool {
 	switch {
-	case s.after == "" || now.Sub(s.began) > handshakeLife:
+	case s.after == "" || s.dormant || now.Sub(s.began) > handshakeLife:
 		return true
 	case s.after == frozen:
 		return opened().After(s.began.Add(relayDelay))

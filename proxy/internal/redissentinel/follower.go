@@ -15,13 +15,9 @@ import (
 )
 
 // Follower publishes the topology of a group that Redis Sentinel manages. It is safe for concurrent use.
-// The master is the first of these that exists:
-//
-//  1. The replica that an elected sentinel has told to become the master. That sentinel needs up to a
-//     second to see the result, whereas the proxy checks the role whenever it connects.
-//     This does not apply to a coordinated failover (Report.Coordinated).
-//  2. The node of the group that the sentinels' master now replicates from, as after FAILOVER.
-//  3. The master that the sentinels name.
+// The master is the one that the sentinels name, or the node of the group from which that master replicates, as
+// after FAILOVER. A replica that a sentinel is promoting is not used before a sentinel names it: if that sentinel
+// fails, the others may choose another replica.
 type Follower struct {
 	group     string
 	addresses address.Map
@@ -173,9 +169,6 @@ func (f *Follower) update(now time.Time) {
 	}
 	s.Chosen, f.failover = chosen, f.views.failoverOf(chosen, s.Master, now)
 	master := cmp.Or(s.Successor, chosen.Master.Addr)
-	if len(f.failover.candidates) == 1 {
-		master = f.failover.candidates[0]
-	}
 	if master != s.Master.Addr {
 		s.Master = process{Addr: master, Since: now}
 		s.Term++
@@ -194,7 +187,7 @@ func (f *Follower) topology(now time.Time) *topology.Topology {
 	s := &f.state
 	t := &topology.Topology{Group: f.group, RedisTerm: s.Term, Phase: topology.Stable, Master: topology.Node{Addr: s.Master.Addr}}
 	switch {
-	case f.failover.running && len(f.failover.candidates) != 1:
+	case f.failover.running:
 		t.Phase, t.Reason = topology.Switching, "Redis Sentinel is replacing the master "+s.Master.Addr
 		if f.failover.masterDown {
 			t.Phase = topology.Failover

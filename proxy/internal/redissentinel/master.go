@@ -68,6 +68,8 @@ func (f *Follower) NotePoll(addr, info string, asked time.Time) {
 		f.log.Warn("the node that took over the master's role is down, and the sentinels' master has the role again", "from", s.Successor, "to", addr)
 		s.Successor = ""
 		f.update(asked)
+	default:
+		f.views.noteRole(func(node string) bool { return f.addresses.ToDial(node) == addr }, infoField(info, "role") == "master")
 	}
 }
 

@@ -31,6 +31,8 @@ type view struct {
 	*Report
 	began  time.Time // when the sentinel first reported its current failover
 	former *Report   // its last report of another configuration on this connection; may be nil
+
+	promoted bool // the candidate has said that it is a master, so writes at the old one would be lost
 }
 
 // stuckAfter is well above the second or two that a promotion takes, and well below the default
@@ -41,13 +43,23 @@ func (v *views) add(sentinel string, r *Report, now time.Time) {
 	next := view{Report: r, began: now}
 	if old, ok := v.reports[sentinel]; ok {
 		if old.Stage != Idle && old.ConfigEpoch == r.ConfigEpoch {
-			next.began = old.began
+			next.began, next.promoted = old.began, old.promoted && old.Candidate == r.Candidate
 		}
 		if next.former = old.former; !old.sameConfig(r) {
 			next.former = old.Report
 		}
 	}
 	v.reports[sentinel] = next
+}
+
+// noteRole records whether a node is a master. isNode recognizes its announced address.
+func (v *views) noteRole(isNode func(addr string) bool, isMaster bool) {
+	for sentinel, r := range v.reports {
+		if r.Stage == Promoting && isNode(r.Candidate) {
+			r.promoted = isMaster
+			v.reports[sentinel] = r
+		}
+	}
 }
 
 // succeeds reports whether r shows a failover of the configuration in base. A higher epoch does not prove
@@ -153,7 +165,6 @@ func (v *views) chooseGroup(previous *Report, provisional bool) *Report {
 type failover struct {
 	running    bool
 	masterDown bool
-	candidates []string // the replicas that were told to become the master, and may serve at once
 }
 
 // failoverOf returns what the sentinels are doing to replace the master of the chosen report. The
@@ -164,15 +175,12 @@ func (v *views) failoverOf(chosen *Report, current process, now time.Time) (f fa
 	for _, r := range all {
 		up := r.Master.Up || r.Coordinated && reached // the order marks the master as down for a moment
 		isolated := r.Stage == Electing && !up && reached
-		advances := r.Candidate == current.Addr && current.HasRole || r.Coordinated && current.Yields
+		advances := r.promoted || r.Coordinated && current.Yields
 		stuck := up && !advances && now.Sub(r.began) > stuckAfter
 		if r.Stage == Idle || isolated || stuck {
 			continue
 		}
 		f.running, f.masterDown = true, f.masterDown || !up
-		if r.Stage == Promoting && !r.Coordinated && !slices.Contains(f.candidates, r.Candidate) {
-			f.candidates = append(f.candidates, r.Candidate)
-		}
 	}
 	return f
 }

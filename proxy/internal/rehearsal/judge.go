@@ -31,8 +31,13 @@ var advice = map[Reason]string{
 	Unsupported:   "the endpoint of a cluster does not offer it, so send it to a node or do without it",
 }
 
-// Advice says how to correct the application.
-func (r Reason) Advice() string { return advice[r] }
+// Advice says how to correct an application that sends cmd.
+func (r Reason) Advice(cmd *command.Command) string {
+	if r == CrossSlot && cluster.Splits(cmd) {
+		return advice[r] + cluster.SplitAdvice
+	}
+	return advice[r]
+}
 
 // Refusal returns the error text for a request of cmd.
 func (r Reason) Refusal(cmd *command.Command) string {
@@ -40,7 +45,7 @@ func (r Reason) Refusal(cmd *command.Command) string {
 	if r == CrossSlot || r == Transaction && cmd.HasKeys() {
 		code = "CROSSSLOT"
 	}
-	return code + " cluster-rehearsal refuses this " + spell(cmd.Full) + ": " + r.Advice()
+	return code + " cluster-rehearsal refuses this " + spell(cmd.Full) + ": " + r.Advice(cmd)
 }
 
 func spell(full string) string { return strings.ToUpper(strings.ReplaceAll(full, "|", " ")) }

@@ -22,6 +22,7 @@ type Tally struct {
 
 type finding struct {
 	command string
+	advice  string
 	reason  Reason
 }
 
@@ -32,7 +33,7 @@ func (t *Tally) Count(cmd *command.Command, reason Reason) (first bool) {
 	if t.counts == nil {
 		t.counts = map[finding]uint64{}
 	}
-	f := finding{cmd.Full, reason}
+	f := finding{cmd.Full, reason.Advice(cmd), reason}
 	t.counts[f]++
 	return t.counts[f] == 1
 }
@@ -77,7 +78,7 @@ func (t *Tally) InfoLines() string {
 // Report adds a notice with advice for each command and reason.
 func (t *Tally) Report(cs *protocol.Conditions) {
 	for f := range t.all {
-		cs.Noticef("cluster-rehearsal", "clients send %s in a way that would fail in a cluster: %s", spell(f.command), f.reason.Advice())
+		cs.Noticef("cluster-rehearsal", "clients send %s in a way that would fail in a cluster: %s", spell(f.command), f.advice)
 		cs.About(f.command)
 	}
 }

@@ -72,7 +72,7 @@ type Key struct {
 	IsProxysUser   bool // User is the account that the proxy itself logs in with; the new process may use its own configured credentials instead
 
 	Grant        protocol.Grant `json:",omitzero"`  // of a client at the floating address; 0.3.0 drops it
-	ProxySession string         `json:",omitempty"` // with load-balanced, the one in which the client has connected
+	ProxySession string         `json:",omitempty"` // the balanced one in which the client has connected, if it may leave
 }
 
 // Transaction is the serialized state of a transaction between MULTI and EXEC.

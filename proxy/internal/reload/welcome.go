@@ -34,7 +34,8 @@ type Welcome struct {
 	Scripts  scripts.Snapshot          // earlier releases do not send them
 	History  statuspage.Past           // the charts of the status page; earlier releases do not send them
 
-	ProxySession protocol.ProxySession `json:",omitzero"` // zero from 0.4.0
+	ProxySession  protocol.ProxySession `json:",omitzero"` // zero from 0.4.0
+	SecondSession protocol.ProxySession `json:",omitzero"` // of a proxy that has two; zero from 0.5.0
 }
 
 // Reach describes a proxy process's connectivity to the nodes and sentinels. During a reload, the new

@@ -28,8 +28,12 @@ func (r *Report) Conditions() (cs protocol.Conditions) {
 		cs.Problemf("cut-off", "%v", contact.ErrCutOff)
 	}
 	r.Source.ReportGroup(&cs)
-	for t := range r.Source.Current().Active {
-		r.reportReplicas(&cs, t)
+	if r.Config.Consistency == "fresh" && r.lacksFreshReplicas() {
+		cs.NotInForce("", r.UnusedPolicy())
+	} else {
+		for t := range r.Source.Current().Active {
+			r.reportReplicas(&cs, t)
+		}
 	}
 	r.Source.ReportSentinels(&cs)
 	if r.Source.Layout() != nil {
@@ -59,6 +63,17 @@ func (r *Report) WatchConditions(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// lacksFreshReplicas reports whether the back end is known to be one whose master answers all fresh reads. That is any
+// but a group of Holdfast nodes.
+func (r *Report) lacksFreshReplicas() bool {
+	if kind := r.backEnd(); kind != "holdfast" {
+		return kind != "unknown"
+	}
+	t := r.Group.Current()
+	isRedis := func(n topology.Node) bool { return r.Monitor.LastPoll(n.Addr).IsRedis }
+	return isRedis(t.Master) || slices.ContainsFunc(t.Replicas, isRedis)
 }
 
 // reportReplicas adds a condition for each replica that is up according to t, but that this proxy avoids

@@ -38,6 +38,7 @@ type Loops interface {
 type Report struct {
 	Config       *conf.ProxyConfig
 	NotInForce   func() []string
+	UnusedPolicy func() []string // the warning for a read-policy that fresh reads cannot follow
 	Policy       route.Policy
 	Started      time.Time
 	Source       *discovery.Source

@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"fmt"
 	"log/slog"
+	"os"
 	"syscall"
 
 	"holdfast/backend/netio"
@@ -45,4 +47,15 @@ func (c *Config) fitClients(log *slog.Logger) error {
 		c.DedicatedLimit = max(1, int64(min(limit.Cur, 1<<30))-c.ClientLimit-otherFiles)
 	}
 	return nil
+}
+
+// localPorts returns how many ports the machine has for its connections to one address.
+func localPorts() int64 {
+	const dynamicPorts = 16_384 // the range of RFC 6335, which macOS uses
+	var first, last int64
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	if _, err := fmt.Sscan(string(text), &first, &last); err != nil {
+		return dynamicPorts
+	}
+	return last - first + 1
 }

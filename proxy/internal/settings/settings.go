@@ -34,6 +34,7 @@ type Config struct {
 	LimitsOutput     bool  // ordinary clients have an output buffer limit
 	ClientLimit      int64 // maxclients, or less if there are too few file descriptors; 0: no limit
 	DedicatedLimit   int64 // maximum number of single-client node connections that the open file limit allows; 0 if no limit is known
+	PortLimit        int64 // maximum number of subscribers' own connections to one node that the local ports allow
 }
 
 // Settings keeps the effective configuration up to date. It is safe for concurrent use.
@@ -115,6 +116,7 @@ func (s *Settings) derive(overrides protocol.EndpointSettings) (*Config, error) 
 	}
 	cfg := &Config{ProxyConfig: *merged.Config(), Overrides: overrides, MaxMemoryClients: max(clientMemory, 0)}
 	cfg.LimitsOutput = cfg.OutputLimits.Normal.Hard > 0 || cfg.OutputLimits.Normal.Soft > 0
+	cfg.PortLimit = localPorts() / 2 // a closed connection keeps its port for a minute, and its successor needs another
 	return cfg, cfg.fitClients(s.log)
 }
 
