@@ -40,7 +40,6 @@ Any other directive is passed to every component that supports it. Use --node.KE
 --sentinel.KEY or --proxy.KEY to pass it to one kind of component only.
 
 The nodes write the append-only file, unless --appendonly or --save is given.
-With several proxies, the default of --consistency is fresh.
 Ctrl-C, SIGTERM or SIGHUP stops everything. The nodes save their data and all
 processes stop even if up is killed.`,
 		Example: `  holdfast up

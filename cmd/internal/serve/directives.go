@@ -76,7 +76,7 @@ func checkAllowed(t supervise.Target) error {
 	case slices.Contains(derived, name):
 		return supervise.ErrDerived
 	case name == "requirepass":
-		return errors.New("would leave the raft port open: use password-file or password")
+		return errors.New("is not the password with which the components log in to each other: use password-file or password")
 	case (name == "port" || name == "tls-port") && t.Kind != conf.Proxy:
 		return fmt.Errorf("use proxy.%s for the endpoint, or port-offset to move all ports", name)
 	case !t.Shared && (name == "tls-group-ca" || name == "tls-group-optional"):

@@ -28,6 +28,7 @@ type record struct {
 	// Entrance has the options --peers and --join of the last start; "" if an earlier release wrote the record.
 	Entrance string `json:"entrance,omitempty"`
 	// FreshDefault is false if the record was written by a build whose proxies do not default to fresh reads.
+	// Without it, 0.5.0 too would remove the user's read-policy "master".
 	FreshDefault bool `json:"fresh_default,omitempty"`
 	// Keys lists, by component, the directives that the supervisor has written. It deletes those that the
 	// user no longer sets, and leaves alone what a component wrote, for example at CONFIG REWRITE.

@@ -19,18 +19,26 @@ func isForeign(ctx context.Context, host string) bool {
 	return err == nil && len(ips) > 0 && !slices.ContainsFunc(ips, net.IP.IsLoopback) && !ips[0].IsUnspecified() && !isOwn(ctx, host, own)
 }
 
-// listenHosts returns the default of bind, and the hosts of the raft port and the admin ports.
-func (p plan) listenHosts() (bind, raft, admin string) {
+// listenHosts returns the default of bind, and the host of the raft port.
+func (p plan) listenHosts() (bind, raft string) {
 	if p.address != "" || isLoopback(p.self) {
 		host := cmp.Or(p.address, p.self)
-		return host, host, host
+		return host, host
 	}
 	raft = "0.0.0.0"
 	given := (&conf.Common{Bind: strings.Fields(p.settings.Value(conf.Sentinel, "bind"))}).BindAddrs()
 	if given = slices.DeleteFunc(given, func(b conf.BindAddr) bool { return b.Optional || isLoopback(b.Host) }); p.outer != "" && len(given) > 0 {
 		raft = given[0].Host
 	}
-	return "* -::*", raft, "127.0.0.1" // the admin ports have no password
+	return "* -::*", raft
+}
+
+// adminHost returns the host of the admin ports. It is a loopback address, because those ports have no password.
+func (p plan) adminHost() string {
+	if host := cmp.Or(p.address, p.self); isLoopback(host) {
+		return host
+	}
+	return "127.0.0.1"
 }
 
 // reportOuterAddress warns until the machine reaches itself at its outer address, as its components must. Not every

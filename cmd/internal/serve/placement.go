@@ -21,9 +21,10 @@ type line struct {
 // directive makes sense for any single component, as loglevel does.
 func neededBy(directive string) conf.Part {
 	switch directive {
-	case "availability-zone", "password", "password-file", "password-optional", "tls-replication", "tls-group-lifetime":
+	case "availability-zone", "password", "password-file", "password-optional", "protected-mode",
+		"tls-replication", "tls-group-lifetime":
 		return conf.All
-	case "proto-max-bulk-len", "client-query-buffer-limit", "protected-mode": // a request passes both
+	case "proto-max-bulk-len", "client-query-buffer-limit": // a request passes both
 		return conf.Node | conf.Proxy
 	case "maxclients", "timeout", "tcp-keepalive", "client-output-buffer-limit": // clients connect to the proxy
 		return conf.Proxy

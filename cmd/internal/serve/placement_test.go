@@ -41,7 +41,7 @@ func TestEveryDirectiveUnderEveryTable(t *testing.T) {
 	_, plain, err := checked(t, dir, "", flags)
 	must(t, err)
 	values, users := map[string]string{}, map[string]conf.Part{}
-	holds := map[string]conf.Part{"protected-mode": conf.Sentinel} // where the value is in effect anyway
+	holds := map[string]conf.Part{} // where the value is in effect anyway
 	for _, kind := range kinds {
 		for _, d := range conf.Directives(kind) {
 			name := strings.TrimPrefix(d.Name, supervise.MonitorPrefix)

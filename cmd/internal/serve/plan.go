@@ -19,7 +19,8 @@ type plan struct {
 // directives returns the directives that are written at every start and reload: the defaults of
 // `holdfast serve`, followed by the user's.
 func (p plan) directives() supervise.Settings {
-	bind, raftHost, adminHost := p.listenHosts()
+	bind, raftHost := p.listenHosts()
+	adminHost := p.adminHost()
 	var all supervise.Settings
 	all.Add(conf.Node, "bind", bind)
 	all.Add(conf.Node, "admin", p.addr(adminHost, nodeAdminPort))

@@ -6,11 +6,7 @@ import (
 	"holdfast/conf"
 )
 
-// rewrite makes changes to a component's file. Clients use the proxies of several machines, and a replica behind one
-// proxy may lack a write that another proxy has acknowledged, so the proxy's consistency defaults to "fresh".
-//
-// Unlike the defaults in plan.directives, this one never replaces a value, so one that the user wrote into the
-// proxy's file lasts.
+// rewrite makes changes to a component's file. The proxy's file keeps reads fresh even if a proxy of 0.5.0 loads it.
 func rewrite(file string, kind conf.Part, changes []conf.Change) error {
 	if kind == conf.Proxy {
 		return conf.RewriteWithFreshDefault(file, changes...)

@@ -60,10 +60,11 @@ func TestReadsOfAnExistingDirectory(t *testing.T) {
 		freshDefault = `"fresh_default":true,`
 	)
 	for name, c := range map[string]struct {
-		policy string      // replaces the value and the comment in the proxy's file
+		policy string      // the value and the comment of read-policy in the proxy's file
 		record [][2]string // edits of the record
 		want   string
 	}{
+		"0.5.0 wrote the file":            {`"master"` + comment, nil, "fresh prefer-replica"},
 		"the user removed the comment":    {`"master"`, nil, "fresh master"},
 		"the user changed the value":      {`"replica"` + comment, nil, "fresh replica"},
 		"the user added a consistency":    {`"master"` + comment + "\nconsistency = 'session'", nil, "session prefer-replica"},
@@ -75,7 +76,7 @@ func TestReadsOfAnExistingDirectory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := machineDir{t, t.TempDir()}
 			m.start("", "", "fresh prefer-replica")
-			m.edit("proxy/proxy.toml", `"master"`+comment, c.policy)
+			m.edit("proxy/proxy.toml", `defaults to "fresh"`, `defaults to "fresh"`+"\nread-policy = "+c.policy)
 			m.edit(recordFile, "checksum", "dropped")
 			for _, edit := range c.record {
 				m.edit(recordFile, edit[0], edit[1])

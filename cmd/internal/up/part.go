@@ -38,9 +38,6 @@ func (r *running) start() error {
 	}
 	defer log.Close()
 	args, secrets := r.command()
-	if args, err = r.withFreshDefault(args); err != nil {
-		return err
-	}
 	cmd := exec.Command(r.super.program, slices.Concat(args, controlPort(&r.Part))...)
 	if r.Kind == conf.Sentinel {
 		secrets = slices.Concat(r.super.opts.users.Env, secrets)

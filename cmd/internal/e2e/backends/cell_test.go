@@ -22,7 +22,7 @@ type stage struct {
 	event           event
 	servers         sessions.Kind
 	shared          *proxy // for a crowded event, a second proxy, whose subscribers share connections
-	closing         *proxy // for a planned event, a further proxy with subscriber-gaps close
+	keeping         *proxy // a proxy whose subscribers stay connected across the event
 	master, replica node   // replaced before over is closed
 
 	prepared, acted  sync.WaitGroup // the rows that have yet to build their state, and to finish their part in the event

@@ -18,6 +18,7 @@ import (
 	"holdfast/backend/resp"
 	"holdfast/cmd/internal/child"
 	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/testonly/sessions"
 	"holdfast/cmd/internal/view"
 )
 
@@ -45,11 +46,23 @@ func startEndpoint(t *testing.T, s setup) *endpoint {
 	return e
 }
 
+// ownConnections is how many connections the subscribers of a crowded proxy get: half of its dedicated-max.
+const ownConnections = 500
+
+// keepSubscribers returns the directives with which subscribers stay connected when their master changes.
+func (e *endpoint) keepSubscribers() []string {
+	if e.kind == sessions.Group {
+		return nil
+	}
+	return []string{"subscriber-gaps allow"}
+}
+
 // addProxy starts a proxy. With shared, its subscribers share connections to the masters.
 func (e *endpoint) addProxy(shared bool, more ...string) *proxy {
 	loops := "event-loops 2"
 	if shared {
 		loops = "event-loops 1"
+		more = append(more, fmt.Sprint("dedicated-max ", 2*ownConnections))
 	}
 	port := freeport.Range(e.t, 2)
 	p := &proxy{addr: harness.Local(port), admin: harness.Local(port + 1)}
@@ -85,7 +98,7 @@ func holdTimeout(d time.Duration) string { return fmt.Sprint("hold-timeout ", d.
 func (e *endpoint) useUpOwnConnections(p *proxy) {
 	const batch = 50
 	shards := len(e.masters())
-	own := (1000 + shards - 1) / shards // subscribers of an event loop that get a connection of their own
+	own := (ownConnections + shards - 1) / shards // subscribers that get a connection of their own
 	for range own/batch + 1 {
 		var conns [batch]*client.Conn
 		for i := range conns {

@@ -65,8 +65,9 @@ func (e *endpoint) commonEvents() []event {
 			e.replace(master, func() {
 				// A plain master that continues too early acknowledges writes that are then lost. In a cluster, the
 				// proxy still reads its replies for a while, since it cannot tell TAKEOVER from a planned failover.
+				// Redis Sentinel lists a replaced master as a working replica at first, which has the same effect.
 				e.awaitNotice("master=" + master.addr + ",")
-				if e.kind == sessions.Cluster {
+				if e.column == clusterColumn || e.column == sentinelColumn {
 					e.do(e.proxies[0].addr, "DEL", "{"+e.tags[0]+"}recovery") // the proxy leaves the frozen master by itself
 					master.restart()
 				} else {

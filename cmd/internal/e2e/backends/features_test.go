@@ -31,9 +31,9 @@ var features = []row{
 	{name: "script-cache", across: planned, line: "scripts after a failover", play: scriptCache},
 
 	// rows_messages_test.go
-	{name: "subscribers", across: intact | lossy | emptied, play: func(c *cell) { subscribers(c, c.own) }},
+	{name: "subscribers", across: intact | lossy | emptied, play: func(c *cell) { subscribers(c, c.keeping) }},
 	{name: "shared-subscribers", across: crowded, play: func(c *cell) { subscribers(c, c.shared) }},
-	{name: "subscriber-gaps", across: planned, line: "subscribers when their master changes, with `subscriber-gaps close`", play: subscriberAtGap},
+	{name: "subscriber-gaps", across: planned | moved | crashed | lossy | emptied, line: "subscribers when their master changes", play: subscriberAtGap},
 	{name: "tracking", across: intact, play: trackedKey},
 	{name: "tracking-redirect", line: "CLIENT TRACKING with REDIRECT in RESP2", play: redirectedTracking},
 

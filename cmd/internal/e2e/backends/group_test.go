@@ -65,7 +65,7 @@ func (g *group) useTLS() {
 func (g *group) directives() []string {
 	route := []string{"sentinels " + g.sentinelAddr}
 	if g.e.spread {
-		route = append(g.routes.ProxyDirectives(len(g.e.proxies) == lateProxy), harness.SeveralProxies(g.e.t))
+		route = append(g.routes.ProxyDirectives(len(g.e.proxies) == lateProxy), *harness.ProxiesWith)
 	}
 	return slices.Concat(route, []string{"group mymaster"}, g.tlsLines)
 }

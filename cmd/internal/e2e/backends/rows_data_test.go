@@ -204,7 +204,7 @@ func whereReadsGo(c *cell) {
 	}
 	c.outcome = "masters"
 	for start := time.Now(); time.Since(start) < limit; time.Sleep(100 * time.Millisecond) {
-		if client.call("$v", "GET #k"); count() != before {
+		if client.call("$v", "GETRANGE #k 0 -1"); count() != before { // a group's master may answer a cheap read
 			c.outcome = "replicas"
 			return
 		}

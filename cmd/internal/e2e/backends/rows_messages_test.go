@@ -65,12 +65,12 @@ func subscribers(c *cell, p *proxy) {
 	}
 }
 
-// subscriberAtGap checks whether a subscriber outlasts its master at a proxy with subscriber-gaps close.
+// subscriberAtGap checks whether a subscriber outlasts its master at a proxy with default settings.
 func subscriberAtGap(c *cell) {
-	subscriber := c.dial(c.closing.addr).call("*[$ssubscribe ", "SSUBSCRIBE #shard")
+	subscriber := c.dial(c.own.addr).call("*[$ssubscribe ", "SSUBSCRIBE #shard")
 	c.awaitEvent()
 	if c.documented != "are closed" { // otherwise the message could precede the end of the connection
-		c.dial(c.closing.addr).do("SPUBLISH #shard after")
+		c.dial(c.own.addr).do("SPUBLISH #shard after")
 	}
 	switch v, err := subscriber.conn.ReadFrame(*patience); {
 	case err == nil:

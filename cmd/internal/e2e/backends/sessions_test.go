@@ -83,7 +83,7 @@ func playSessions(t *testing.T, s setup, v variant, random *rand.Rand, report *s
 	s.tls, s.spread = v.tls, s.kind == sessions.Group
 	reference := undisturbed{t, redistest.Start(t, "--hz", "50", "--logfile", "log").Addr}
 	e := startEndpoint(t, s)
-	e.addProxy(v.shared)
+	e.addProxy(v.shared, e.keepSubscribers()...)
 	if s.spread {
 		e.backEnd.(*group).prepareSpread()
 	}

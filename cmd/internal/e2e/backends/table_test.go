@@ -53,7 +53,7 @@ func playColumn(t *testing.T, s setup, manual map[string]map[string]string) {
 		if ev.traits == 0 || ev.is(extra) && !*allEvents {
 			continue
 		}
-		if *allEvents || ev.is(down) { // a thousand subscribers make an event expensive
+		if *allEvents || ev.is(down) { // hundreds of subscribers make an event expensive
 			ev.traits |= crowded
 		}
 		c.playAcross(ev)
@@ -83,14 +83,14 @@ func (c column) playAlone(name string) {
 
 // playAcross causes an event once, for all its rows.
 func (c column) playAcross(ev event) {
-	s := &stage{event: ev, servers: c.kind, begun: make(chan struct{}), over: make(chan struct{})}
+	s := &stage{event: ev, servers: c.kind, keeping: c.own, begun: make(chan struct{}), over: make(chan struct{})}
 	s.master, s.replica = c.shard()
 	if ev.is(crowded) {
-		s.shared = c.addProxy(true)
+		s.shared = c.addProxy(true, c.keepSubscribers()...)
 		defer c.removeProxy()
 	}
-	if ev.is(planned) {
-		s.closing = c.addProxy(false, "subscriber-gaps close")
+	if directives := c.keepSubscribers(); directives != nil && !ev.is(steady) {
+		s.keeping = c.addProxy(false, directives...)
 		defer c.removeProxy()
 	}
 	var running sync.WaitGroup

@@ -58,23 +58,32 @@ func TestProxiesBehindABalancer(t *testing.T) {
 }
 
 // subscribeAt returns a subscriber that the balancer has sent to the given proxy.
-func subscribeAt(t *testing.T, balancer, proxy string) (conn *client.Conn) {
-	testkit.Eventually(t, "the balancer chooses "+proxy, func() bool {
-		next := harness.Dial(t, balancer, client.Options{})
+func subscribeAt(t *testing.T, balancer, proxy string) *client.Conn {
+	conn := dialThrough(t, balancer, proxy)
+	_, err := conn.Do(t.Context(), "SUBSCRIBE", "news")
+	harness.Must(t, err)
+	return conn
+}
+
+// dialThrough returns a connection that the balancer has sent to the given proxy.
+func dialThrough(t *testing.T, balancer, proxy string) (conn *client.Conn) {
+	testkit.Within(t, testkit.Timeout, "the balancer chooses "+proxy, func() error {
+		next, err := client.Dial(t.Context(), balancer, client.Options{})
+		if err != nil {
+			return err
+		}
 		t.Cleanup(func() { next.Close() }) // while it is open, the balancer prefers the other proxies
 		conn = next
 		v, _ := conn.Do(t.Context(), "CLIENT", "INFO")
-		return strings.Contains(v.Text, " laddr="+proxy+" ")
+		return harness.CheckText(v.Text, " laddr="+proxy+" ")
 	})
-	_, err := conn.Do(t.Context(), "SUBSCRIBE", "news")
-	harness.Must(t, err)
 	return conn
 }
 
 // The master answers a proxy on its own machine, but that does not keep the proxy's clients there.
 func TestIsolatedProxyDisconnectsBalancedClients(t *testing.T) {
 	onHosts(t, func(t *testing.T, lan lan) {
-		n := startNetwork(t, lan, "--load-balanced", "yes")
+		n := startNetwork(t, lan)
 		host := hostOf(n.Master())
 		awaitChecks := func(pass bool) {
 			for flag, addr := range map[string]string{"--connected": hostIP(host) + ":6380", "--ready": n.admins[host-1]} {
@@ -96,21 +105,23 @@ func TestIsolatedProxyDisconnectsBalancedClients(t *testing.T) {
 }
 
 // haproxy runs HAProxy in the hub with the lines of load-balancer.md.
-func (n *network) haproxy() *harness.Daemon {
+func (n *network) haproxy() *harness.Daemon { return n.haproxyOn(harness.Hub(n.T), "127.0.0.1") }
+
+func (n *network) haproxyOn(host *harness.Host, bind string) *harness.Daemon {
 	t := n.T
 	lines := docpage.Section(t, "load-balancer.md", "HAProxy").With(
-		"10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
+		"127.0.0.1", bind, "10.0.0.", "192.0.2.", "6381", "6380", "check-ssl verify none ", "") // as the page says for a group without TLS
 	file := filepath.Join(n.Opts.Dir, "haproxy.cfg")
 	harness.WriteFile(t, file, lines[0].Text)
-	return harness.Spawn(t, exec.Command("haproxy", "-W", "-db", "-f", file))
+	return harness.Spawn(t, host.Command(context.Background(), "haproxy", "-W", "-db", "-f", file))
 }
 
-// The master's machine is cut off while clients still reach it. The balancer takes it out, and its fresh reads wait
+// The master's machine is cut off while its clients stay there. The balancer takes it out, and its fresh reads wait
 // for the next master. The other proxies stay in throughout the failover.
 func TestIsolatedMachineAnswersNoFreshRead(t *testing.T) {
 	onHosts(t, func(t *testing.T, lan lan) {
 		testkit.RequireProgram(t, "haproxy")
-		n := startNetwork(t, lan, "--consistency", "fresh", "--hold-timeout", "1m")
+		n := startNetwork(t, lan, "--consistency", "fresh", "--hold-timeout", "1m", "--load-balanced", "no")
 		balancer, host, epoch := n.haproxy(), hostOf(n.Master()), n.Epoch()
 		awaitLog := func(state string) { balancer.AwaitOutput(fmt.Sprintf("holdfast/m%d is %s", host, state)) }
 		isolated := &persistentClient{t: t, addr: hostIP(host) + ":6380"}

@@ -12,7 +12,7 @@ import (
 
 // With one proxy, replicas serve the reads, and yet each client sees every result that another has received.
 func TestReadsThroughOneProxyAreLinearizable(t *testing.T) {
-	checkConsistency(t, "session", "--proxy.event-loops 2")
+	checkConsistency(t, "session", "--consistency session --proxy.event-loops 2")
 }
 
 // A replaced master that resumes must not return stale data.

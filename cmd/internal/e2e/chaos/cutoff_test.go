@@ -17,7 +17,7 @@ func TestWritesContinueDuringSilentCuts(t *testing.T) {
 	harness.Parallel(t)
 	harness.Sandboxed(t, func(t *testing.T) {
 		f := newFirewall(t)
-		c := startTaggedCluster(t, t.TempDir(), harness.Fast)
+		c := startTaggedCluster(t, t.TempDir(), harness.Fast+"--consistency session")
 		f.track(c.Components())
 		endure := func(what string, allowed time.Duration, cut func(master up.Process, epoch uint64)) {
 			s := harness.NewScenario(c.Cluster, load.VerifiedOptions{Clients: 2, Reads: 0.3})

@@ -17,7 +17,7 @@ import (
 // nothing and get nothing twice. The master was promoted, and down-after-milliseconds changed, after the start.
 func TestProxyThatIsCutOff(t *testing.T) {
 	onHosts(t, func(t *testing.T, lan lan) {
-		n := startNetworkWith(t, lan, 10*time.Second, "--hold-timeout", "2m", "--tcp-user-timeout", "2m")
+		n := startNetworkWith(t, lan, 10*time.Second, "--hold-timeout", "2m", "--tcp-user-timeout", "2m", "--load-balanced", "no")
 		harness.MustDo(t, n.Leader().Addr, "SENTINEL", "SET", up.Group, "down-after-milliseconds", "3000")
 		n.SwitchMaster()
 		s := harness.NewScenario(n.Cluster, load.VerifiedOptions{Clients: 6, Pipeline: 30}, n.admins...)

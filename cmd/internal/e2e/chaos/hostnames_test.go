@@ -48,7 +48,7 @@ func TestFailoverWithoutANameServer(t *testing.T) {
 		}
 		const m = "--monitor.g."
 		startNamedComponent(t, "sentinel", 7100, "--raft.id", "s", "--raft.single", "yes", "--raft.members", "s=s.test:7200", "--announce-ip", "s.test",
-			m+"master", "n0.test:7000", m+"replicas", "n1.test:7001 n2.test:7002", m+"quorum", "1", m+"write-acks-policy", "strict")
+			"--protected-mode", "no", m+"master", "n0.test:7000", m+"replicas", "n1.test:7001 n2.test:7002", m+"quorum", "1", m+"write-acks-policy", "strict")
 		proxy := startNamedComponent(t, "proxy", 7300, "--group", "g", "--sentinels", "s.test:7100", "--hold-timeout", "60s")
 		endpoint := harness.Local(7300)
 		testkit.AwaitReply(t, endpoint, "connected_slaves:2", "INFO")

@@ -75,7 +75,7 @@ func startLaggingGroup(t *testing.T) *laggingGroup {
 	}
 	start("sentinel", base+3, harness.MonitorDirectives(announced, base+4)...)
 	g.awaitWhole()
-	common := []string{"group mymaster", "hold-timeout 60s", "connect-timeout 10s", "event-loops 1", harness.SeveralProxies(t)}
+	common := []string{"group mymaster", "hold-timeout 60s", "connect-timeout 10s", "event-loops 1", *harness.ProxiesWith}
 	for i := range 3 {
 		g.proxies = append(g.proxies, start("proxy", base+5+i, append(g.routes.ProxyDirectives(i == 2), common...)...))
 	}

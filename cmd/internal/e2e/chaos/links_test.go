@@ -28,7 +28,7 @@ func TestBadLinks(t *testing.T) {
 		wan := &harness.WAN{MTU: 1500, Queue: 500, Seed: *chaosSeed}
 		wan.Quality.Store(&harness.Quality{})
 		wan.Join(t, 32, harness.Hub(t), lan[1], lan[2], lan[3])
-		n := startNetwork(t, lan)
+		n := startNetwork(t, lan, "--load-balanced", "no") // each client stays with its proxy
 		for _, story := range linkStories[:min(*harness.ChaosRuns, len(linkStories))] {
 			t.Log(story.name)
 			wan.Quality.Store(&story.quality)

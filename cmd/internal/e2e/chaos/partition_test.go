@@ -161,7 +161,7 @@ func hostOf(p up.Process) int {
 // moves, and the master stays because two of three sentinels reach it, even if it stalls briefly.
 func TestTheLeadingSentinelLosesTheMaster(t *testing.T) {
 	onHosts(t, func(t *testing.T, lan lan) {
-		n := startNetworkWith(t, lan, 5*time.Second)
+		n := startNetworkWith(t, lan, 5*time.Second, "--load-balanced", "no") // each client stays with its proxy
 		s := harness.NewScenario(n.Cluster, load.VerifiedOptions{Clients: 9, Reads: 0.3}, n.admins...)
 		l, m := s.Leader(), s.Master()
 		for hostOf(l) == hostOf(m) {

@@ -26,7 +26,7 @@ type endpoint struct {
 func startEndpoint(t *testing.T) *endpoint {
 	e := &endpoint{Cluster: clustertest.Start(t, 3, 1, "--logfile", "log"), t: t}
 	e.proxy = harness.NewService(t, "proxy", t.TempDir(), freeport.Port(t),
-		"cluster "+e.Seeds(), "event-loops 2", "hold-timeout 60s", "connect-timeout 10s")
+		"cluster "+e.Seeds(), "cluster-split yes", "event-loops 2", "hold-timeout 60s", "connect-timeout 10s")
 	e.proxy.Start(t)
 	harness.AwaitDo(t, 20*time.Second, e.Addr(), "DBSIZE")
 	return e

@@ -19,7 +19,7 @@ func TestAnswersAsRedisThroughACluster(t *testing.T) {
 	testkit.Long(t)
 	harness.Parallel(t)
 	c := clustertest.Start(t, 3, 1, "--hz", "100")
-	d := newDiffer(t, harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--cluster", c.Seeds(), "--admin", "", "--hold-timeout", "60s")))
+	d := newDiffer(t, harness.StartServer(t, exec.Command(harness.Program(), "proxy", "--cluster", c.Seeds(), "--cluster-split", "yes", "--admin", "", "--hold-timeout", "60s")))
 	d.cluster, d.permitted, d.mostUnequal = true, clusterDifferences, mostUnequalInCluster
 	for _, key := range []string{"a", "b", "c"} { // one key of each shard
 		if got := d.node.ask("ZDIFF", "1.5", key).Text; !strings.HasPrefix(got, "ERR ") {

@@ -60,7 +60,7 @@ func TestFiguresAreThoseOfOneServer(t *testing.T) {
 	harness.Parallel(t)
 	testkit.RequireProgram(t, "redis-server")
 	const settings = "--slowlog-max-len 10000 --latency-tracking yes "
-	c, redis := harness.StartCluster(t, harness.Fast+settings), redistest.Start(t, "--slowlog-max-len", "10000").Addr
+	c, redis := harness.StartCluster(t, harness.Fast+settings+"--consistency session"), redistest.Start(t, "--slowlog-max-len", "10000").Addr
 	c.AwaitHealthy()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

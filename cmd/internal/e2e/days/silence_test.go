@@ -132,29 +132,23 @@ func (d *day) cutOff() {
 	d.must(m.do(proxyPort, 20*time.Second, "SET", key, "old"))
 	harness.Expect(&d.clients.facts.CutOffs)
 	m.Isolate()
-	began := time.Now()
 	d.await("a write succeeds, since only one machine is cut off", func() error {
 		_, err := rest[0].do(proxyPort, 3*time.Second, "SET", key, "new")
 		return err
 	})
 	if d.readsAreFresh() {
-		d.checkStaleReadsEnd(m, key, began)
+		d.checkNoStaleRead(m, key)
 	}
 	d.endure(d.members)
 	d.heal(m)
 }
 
-// checkStaleReadsEnd reads a key at a machine that was cut off before the key changed, until two reads in a row
-// have failed.
-func (d *day) checkStaleReadsEnd(m *machine, key string, cut time.Time) {
+// checkNoStaleRead reads a key at a machine that was cut off before the key changed.
+func (d *day) checkNoStaleRead(m *machine, key string) {
 	d.count("~ tested: fresh reads at a machine that is cut off")
-	for failed := 0; failed < 2; time.Sleep(100 * time.Millisecond) {
-		asked := time.Since(cut)
-		v, err := m.do(proxyPort, harness.Patience*time.Second, "GET", key)
-		if failed++; err == nil {
-			if failed = 0; asked > fewSeconds() {
-				d.Fatalf("a fresh read at %s returns %q, %v after the machine was cut off", m, v.Text, asked.Round(time.Second))
-			}
+	for range 2 {
+		if v, err := m.do(proxyPort, harness.Patience*time.Second, "GET", key); err == nil {
+			d.Fatalf("a fresh read at %s returns %q, although the machine is cut off", m, v.Text)
 		}
 	}
 }

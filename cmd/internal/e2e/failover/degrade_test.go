@@ -71,16 +71,21 @@ func writesGoOnWithoutReplicas(t *testing.T, nodes int) {
 	checkAudit(t, v)
 }
 
-// With write-acks-policy strict, no write is acknowledged before a replica has it.
+// With write-acks-policy strict, no write is acknowledged before a replica has it. Reads continue.
 func TestWritesWaitForReplicasWhenStrict(t *testing.T) {
 	testkit.Long(t)
 	harness.Parallel(t)
 	c := harness.StartCluster(t, "--nodes 3 --down-after-milliseconds 1000 --restart-after 6s --write-acks-policy strict "+
-		"--write-acks-timeout 2m --hold-timeout 2m")
+		"--write-acks-timeout 2m --hold-timeout 2m --consistency fresh")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "SET", "k", "before")
 	killed := time.Now()
 	killReplicas(c)
+	for time.Since(killed) < time.Second { // several times the master's read time
+		if v, err := harness.Do(t, 3*time.Second, c.Proxy(), "GET", "k"); v.Text != "before" {
+			t.Fatalf("GET: %q, %v", v.Text, err)
+		}
+	}
 	v, err := harness.Do(t, 2*time.Minute, c.Proxy(), "SET", "k", "during")
 	took := time.Since(killed)
 	if err != nil || v.Text != "OK" {

@@ -18,7 +18,7 @@ import (
 func TestMessagesInAGroup(t *testing.T) {
 	testkit.Long(t)
 	harness.Parallel(t)
-	c := harness.StartCluster(t, "--down-after-milliseconds 5000")
+	c := harness.StartCluster(t, "--down-after-milliseconds 5000 --consistency session")
 	c.AwaitHealthy()
 	harness.MustDo(t, c.Proxy(), "CONFIG", "SET", "notify-keyspace-events", "EA")
 	t.Run("reads see the cause", func(t *testing.T) { readsSeeTheCause(t, c) })

@@ -14,7 +14,7 @@ import (
 // write that its own connection made.
 func TestReadsReachReplicasAndMissNoOwnWrite(t *testing.T) {
 	testkit.Long(t)
-	c := harness.StartCluster(t, "")
+	c := harness.StartCluster(t, "--consistency session")
 	c.AwaitHealthy()
 	v := startLoadOf(t, c, 16, 0.5, 0)
 	// A replica that is briefly descheduled lags, and correctly serves no reads.

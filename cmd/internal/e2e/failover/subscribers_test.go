@@ -20,7 +20,7 @@ import (
 
 var (
 	subscriberRounds = flag.Int("subscribers.rounds", 0, "how often TestSubscribersMissNothing causes each event; 0: only the first and a reload")
-	subscriberCrowd  = flag.Int("subscribers.crowd", 0, "idle subscribers in TestSubscribersMissNothing; 1,000 for each event loop make the others share connections")
+	subscriberCrowd  = flag.Int("subscribers.crowd", 0, "idle subscribers in TestSubscribersMissNothing; 9,000 leave the master no room, so that the others share connections")
 )
 
 // publications lists the ways to publish. # stands for the payload.

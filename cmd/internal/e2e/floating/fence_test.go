@@ -3,6 +3,7 @@ package floating
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"syscall"
 	"testing"
@@ -103,15 +104,13 @@ func (f freeze) play(g *group, h *host) {
 		writers[g.connect(h, w[0])] = w[1]
 	}
 	post(t, g.connect(h, "DEL jobs"), "BLPOP jobs 0")
-	own, err := client.Dial(t.Context(), holder.IP+":6380", client.Options{Password: password, Timeout: time.Minute})
-	harness.Must(t, err)
-	defer own.Close()
+	own := g.logIn(holder.host, netip.MustParseAddr(holder.IP))
 	if g.awaitBlocked(1); f.reload {
 		holder.reload()
 	}
 
 	master := g.theOne("master", (*machine).isMaster)
-	_, err = master.ask(6379, "CLIENT", "PAUSE", "60000", "WRITE") // so that the writes wait in its buffers
+	_, err := master.ask(6379, "CLIENT", "PAUSE", "60000", "WRITE") // so that the writes wait in its buffers
 	harness.Must(t, err)
 	for c, write := range writers {
 		post(t, c, write)

@@ -2,59 +2,82 @@ package floating
 
 import (
 	"net/netip"
-	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"holdfast/backend/client"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 )
 
-func TestStatusNoticesClientsOutsideTheAddress(t *testing.T) {
+// clientsOfHolder are one client of each kind that load-balanced tells apart by default.
+type clientsOfHolder struct {
+	holder                  *machine
+	remote, floating, local *client.Conn
+}
+
+func connectToHolder(g *group, app *host) clientsOfHolder {
+	holder := g.whole()
+	own := netip.MustParseAddr(holder.IP)
+	return clientsOfHolder{holder, g.logIn(app, own), g.logIn(app, g.addr), g.logIn(holder.host, own)}
+}
+
+func (g *group) logIn(from *host, to netip.Addr) *client.Conn {
+	conn, err := from.dial(to, 6380)
+	harness.Must(g.t, err)
+	g.t.Cleanup(func() { conn.Close() })
+	c := client.New(conn, client.Options{Timeout: time.Minute})
+	_, err = c.Do(g.t.Context(), "AUTH", password)
+	harness.Must(g.t, err)
+	return c
+}
+
+// freezeProxy ends the proxy's session, but does not move the address. Only the remote client may notice that.
+func (cs clientsOfHolder) freezeProxy(t *testing.T) {
+	cs.holder.signal("proxy", syscall.SIGSTOP)
+	harness.Sleep(1300) // the length of the fault
+	cs.holder.signal("proxy", syscall.SIGCONT)
+	for name, c := range map[string]*client.Conn{"remote": cs.remote, "floating": cs.floating, "local": cs.local} {
+		if _, err := c.Do(t.Context(), "SET", "key", name); (err != nil) != (c == cs.remote) {
+			t.Errorf("the %s client got %v", name, err)
+		}
+	}
+}
+
+func TestFrozenProxyKeepsClientsThatCannotLeave(t *testing.T) {
 	testkit.Long(t)
 	onBridge(t, func(t *testing.T) {
-		g, app := newGroup(t, floating4, floats(floating4), patient), newHost(t, 9)
-		holder := g.start().whole()
-		a, b := g.others(holder)[0], g.others(holder)[1]
-		const login, write = "AUTH " + password, "SET k v"
-		send := func(from *host, to string, requests ...string) {
-			conn, err := from.dial(netip.MustParseAddr(to), 6380)
+		g := newGroup(t, floating4, floats(floating4), patient).start()
+		connectToHolder(g, newHost(t, 9)).freezeProxy(t)
+	})
+}
+
+// Blocked clients move to a proxy of the previous release, which protects none of them, and back.
+func TestRemoteClientsFromAReleaseAreProtected(t *testing.T) {
+	testkit.Long(t)
+	released := harness.PreviousRelease(t)
+	onBridge(t, func(t *testing.T) {
+		install := func(from string) { harness.Shell(t, "cp --remove-destination %s %s", from, program) }
+		harness.Shell(t, "umount %s", program)
+		install(harness.Program())
+		g := newGroup(t, floating4, floats(floating4), patient).start()
+		cs := connectToHolder(g, newHost(t, 9))
+		workers := []*client.Conn{cs.remote, cs.floating, cs.local}
+		for _, next := range []string{released, harness.Program(), harness.Program()} {
+			for _, c := range workers {
+				post(t, c, "BLPOP jobs 0")
+			}
+			g.awaitBlocked(len(workers))
+			install(next)
+			cs.holder.reload()
+			_, err := cs.holder.ask(6380, "RPUSH", "jobs", "a", "b", "c")
 			harness.Must(t, err)
-			c := client.New(conn, client.Options{Timeout: testkit.Timeout})
-			defer c.Close()
-			for _, r := range requests {
-				_, _ = c.Do(t.Context(), strings.Fields(r)...)
-				if to != a.IP { // with load-balanced, it disconnects clients when the machine stalls; awaitNotice repeats them
-					harness.Must(t, c.Broken())
-				}
+			for _, c := range workers {
+				_, err := c.Receive(t.Context())
+				harness.Must(t, err)
 			}
 		}
-		awaitNotice := func(text string) {
-			t.Helper()
-			testkit.Eventually(t, "status says "+text, func() bool {
-				harness.Sleep(200)
-				send(app, a.IP, login, write, "QUIT")
-				send(app, b.IP, login, "SUBSCRIBE news")
-				out, err := holder.status()
-				return err == nil && strings.Contains(out, "2 proxies serve clients of other hosts, and load-balanced is not set at "+text)
-			})
-		}
-
-		// None of these makes the holder's proxy count.
-		send(app, floating4.String(), login, write)
-		send(holder.host, holder.IP, login, write)
-		send(holder.host, "127.0.0.1", login, write)
-		send(app, holder.IP, write, login, "PING", "INFO server", "QUIT")
-		a.Shell("%s status --dir %s --proxy %s:6380 --wait 1m", program, a.dir(), holder.IP)
-		awaitNotice(a.IP + ":6380, " + b.IP + ":6380.")
-
-		a.configure(floats(floating4), patient, "load-balanced = true")
-		a.reload()
-		awaitNotice(b.IP + ":6380.")
-
-		b.configure(floats(floating4), patient, "load-balanced = false")
-		b.reload()
-		send(app, holder.IP, login, write)
-		awaitNotice(holder.IP + ":6380.")
+		cs.freezeProxy(t)
 	})
 }

@@ -8,20 +8,8 @@ import (
 	"time"
 )
 
-var proxiesWith = flag.String("proxies.with", "", `a directive for the tests with three proxies, in place of "consistency fresh"`)
-
-// SeveralProxies returns the directive that a group with several proxies needs. It is empty for a program that does not
-// know "consistency fresh", which then runs with its defaults.
-func SeveralProxies(t *testing.T) string {
-	t.Helper()
-	if *proxiesWith != "" {
-		return *proxiesWith
-	}
-	if !proxyAccepts(t, "consistency", "fresh") {
-		return ""
-	}
-	return "consistency fresh"
-}
+// ProxiesWith is an additional directive for the proxies of the tests that have three.
+var ProxiesWith = flag.String("proxies.with", "", `a directive for the tests with three proxies, such as "consistency session"`)
 
 // proxyAccepts reports whether the program under test accepts a directive. The invalid port makes it exit in any case.
 func proxyAccepts(t *testing.T, directive, value string) bool {

@@ -82,7 +82,7 @@ func (g *group) configure(lines string) {
 	}
 	file("node", nodePort, nodeTLSPort, fmt.Sprintf("control-port = %d\nunixsocket = %q\n", g.base+controlPort, g.file("s")))
 	file("sentinel", sentinelPort, sentinelTLSPort, fmt.Sprintf("[raft]\nsingle = true\nlisten = %q\n[[monitor]]\nname = \"g\"\nmaster = %q\n", g.addr(raftPort), g.addr(nodePort)))
-	file("proxy", proxyPort, proxyTLSPort, fmt.Sprintf("event-loops = 1\ngroup = \"g\"\nsentinels = [%q]\n", g.addr(sentinelPort)))
+	file("proxy", proxyPort, proxyTLSPort, fmt.Sprintf("event-loops = 1\ndedicated-max = 20\ngroup = \"g\"\nsentinels = [%q]\n", g.addr(sentinelPort)))
 }
 
 func (g *group) start() {
@@ -299,7 +299,7 @@ func TestAStrictProxyInheritsNoPlainLink(t *testing.T) {
 	old, ended := g.newProxy(), make(chan error, 1)
 	go func() { ended <- old.Run(t.Context()) }()
 	testkit.AwaitReply(t, g.addr(proxyPort), "OK", "SET k v")
-	others := make([]*testkit.Raw, 1000) // they use up the dedicated links for subscribers, so the next one gets a shared link
+	others := make([]*testkit.Raw, 10) // they use up the subscribers' half of dedicated-max, so the next one gets a shared link
 	for i := range others {
 		others[i] = testkit.DialRaw(t, g.addr(proxyPort))
 		others[i].Do("SUBSCRIBE", "other")

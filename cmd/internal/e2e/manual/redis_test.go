@@ -29,13 +29,16 @@ func TestProxyInFrontOfRedis(t *testing.T) {
 			m.startRedis(26379, "sentinel.conf --sentinel")
 		}
 
-		for i, procedure := range []docpage.Blocks{
-			docpage.Procedure(t, "redis-sentinel.md", "The proxy in front of Redis Sentinel"),
-			docpage.Procedure(t, "redis-sentinel.md", "A fixed master"),
+		for i, x := range []struct {
+			procedure docpage.Blocks
+			knownNode string
+		}{
+			{docpage.Procedure(t, "redis-sentinel.md", "The proxy in front of Redis Sentinel"), "10.0.0.2:6379"},
+			{docpage.Procedure(t, "redis-sentinel.md", "A fixed master"), "10.0.0.1:6379"},
 		} {
-			key, interrupt := fmt.Sprint("key", i), c.foreground(procedure[0])
+			key, interrupt := fmt.Sprint("key", i), c.foreground(x.procedure[0])
 			c.await("redis-cli -p 6380 set "+key+" written", "OK")
-			c.await("redis-cli -p 6380 info proxy", "10.0.0.2:6379")
+			c.await("redis-cli -p 6380 info proxy", x.knownNode)
 			b.await("redis-cli get "+key, "written")
 			interrupt()
 		}
@@ -129,7 +132,8 @@ func TestFromRedisToCluster(t *testing.T) {
 		toCluster := docpage.Procedure(t, "cluster.md", "If the group runs under holdfast serve")
 		wants(t, s.do(toCluster.With("10.0.1.1:7000", "10.0.0.9:7000", "10.0.1.2:7000", "10.0.0.9:7001")), "serving, 3 shards")
 		for _, number := range s.members {
-			old.expect("1 2", fmt.Sprintf("-h 10.0.0.%d -p 6380 -a %s mget a b", number, a.password()))
+			old.expect("1", fmt.Sprintf("-h 10.0.0.%d -p 6380 -a %s get a", number, a.password()))
+			old.expect("2", fmt.Sprintf("-h 10.0.0.%d -p 6380 -a %s get b", number, a.password()))
 		}
 	})
 }

@@ -44,7 +44,7 @@ func (s *site) upgradeAndUseFeatures() {
 	wants(t, s.whole(), "upgrade: incomplete")
 	s.do(docpage.Procedure(t, "upgrade.md", "Upgrade"))
 	c.await("holdfast status", "upgrade: incomplete ("+harness.PreviousVersion+": proxy ")
-	app.run(`echo 'consistency = "fresh"' >>/etc/holdfast/proxy.toml; systemctl reload holdfast-proxy`)
+	app.run("systemctl reload holdfast-proxy")
 	c.await("holdfast status", "upgrade: complete (all 10 components")
 
 	// One round of restarts turns on both TLS and the backup, which saves time. Package tls restarts for TLS alone.

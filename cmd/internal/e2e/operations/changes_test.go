@@ -2,13 +2,11 @@ package operations
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
-	"holdfast/backend/netio/selfsigned"
 	"holdfast/backend/netio/testkit"
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
@@ -16,7 +14,7 @@ import (
 )
 
 // A group of the previous release is upgraded, gets another password and a fourth node, and talks by TLS at the
-// end, by the commands for separate units.
+// end, by the commands for separate units. No restart or reload of a single sentinel costs the quorum.
 func TestManualForChanges(t *testing.T) {
 	testkit.Long(t)
 	harness.Parallel(t)
@@ -26,6 +24,7 @@ func TestManualForChanges(t *testing.T) {
 	s.launch(released)
 	s.whole()
 	s.set(1, "abc", "hahahahah")
+	s.quorum = newQuorumCheck(s, "SECRET", "NEW")
 
 	for m := 1; m <= 3; m++ {
 		s.upgrade(m, harness.Program())
@@ -48,9 +47,11 @@ func TestManualForChanges(t *testing.T) {
 	}
 
 	secret := docpage.Procedure(t, "security.md", "Change requirepass")
-	s.do(secret[:2], 1, 2, 3)
-	s.eventually(secret[2:], 1, 2, 3)
+	s.do(secret[:3], 1, 2, 3)
+	s.eventually(secret[3:4], 1, 2, 3)
+	s.do(secret[4:], 1, 2, 3)
 	s.password = "NEW"
+	s.awaitClosedRaftPorts()
 	s.has(2, "abc", "hahahahah")
 	if out, _, status := harness.Execute(t, time.Minute, "cli", "-h", s.ip(1), "-p", strings.TrimPrefix(s.proxy(1), s.ip(1)+":"), "-a", "SECRET", "get", "abc"); status == 0 {
 		t.Errorf("the old password still works: %s", out)
@@ -60,20 +61,18 @@ func TestManualForChanges(t *testing.T) {
 	s.whole()
 	s.wantClosed("SECRET", "NEW")
 
-	certificate, err := os.ReadFile(selfsigned.File(t, "group"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for m := 1; m <= 3; m++ {
-		for _, name := range []string{"cert", "key", "ca"} {
-			s.write(m, "/etc/holdfast/tls/"+name+".pem", string(certificate))
-		}
-	}
+	s.returnToRequirepass()
+	s.awaitClosedRaftPorts()
+	s.wantClosed("SECRET", "NEW")
+
+	s.quorum = nil // the components restart together
+	s.installCertificate()
 	secure := docpage.Procedure(t, "tls.md", "Your own certificates")
 	s.do(secure[:2], 1, 2, 3)
 	s.eventually(secure[2:3], 1, 2, 3)
 	s.do(secure[3:], 1, 2, 3)
 	s.has(3, "abc", "hahahahah")
+	s.awaitClosedRaftPorts()
 }
 
 // A group moves to three other machines as separate-units.md says, and nothing of it is left on the old ones.

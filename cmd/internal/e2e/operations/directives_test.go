@@ -146,12 +146,12 @@ func TestProtectedModeOfEachComponent(t *testing.T) {
 		const outside = "192.0.2.1"
 		harness.MustRun(t, "ip", "address", "add", outside+"/32", "dev", "lo")
 		eachComponent(t, func(t *testing.T, kind string) {
-			for _, mode := range []string{"yes", "no"} {
-				addr := startSingle(t, kind, outside, freeport.Addr(t), "--protected-mode", mode)
+			for flags, want := range map[string]string{"": "DENIED", "--protected-mode no": "OK"} {
+				addr := startSingle(t, kind, outside, freeport.Addr(t), strings.Fields(flags)...)
 				harness.Await(t, 10*time.Second, "it applies", func() error {
 					v, err := harness.Do(t, time.Minute, addr, "QUIT")
-					if !strings.HasPrefix(v.Text, map[string]string{"yes": "DENIED", "no": "OK"}[mode]) {
-						return fmt.Errorf("protected-mode %s: %q, %v", mode, v.Text, err)
+					if !strings.HasPrefix(v.Text, want) {
+						return fmt.Errorf("with the flags %q: %q, %v", flags, v.Text, err)
 					}
 					return nil
 				})

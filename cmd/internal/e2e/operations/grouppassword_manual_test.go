@@ -19,12 +19,17 @@ const passwordLine = "password = \"SECRET\"\n"
 
 func withoutPassword(_, text string) string { return strings.Replace(text, passwordLine, "", 1) }
 
-// withRequirepass turns a file of separate-units.md into the one that the manual of earlier releases had.
+// withRequirepass gives a file of separate-units.md Redis's directives in place of password.
 func withRequirepass(name, text string) string {
-	if text = withoutPassword(name, text); path.Base(name) == "node.toml" {
+	text = withoutPassword(name, text)
+	switch path.Base(name) {
+	case "node.toml":
 		return text + "requirepass = \"SECRET\"\nmasterauth = \"SECRET\"\n"
+	case "sentinel.toml":
+		text = strings.Replace(text, "[raft]\n", "requirepass = \"SECRET\"\n[raft]\n", 1)
+		return strings.Replace(text, "[[monitor]]\n", "[[monitor]]\nauth-pass = \"SECRET\"\n", 1)
 	}
-	return text + "auth-pass = \"SECRET\"\n"
+	return text + "auth-pass = \"SECRET\"\nsentinel-pass = \"SECRET\"\n"
 }
 
 // An open group is closed and its password is changed, by the manual and under load. One machine misses the change.

@@ -43,8 +43,9 @@ func raftGreets(t *testing.T, addr string) bool {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(time.Minute))
 	io.WriteString(conn, "HOLDFAST RAFT 1\n")
-	n, _ := conn.Read(make([]byte, 1))
-	return n > 0
+	var first [1]byte
+	conn.Read(first[:])
+	return first[0] == '{' // a port that requires TLS answers with an error
 }
 
 // A password of `holdfast up` closes all ports, and appears neither in ps nor in a world-readable file.

@@ -319,7 +319,7 @@ func TestUpgradeKeepsTheSettings(t *testing.T) {
 	g.step("", first, memory, "")
 	g.await("the log has the remedy", func() bool { return strings.Contains(first.process.Out.String(), "holdfast config reset maxmemory") })
 	said, status := first.tool("config")
-	for _, row := range []string{"hz " + first.addr("node") + " saved CONFIG SET 12", "maxmemory-policy all 3 CONFIG SET allkeys-lru", "consistency all 3 serve fresh", "appendonly all 3 serve yes", "down-after-milliseconds all 3 flag 20000"} {
+	for _, row := range []string{"hz " + first.addr("node") + " saved CONFIG SET 12", "maxmemory-policy all 3 CONFIG SET allkeys-lru", "appendonly all 3 serve yes", "down-after-milliseconds all 3 flag 20000"} {
 		if status != 0 || !strings.Contains(strings.Join(strings.Fields(said), " "), row) {
 			t.Errorf("status %d; want the row %q in\n%s", status, row, said)
 		}

@@ -36,6 +36,7 @@ type site struct {
 	others   []string                       // pairs of an address in the manual and the server that replaces it
 	password string                         // of the group, in place of SECRET
 	files    func(name, text string) string // changes the files of separate-units.md; nil: they stay as they are
+	quorum   *quorumCheck                   // made while a sentinel is down for a restart, and after its restart or reload
 
 	mu       sync.Mutex
 	services map[string]*child.Process // by machine and unit
@@ -244,10 +245,28 @@ func (s *site) beSystemd() {
 
 // systemctl is called with a machine, a verb and units.
 func (s *site) systemctl(args []string) error {
-	verb, units := args[1], slices.DeleteFunc(args[2:], func(a string) bool { return strings.HasPrefix(a, "--") })
+	machine, verb := args[0], args[1]
+	units := slices.DeleteFunc(args[2:], func(a string) bool { return strings.HasPrefix(a, "--") })
+	quorum := s.quorum
+	if !slices.Contains(units, "holdfast-sentinel") || verb != "restart" && verb != "reload" {
+		quorum = nil
+	}
+	if verb == "restart" && quorum != nil {
+		s.stop(machine, "holdfast-sentinel")
+		if err := quorum.commit(machine); err != nil {
+			return err
+		}
+	}
+	if err := s.control(machine, verb, units); err != nil {
+		return err
+	}
+	return quorum.commit()
+}
+
+func (s *site) control(machine, verb string, units []string) error {
 	if verb == "stop" || verb == "restart" || verb == "disable" {
 		for _, unit := range units {
-			s.stop(args[0], unit)
+			s.stop(machine, unit)
 		}
 	}
 	switch verb {
@@ -255,7 +274,7 @@ func (s *site) systemctl(args []string) error {
 		return nil
 	case "reload": // as ExecReload does
 		for _, unit := range units {
-			if _, err := reload.Ask(s.t.Context(), s.service(args[0], unit).PID); err != nil && !errors.As(err, new(reload.Note)) {
+			if _, err := reload.Ask(s.t.Context(), s.service(machine, unit).PID); err != nil && !errors.As(err, new(reload.Note)) {
 				return err
 			}
 		}
@@ -263,7 +282,7 @@ func (s *site) systemctl(args []string) error {
 	}
 	started := make(chan error, len(units))
 	for _, unit := range units { // systemd starts them at the same time
-		go func() { started <- s.start(args[0], unit) }()
+		go func() { started <- s.start(machine, unit) }()
 	}
 	for range units {
 		if err := <-started; err != nil {

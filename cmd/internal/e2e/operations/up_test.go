@@ -31,7 +31,7 @@ func TestUpServesAtOnceAndLeavesNothing(t *testing.T) {
 	harness.AwaitValue(t, c.Proxy(), "abc", "hahahahah")
 	c.AwaitHealthy()
 	harness.Await(t, 10*time.Second, "the metrics show a read served by a replica", func() error {
-		harness.MustDo(t, c.Proxy(), "GET", "abc")
+		harness.MustDo(t, c.Proxy(), "GETRANGE", "abc", "0", "-1") // the master may answer a cheap read
 		if harness.ProxyReads(t, c, "replica") == 0 {
 			return fmt.Errorf("no read went to a replica")
 		}

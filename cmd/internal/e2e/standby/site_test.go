@@ -84,8 +84,10 @@ func (s *site) serve(n int, peer *site, flags ...string) {
 		flags = append([]string{"--write-acks-policy", "strict"}, flags...)
 	}
 	for range n {
+		ip := s.ip(len(s.machines) + 1) // the site's machines share one host, and so its loopback address
+		admin := []string{"--proxy.admin", ip + ":9121", "--node.admin", ip + ":9131", "--sentinel.admin", ip + ":9141"}
 		s.addMachine(slices.Concat([]string{s.program, "serve", "--peers", s.hosts(n), "--password-file", s.passwordFile(),
-			"--source-password-file", peer.passwordFile(), "--enable-debug-command", "yes"}, flags, []string{"--address"})...)
+			"--source-password-file", peer.passwordFile(), "--enable-debug-command", "yes"}, admin, flags, []string{"--address"})...)
 	}
 }
 

@@ -38,7 +38,7 @@ func (f features) isBalanced() bool { return f.balancer != "" }
 func (p *plan) addAbsences(r *rand.Rand) {
 	add := func(downAfter, limit time.Duration, k *kind) {
 		first := event{
-			number: p.countEvents() + 1, kind: k, role: oneOf(r, master, replica), joblessAfter: limit, r: fork(r),
+			number: p.countEvents() + 1, kind: k, role: oneOf(r, master, replica), joblessAfter: limit, downAfter: downAfter, r: fork(r),
 			length: oneOf(r, between(r, limit/3, limit*3/2), limit+between(r, 300*time.Millisecond, 2*time.Second), limit+between(r, 2*time.Second, 5*time.Second)),
 		}
 		second := event{
@@ -96,6 +96,9 @@ func (s *strike) sendCommuters() {
 		s.day.workload.Commute(workload.Commute{From: s.machine.Endpoint(), To: others, At: s.from, Length: s.length, JoblessAfter: s.joblessAfter})
 		if s.kind.name == groupCut {
 			go func() { s.day.report(s.checkCutOff()) }()
+		}
+		if s.kind == proxyFreeze && s.day.loadBalanced() == "auto" {
+			go func() { s.day.report(s.checkLocalWorker()) }()
 		}
 	}
 	time.Sleep(time.Until(s.from))

@@ -7,6 +7,7 @@ import (
 
 const (
 	switchover = "switchover"
+	join       = "join"
 	leave      = "leave"
 	rewrite    = "rewrite"
 	fullResync = "full resync"
@@ -18,7 +19,7 @@ var actions = []*kind{
 	{rewrite, 2, action, delays, perform(func(s *strike) error { return s.group.Rewrite(s.machine) })},
 	{fullResync, 3, action, delays, perform(resync)},
 	{"restart", 2, action, stops, perform(func(s *strike) error { return s.group.Restart(s.machine) })},
-	{"join", 1, action, delays, perform(func(s *strike) error { return s.group.Join() })},
+	{join, 1, action, delays, perform(func(s *strike) error { return s.group.Join() })},
 	{leave, 1, action, stops, remove},
 	{"change of a user", 3, action, delays, perform(func(s *strike) error { return s.group.ChangeUser(s.r) })},
 	{"change of a setting", 3, action, delays, perform(func(s *strike) error { return s.group.ChangeSetting(s.r) })},

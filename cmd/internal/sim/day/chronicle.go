@@ -23,6 +23,7 @@ type chronicle struct {
 
 	failovers workload.Spans // there was no master
 	leased    workload.Spans // write-acks was 0, so the master needed the sentinels
+	single    workload.Spans // the sentinels knew only one node
 	moves     workload.Spans // the floating address got another holder
 	astray    workload.Spans // its holder lacked it, or a former one still had it
 	standby   workload.Spans
@@ -36,7 +37,7 @@ type member struct {
 	node, proxy downtime
 	holding     workload.Spans // it had the floating address
 	reigning    workload.Spans // it had the master
-	hindered    workload.Spans // its load-balanced proxy may have been unable to renew its session
+	hindered    workload.Spans // its proxy may have been unable to renew its balanced session
 	messageLog  uint64
 	loaded      time.Time // when messageLog last changed
 	firstSeen   time.Time
@@ -61,7 +62,7 @@ func (d *day) startChronicles() {
 				d.report(c.group.CheckLeaders())
 				c.glanceAtMembers()
 				c.glance(d.sites.choose(false))
-				if d.isBalanced() {
+				if c.mayProtect(d.features) {
 					c.glanceAtSessions(d.strikes)
 				}
 				if c.noteMasters() && d.workload != nil {
@@ -78,6 +79,7 @@ func (c *chronicle) glance(primary *deploy.Group) {
 	astray := func(m *deploy.Machine) bool { return c.hasAddress(m) != (m == holder) }
 	extendIf(g.Master() == nil, &c.failovers)
 	extendIf(g.WriteAcks() == 0, &c.leased)
+	extendIf(g.IsSingle(), &c.single)
 	extendIf(holder != c.holder, &c.moves)
 	extendIf(g.Spec.Floating && (holder == nil || time.Since(holder.Released) <= glanceEvery || slices.ContainsFunc(g.Machines(), astray)), &c.astray)
 	if c.wasStandby && g != primary { // a standby does not catch up while the clocks jump

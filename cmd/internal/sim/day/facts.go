@@ -58,7 +58,7 @@ func (d *day) facts() (f workload.Facts) {
 		f.Standby, f.Delays = append(f.Standby, span), append(f.Delays, span)
 	}
 	for _, c := range d.chronicles {
-		c.addMasters(&f, d.strikes)
+		c.addMasters(&f, d)
 		c.addEndpoints(&f)
 		if len(d.chronicles) > 1 {
 			c.addRestartPauses(&f)
@@ -75,12 +75,12 @@ func (d *day) facts() (f workload.Facts) {
 	return f
 }
 
-func (c *chronicle) addMasters(f *workload.Facts, strikes []*strike) {
+func (c *chronicle) addMasters(f *workload.Facts, d *day) {
 	changes := c.everywhere(aftermath, c.failovers...)
 	for i, m := range c.masters { // a switchover can fit between two glances
 		changes = append(changes, c.everywhere(aftermath, workload.Span{From: m.From.Add(-glanceEvery), To: m.From})...)
 		for _, span := range c.everywhere(0, m.Span) {
-			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded, OwnChange: m.OwnChange, LeftBehind: c.leftBehind(i, strikes)})
+			f.Masters = append(f.Masters, workload.Reign{Span: span, Loaded: m.Loaded, OwnChange: m.OwnChange, LeftBehind: c.leftBehind(i, d)})
 		}
 	}
 	f.Delays = append(f.Delays, changes...)
@@ -97,10 +97,15 @@ func (c *chronicle) addRestartPauses(f *workload.Facts) {
 	}
 }
 
-// leftBehind returns the cuts that proxies were behind at a failover, provided that the replaced master was behind one too.
-func (c *chronicle) leftBehind(change int, strikes []*strike) (cuts workload.Spans) {
+// leftBehind returns the cuts that proxies were behind at a failover that was allowed to lose writes, provided that the
+// replaced master was behind one too.
+func (c *chronicle) leftBehind(change int, d *day) (cuts workload.Spans) {
 	at, withMaster := c.masters[change].From, false
-	for _, s := range strikes {
+	led := func(forced time.Time) bool { return c.nextMaster(forced).Equal(at) }
+	if !d.acceptsLoss() && !slices.ContainsFunc(c.forced, led) {
+		return nil
+	}
+	for _, s := range d.strikes {
 		span := c.spanOf(s)
 		if s.group != c.group || !s.cutsOff() || span.From.After(at) || span.To.Add(aftermath).Before(at) {
 			continue
@@ -145,6 +150,9 @@ func (c *chronicle) addStrike(f *workload.Facts, s *strike) {
 	f.Delays = append(f.Delays, all...)
 	f.Delays = append(f.Delays, c.everywhere(0, c.prolongedBackoffs(s)...)...)
 	if s.does(silences|stalls|resets|endsLinks) || s.hits("sentinel", stops|kills|fills) && c.leased.Overlap(span) || s.hitsNode(stops|kills|fills) {
+		f.LostLinks = append(f.LostLinks, all...)
+	}
+	if s.beginsProtection() {
 		f.LostLinks = append(f.LostLinks, all...)
 	}
 	if s.hits("sentinel", stalls) && s.does(silences) && !s.erratic && s.kind != weeks && s.to.Sub(s.from) >= tiltAfter {

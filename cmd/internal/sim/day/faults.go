@@ -16,6 +16,7 @@ const (
 	processFreeze    = "freeze"
 	severalCrash     = "crash of several"
 	fullDisk         = "full disk"
+	slowedDisk       = "slow disk"
 	groupCut         = "partition"
 	closedPort       = "closed port"
 	sizeLimit        = "size limit"
@@ -43,7 +44,7 @@ var faults = []*kind{
 	{starvation, 2, oneMachine, silences | stalls, starve},
 	{"throttling", 1, oneMachine, silences | stalls, throttle},
 	{fullDisk, 2, oneMachine, fills, fillDisk},
-	{"slow disk", 1, oneMachine, stalls, slowDisk},
+	{slowedDisk, 1, oneMachine, stalls, slowDisk},
 	{lostDirectory, 2, oneMachine, powerLoss | wipes, loseDirectory},
 	{damagedFile, 4, oneMachine, powerLoss | wipes, damageFile},
 	{flippedBit, 1, oneMachine, powerLoss | wipes, flipBit},

@@ -30,6 +30,35 @@ func (p *plan) addBlackout(r *rand.Rand) {
 	p.rounds = append(p.rounds, blackout)
 }
 
+var replicasCrash = &kind{"crash of all replicas", 0, manyMachines, kills, crashReplicas}
+
+// addLoneMaster adds a scene to some days, in which a master loses power after it has lost its replicas.
+func (p *plan) addLoneMaster(r *rand.Rand) {
+	if p.machines == 1 || !oneIn(r, 8) {
+		return
+	}
+	events := []event{{kind: replicasCrash, role: master, length: between(r, 3*time.Second, 8*time.Second)}}
+	if oneIn(r, 2) {
+		events = append(events, event{
+			kind: kindNamed(oneOf(r, rewrite, failingSyncs, fullDisk, slowedDisk)), role: master,
+			gap: between(r, 500*time.Millisecond, 2*time.Second), length: drawLength(r),
+		})
+	}
+	powerCut := event{kind: kindNamed(machineCrash), role: master, gap: between(r, time.Second, 3*time.Second), length: drawLength(r)}
+	p.addScene(r, "lone master", noVerdict, append(events, powerCut)...)
+}
+
+// crashReplicas kills the nodes of all machines but the victim. They return one by one.
+func crashReplicas(s *strike) (end func()) {
+	s.component = s.machine.Node
+	var starts []func()
+	for _, m := range except(servers(s.group), s.machine) {
+		m.Node.Process().Kill()
+		starts = append(starts, m.Node.Start)
+	}
+	return s.oneByOne(starts)
+}
+
 func failSyncs(s *strike) (end func()) {
 	s.erratic = true // only a sync shows the fault
 	return s.machine.FailSyncs()

@@ -16,11 +16,12 @@ type features struct {
 	machines, zones int
 	witness         bool // the third machine
 	floating        bool
-	balancer        balancer // with one, the proxies are load-balanced
+	balancer        balancer // in front of the proxies
 	standby         int      // its number of machines
 	backup          bool
 	password        string
 
+	defaults                       bool // no option that protects against a fault is set
 	writeAcks                      int
 	policy, promotion, consistency string
 	holdTimeout, compareEvery      time.Duration
@@ -52,6 +53,9 @@ func drawFeatures(r *rand.Rand) features {
 	}
 	f.witness = oneIn(r, 6) && f.machines == 3
 	f.writeAcks = oneOf(r, 0, 1, 1, 1, 1, 1, 2, max(f.machines/2, 1), max(f.machines/2, 1), max(f.machines/2, 1))
+	if oneIn(r, 2) {
+		f.useDefaults()
+	}
 	if f.witness || f.machines == 1 {
 		f.writeAcks = min(f.writeAcks, 1)
 	}
@@ -69,20 +73,33 @@ func drawFeatures(r *rand.Rand) features {
 	}
 	if f.machines > 1 && r.IntN(5) < 2 && (!f.hasVisitors || oneIn(r, 4)) {
 		f.balancer, f.floating = oneOf(r, haproxy, haproxy, nat), false
-		f.tuning["load-balanced"] = "yes"
+	}
+	if !f.defaults && oneIn(r, 2) {
+		f.tuning["load-balanced"] = map[bool]string{true: "yes", false: "no"}[f.isBalanced()]
 	}
 	return f
+}
+
+// useDefaults makes the checks expect what the manual promises without any option.
+func (f *features) useDefaults() {
+	f.defaults = true
+	f.writeAcks = max(f.machines/2, 1)
+	f.policy, f.promotion, f.consistency = "degrade", "safe", "fresh"
+	delete(f.tuning, "appendfsync")
+	delete(f.tuning, "write-acks-durable")
 }
 
 // spec describes the group that has the writes in the morning.
 func (f features) spec() deploy.Spec {
 	settings := map[string]string{
-		"sentinel.write-acks": fmt.Sprint(f.writeAcks),
-		"write-acks-policy":   f.policy,
-		"promotion":           f.promotion,
-		"consistency":         f.consistency,
-		"compare-interval":    f.compareEvery.String(),
-		"hold-timeout":        f.holdTimeout.String(),
+		"compare-interval": f.compareEvery.String(),
+		"hold-timeout":     f.holdTimeout.String(),
+	}
+	if !f.defaults {
+		settings["sentinel.write-acks"] = fmt.Sprint(f.writeAcks)
+		settings["write-acks-policy"] = f.policy
+		settings["promotion"] = f.promotion
+		settings["consistency"] = f.consistency
 	}
 	maps.Copy(settings, f.tuning)
 	maps.Copy(settings, f.clients.Settings())

@@ -9,7 +9,10 @@ import (
 	"holdfast/cmd/internal/sim/workload"
 )
 
-const unsyncedTail = time.Second // of the append-only file
+const (
+	unsyncedTail   = time.Second     // of the append-only file
+	recordPatience = 2 * time.Second // from a master's first attempt to store dir/alone until it serves alone without it
+)
 
 // announcement is a +possible-loss with the events that led to it.
 type announcement struct {
@@ -87,18 +90,45 @@ func (f features) isDurable() bool { return f.tuning["write-acks-durable"] == "y
 
 func (f features) acceptsLoss() bool { return f.writeAcks == 0 || f.promotion == "available" }
 
-// allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas writes its
-// file before it replies, so the crash of its process is not enough, unless the next cannot read the record of that.
+// allCopiesFailed reports whether the master and write-acks replicas have failed. A master without replicas syncs its
+// file before it replies, so neither a crash nor a power cut is enough, unless the record of that is missing.
 func (a announcement) allCopiesFailed() bool {
 	master, acks := a.group.BeforeLoss(a.span.To)
 	if acks == 0 {
 		return slices.ContainsFunc(a.strikes, func(s *strike) bool {
-			unproven := s.hitsNode(cutsPower|wipes|fills) || s.kind.name == failingReads && s.hitsNode(kills)
-			return unproven && (s.kind.scope == manyMachines || s.machine.NodeAddr() == master)
+			unsynced := s.hitsNode(cutsPower) && !a.syncedAlone()
+			unproven := s.hitsNode(wipes|fills) || s.kind.name == failingReads && s.hitsNode(kills)
+			return (unsynced || unproven) && s.reaches(master)
 		})
 	}
 	failed := slices.DeleteFunc(slices.Clone(a.members), func(m *member) bool { return !m.node.Overlap(a.span) })
 	return a.first(kills|fills) != nil && len(failed) > acks && slices.ContainsFunc(failed, func(m *member) bool { return m.NodeAddr() == master })
+}
+
+// syncedAlone reports whether the master served without replicas, and must have synced every acknowledged write. The
+// master of a group of one need not. Nor can one that was hindered when it began to serve alone: it may have synced
+// neither the writes that the replicas had confirmed, nor its record.
+func (a announcement) syncedAlone() bool {
+	master, acks := a.group.BeforeLoss(a.span.To)
+	recently := workload.Span{From: a.span.From.Add(-aftermath), To: a.span.To}
+	if acks > 0 || a.single.Overlap(recently) {
+		return false
+	}
+	began := a.leased.Onset("", a.span.To)
+	for _, m := range a.masters {
+		if m.From.After(began) && m.From.Before(a.span.To) {
+			began = m.From
+		}
+	}
+	lowering := workload.Spans{{From: began.Add(-recordPatience), To: began}}
+	return !slices.ContainsFunc(a.day.strikes, func(s *strike) bool {
+		return s.group == a.group && s.hitsNode(stalls|fills) && s.reaches(master) && lowering.Overlap(a.spanOf(s))
+	})
+}
+
+// reaches reports whether the event may have struck the machine of the node at addr.
+func (s *strike) reaches(addr string) bool {
+	return s.kind.scope == manyMachines || s.machine.NodeAddr() == addr
 }
 
 // oldestLostWrite returns how far back the loss may reach, unless the settings promise that nothing is lost.
@@ -109,7 +139,7 @@ func (a announcement) oldestLostWrite() (since time.Time, lossy bool) {
 	if a.day.acceptsLoss() || a.first(wipes) != nil || a.wasForced() { // the survivors may have lagged since the first fault
 		return a.span.From.Add(-unsyncedTail), true
 	}
-	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), !a.day.isDurable()
+	return a.first(kills | stalls | fills).from.Add(-unsyncedTail), !a.day.isDurable() && !a.syncedAlone()
 }
 
 // choseIncomplete reports whether the next master may lack old writes too: it has joined during the faults, or one of

@@ -50,6 +50,7 @@ type event struct {
 	role         role
 	atStandby    bool
 	joblessAfter time.Duration // if set, commuters use the victim, whose proxy must take no job from then on
+	downAfter    time.Duration // with joblessAfter, that of the round
 	inFailover   bool          // the gap begins when the group has no master, and not with the previous event
 	lasts        bool          // until the round's audit has ended, unless the fault is erratic
 	gap, length  time.Duration // only a storm uses the length
@@ -91,6 +92,7 @@ func drawPlan(seed uint64) plan {
 	p.addStalledElection(fork(r))
 	p.addRollback(fork(r))
 	p.addAudit(fork(r))
+	p.addLoneMaster(fork(r))
 	return p
 }
 
@@ -191,7 +193,7 @@ func (p plan) String() string {
 	fmt.Fprintln(w, "plan:", p.spec().Settings)
 	fmt.Fprintln(w, "plan:", p.clients)
 	fmt.Fprintf(w, "plan: weeks=%t aged=%t neighbor=%t bundles=%t restless=%t %v\n", p.ages, p.aged, p.neighbor, p.bundles, p.restless, p.values)
-	fmt.Fprintf(w, "plan: durable=%t balanced=%t %s\n", p.isDurable(), p.isBalanced(), p.balancer)
+	fmt.Fprintf(w, "plan: durable=%t balanced=%t %s load-balanced=%s\n", p.isDurable(), p.isBalanced(), p.balancer, p.loadBalanced())
 	if p.wrongHash != nil {
 		fmt.Fprintln(w, "plan:", p.wrongHash)
 	}

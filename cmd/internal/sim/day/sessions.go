@@ -39,7 +39,7 @@ func (c *chronicle) addAbsence(f *workload.Facts, s *strike) {
 		}
 		span.From = span.From.Add(mastersMargin)
 	}
-	if s.day.isBalanced() && span.To.Sub(span.From) > workload.SessionBound {
+	if c.mustProtect(s.day.features, m) && span.To.Sub(span.From) > workload.SessionBound {
 		f.Absences = append(f.Absences, span)
 	}
 	if span.From = span.From.Add(s.joblessAfter); s.joblessAfter > 0 {
@@ -68,17 +68,27 @@ func (c *chronicle) glanceAtSessions(strikes []*strike) {
 	now := silence(slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { return !c.isFelt(s) }))
 	g := c.group
 	sentinels := slices.DeleteFunc(g.Machines(), func(m *deploy.Machine) bool { return now.hides(m, m.Sentinel) || !m.SentinelIsReady })
-	nodes := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool { return now.hides(m, m.Node) || !m.HasRole() })
-	resyncs := slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { // each keeps one replica from confirming
-		return s.group != g || s.kind.name != fullResync || !s.to.IsZero()
-	})
-	lacksZone := deploy.SpanZones(servers(g)) && !deploy.SpanZones(nodes) // the master's own zone cannot confirm it
-	hasQuorum := g.WriteAcks() > 0 && len(nodes)-len(resyncs) > g.WriteAcks() && !lacksZone
-	confirmed := slices.Contains(nodes, g.Master()) && g.Master().Leads() && hasQuorum
+	confirmed := c.isConfirmed(now, strikes)
 	everywhere := len(sentinels) <= len(g.Machines())/2 && !confirmed || slices.ContainsFunc(now, (*strike).deafensMaster)
 	for _, m := range c.members {
 		extendIf(everywhere || now.hides(m.Machine, m.Proxy), &m.hindered)
 	}
+}
+
+// isConfirmed reports whether the master is certain to get the acknowledgements that prove its role.
+func (c *chronicle) isConfirmed(now silence, strikes []*strike) bool {
+	g := c.group
+	lasting := slices.DeleteFunc(slices.Clone(strikes), func(s *strike) bool { return s.group != g || !s.to.IsZero() })
+	nodes := slices.DeleteFunc(servers(g), func(m *deploy.Machine) bool {
+		cannotWrite := slices.ContainsFunc(lasting, func(s *strike) bool { return s.machine == m && s.hitsNode(fills) })
+		return now.hides(m, m.Node) || !m.HasRole() || cannotWrite && m == g.Master()
+	})
+	if g.WriteAcks() == 0 || !slices.Contains(nodes, g.Master()) || !g.Master().Leads() {
+		return false
+	}
+	holders := slices.DeleteFunc(slices.Clone(nodes), func(m *deploy.Machine) bool { return m == g.Master() || !m.IsHolder() })
+	resyncs := slices.DeleteFunc(lasting, func(s *strike) bool { return s.kind.name != fullResync }) // each occupies a replica
+	return len(holders)-len(resyncs) >= g.WriteAcks()
 }
 
 func (c *chronicle) isFelt(s *strike) bool {

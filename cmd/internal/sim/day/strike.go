@@ -56,6 +56,7 @@ type strike struct {
 	farEnd    *deploy.Machine   // set if the fault shows on only one link
 	erratic   bool              // its effect depends on chance or on the traffic, so what works now may fail in a moment
 	alone     bool              // the group had no other machine
+	onlyProxy bool              // the group had no other machine with a proxy
 	rollsBack bool              // it leaves a node a valid file of an earlier time
 	detail    string
 	from, to  time.Time // to is zero while it lasts
@@ -72,6 +73,7 @@ func (d *day) begin(e event, st style) *strike {
 	}
 	s := &strike{event: e, day: d, style: st, group: d.sites.choose(e.atStandby), from: time.Now()}
 	s.machine, s.alone = s.victim(), len(s.group.Machines()) == 1
+	s.onlyProxy = len(servers(s.group)) == 1
 	if e.joblessAfter > 0 {
 		s.sendCommuters()
 	}

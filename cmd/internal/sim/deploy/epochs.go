@@ -31,6 +31,13 @@ func (m *Machine) HasRole() bool {
 	return n != nil && any(n).(promisingNode).HasRole()
 }
 
+// IsHolder reports whether the machine's node knows that its acknowledgements count. After a crash, that needs a leading
+// sentinel.
+func (m *Machine) IsHolder() bool {
+	n := m.Backend()
+	return n != nil && n.Stream.CommitInfo().IsHolder()
+}
+
 // CheckEpochs checks invariant 1 of docs/internals/safety.md against what earlier calls have seen.
 func (g *Group) CheckEpochs() error {
 	for _, m := range g.machines {

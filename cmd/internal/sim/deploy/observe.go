@@ -143,5 +143,8 @@ func (g *Group) EndedWithLoss(epoch uint64) bool {
 	return slices.ContainsFunc(g.seen.beforeLoss, func(t topology.Topology) bool { return t.Epoch == epoch })
 }
 
+// IsSingle reports whether the sentinels know no node but the latest master.
+func (g *Group) IsSingle() bool { return len(g.seen.served.Replicas) == 0 }
+
 // WriteAcks returns the write-acks in effect at the latest master.
 func (g *Group) WriteAcks() int { return g.seen.served.WriteAcks }

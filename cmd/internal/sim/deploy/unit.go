@@ -155,6 +155,8 @@ func (m *Machine) witnessConfig() string {
 	text := fmt.Sprintf("bind = [\"0.0.0.0\"]\ndir = %q\njoin = %q\n", filepath.Dir(m.Sentinel.file()), m.group.servers()[0].at(sentinelPort))
 	if m.group.Spec.Password != "" {
 		text += fmt.Sprintf("password-file = %q\n", PasswordFile)
+	} else {
+		text += "protected-mode = false\n"
 	}
 	return text + fmt.Sprintf("[raft]\nid = %q\nadvertise = %q\n", witnessID, m.at(RaftPort))
 }

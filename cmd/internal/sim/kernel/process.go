@@ -78,6 +78,9 @@ func (p *Process) Impaired() bool {
 	return !p.Runs() || p.pauses+p.starvations+p.diskFaults+p.machine.disk.syncFaults > 0 || p.machine.disk.delay > 0
 }
 
+// DiskFails reports whether a fault makes the process's writes to files fail.
+func (p *Process) DiskFails() bool { return p.diskFaults > 0 }
+
 // Kill is SIGKILL: the process makes no further system call, and its descriptors are closed.
 func (p *Process) Kill() {
 	if p.dead {

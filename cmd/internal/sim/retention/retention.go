@@ -15,6 +15,7 @@ import (
 const (
 	watchEvery   = 50 * time.Millisecond
 	deposedLimit = 5 * time.Second // for which a replaced master may still send what needs no replica
+	retryLimit   = time.Second     // until a node writes to a disk that works again
 )
 
 // observedBacklog is what the overlay adds to a node's backlog.
@@ -48,6 +49,9 @@ type duty struct {
 	master   *deploy.Machine
 	uploaded uint64 // the end of the backup, or 0
 	covered  bool   // see load
+
+	stream   string // its replication ID
+	unstored bool   // it may send a standby writes that its failed disk lacks
 }
 
 // Watch begins a record. It sends no requests.
@@ -76,6 +80,8 @@ func (r *Record) observe() {
 			d.released = max(d.released, a.Until+1)
 		}
 	}
+	d.stream = n.Stream.History().ID
+	d.unstored = len(r.group.Machines()) == 1 && n.Config().AppendFsync != "always" && m.Node.Process().DiskFails()
 	d.covered = r.loadOf(m).covered
 	r.duties = append(r.duties, d)
 	r.observeLoads(m)
@@ -105,11 +111,14 @@ func extent(n *backend.Node) (origin, end, size uint64) {
 	return any(n.Stream.Backlog()).(observedBacklog).Extent()
 }
 
-// Lost reports whether a point lies in a part of the stream whose loss the group has announced. A replaced master that
-// was cut off may deliver that part much later.
+// Lost reports whether a point lies in a part of the stream whose loss the group has announced, or that a group of one
+// node could not store before it ended. A replaced master that was cut off may deliver that part much later.
 func (r *Record) Lost(p protocol.StreamPoint) bool {
 	m := r.group.Master()
-	if m == nil || m.Backend() == nil || !r.group.EndedWithLoss(p.Epoch) {
+	if m == nil || m.Backend() == nil {
+		return false
+	}
+	if !r.group.EndedWithLoss(p.Epoch) && !r.endedUnstored(p.ID) {
 		return false
 	}
 	for _, a := range m.Backend().Stream.History().Ancestors() {
@@ -118,6 +127,21 @@ func (r *Record) Lost(p protocol.StreamPoint) bool {
 		}
 	}
 	return false
+}
+
+// endedUnstored reports whether the master of a stream has ended before it could store what its failed disk had refused.
+func (r *Record) endedUnstored(id string) bool {
+	var failed, ended time.Time
+	for _, d := range r.duties {
+		if d.stream != id {
+			continue
+		}
+		ended = d.at
+		if d.unstored {
+			failed = d.at
+		}
+	}
+	return !failed.IsZero() && ended.Sub(failed) < retryLimit
 }
 
 // Excuses reports whether the group may have been unable to continue its stream at an offset, between two times.

@@ -24,7 +24,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
 	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
 	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader, "leader-deaf-to-proxies": leaderDeafToProxies,
-	"master-deaf-to-proxies": masterDeafToProxies,
+	"master-deaf-to-proxies": masterDeafToProxies, "lone-power-cut": lonePowerCut,
 }
 
 func main() {
@@ -47,6 +47,12 @@ func settings(story, writeAcks string) map[string]string {
 	s := map[string]string{"sentinel.write-acks": writeAcks, "node.event-loops": "1", "proxy.event-loops": "2"}
 	if story == "rolled-back-file" {
 		s["appendfsync"], s["write-acks-durable"] = "always", "yes"
+	}
+	if story == "priority-zero-after-power-cut" {
+		s["appendfsync"] = "no"
+	}
+	if story == "lost-reset" || story == "deaf-leader-at-master" { // their clients stay with a proxy that is cut off
+		s["load-balanced"] = "no"
 	}
 	return s
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -46,6 +47,29 @@ func laterPowerCut(g *deploy.Group, _ []*deploy.Machine) {
 	}
 }
 
+// lonePowerCut takes the power from a master without replicas just after its reply, several times. It must serve again
+// without them, and no loss may be announced. With write-acks 0 it does not sync, so the sentinels must announce one.
+func lonePowerCut(g *deploy.Group, replicas []*deploy.Machine) {
+	master, syncs := g.Master(), g.WriteAcks() > 0
+	each(replicas, func(m *deploy.Machine) { m.Node.Stop() })
+	defer each(replicas, startNode)
+	time.Sleep(10 * time.Second)
+	for _, before := range []string{"PING", "BGREWRITEAOF", "BGSAVE"} {
+		send(g, master.NodeAddr(), before)
+		send(g, master.NodeAddr(), "SET", "last", "value")
+		master.PowerOff()
+		master.Boot()
+		time.Sleep(10 * time.Second)
+		if announced := len(g.AnnouncedLosses()) > 0; announced == syncs {
+			panic(fmt.Sprintf("after %s, a loss was announced: %t", before, announced))
+		}
+		if !syncs {
+			return
+		}
+		send(g, master.NodeAddr(), "RENAME", "last", "kept") // fails if the key is lost
+	}
+}
+
 // powerCutAfterFailedSync restarts all nodes after their syncs have failed, before any has rewritten its files. They
 // load writes that only the page cache has. A later power cut must not leave a hole before the newer writes.
 func powerCutAfterFailedSync(g *deploy.Group, _ []*deploy.Machine) {
@@ -67,6 +91,11 @@ func powerCutAfterFailedSync(g *deploy.Group, _ []*deploy.Machine) {
 
 		each(g.Machines(), (*deploy.Machine).PowerOff)
 		each(g.Machines(), (*deploy.Machine).Boot)
+		time.Sleep(5 * time.Second)
+		if g.MayWaitForRepair() { // the power cut has torn the last records; after an earlier hole, this drops the keys
+			must(g.CheckDamage())
+			each(g.DamagedNodes(), (*deploy.Machine).Repair)
+		}
 		must(g.AwaitWhole(time.Minute))
 		send(g, endpoint, "RENAME", "before", "kept") // fails if the key is missing
 		send(g, endpoint, "RENAME", "after", "kept")

@@ -28,8 +28,8 @@ func priorityZero(g *deploy.Group, replicas []*deploy.Machine) {
 	send(g, behind[0].Endpoint(), "RENAME", "last", "kept") // fails if the key is lost
 }
 
-// priorityZeroAfterPowerCut gives priority 0 to all replicas, so the master acknowledges writes alone. It then loses
-// power, and returns without its last write. The group must wait, because the replicas have that write.
+// priorityZeroAfterPowerCut gives priority 0 to all replicas, so the master acknowledges writes alone. It never
+// syncs, loses power, and returns without its last write. The group must wait, because the replicas have that write.
 func priorityZeroAfterPowerCut(g *deploy.Group, _ []*deploy.Machine) {
 	if g.WriteAcks() == 0 {
 		return // such a group may lose the writes

@@ -94,7 +94,7 @@ func (t *trial) outcome() string {
 
 // mayLose returns how many writes may be missing from all intact files and running nodes.
 func (t *trial) mayLose() int {
-	unwritten := t.crash && !t.durable && (t.restartAll || t.hasOnlyCopy())
+	unwritten := t.crash && !t.durable && (t.state.isSingle() || t.restartAll && t.state != lowered)
 	switch {
 	case t.is(data) && t.state.isSingle():
 		return t.written

@@ -20,14 +20,14 @@ type Facts struct {
 	// Disconnections are the times in which a proxy ended, the floating address moved, or the clients' own connections
 	// were broken. They excuse the end of a connection that existed then.
 	Disconnections Spans
-	// Probations are the times after a load-balanced proxy's session may have ended. They excuse the refusal of a
+	// Probations are the times after a proxy's balanced session may have ended. They excuse the refusal of a
 	// connection whose handshake a network fault has delayed.
 	Probations Spans
 	// Moves are the moments at which another machine took a floating address. They excuse nothing: the requests that
 	// were given up at the former holder must not take effect once the next one has answered.
 	Moves Spans
-	// Absences are the times in which a load-balanced proxy was frozen or isolated, for longer than SessionBound. Like
-	// Moves, they excuse nothing, and fence the requests that were given up.
+	// Absences are the times in which a proxy of protected clients was frozen or isolated, for longer than SessionBound.
+	// Like Moves, they excuse nothing, and fence the requests that were given up.
 	Absences Spans
 	// Jobless are the times in which a proxy had been silent for so long that it must take no job.
 	Jobless Spans
@@ -69,7 +69,8 @@ type Reign struct {
 	// OwnChange is when its node changed its data as a replica; zero if never. Its stream proves nothing from before.
 	OwnChange time.Time
 	// LeftBehind are the times in which a proxy was cut off together with the master that this one has replaced in a
-	// failover. They excuse old data with fresh consistency, in the first 5 seconds of the reign.
+	// failover that was forced, or whose settings accept a loss. They excuse old data with fresh consistency, in the
+	// first 5 seconds of the reign.
 	LeftBehind Spans
 }
 

@@ -9,7 +9,7 @@ import (
 const (
 	maxReplicaLag = time.Second
 	replicaLag    = 1500 * time.Millisecond // max-replica-lag, and two of the polls by which a proxy measures it
-	cutOffGrace   = 5 * time.Second         // for which a fresh read may come from a replaced master
+	cutOffGrace   = 5 * time.Second         // see Reign.LeftBehind
 )
 
 // step is something that takes effect on a key at one moment between earliest and latest.

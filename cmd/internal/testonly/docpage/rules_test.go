@@ -79,20 +79,13 @@ func TestUsersPagesOmitTestsAndHistory(t *testing.T) {
 	}
 }
 
-// compose.yaml has no password. A variable in front of the command would not work in the shells of Windows.
-func TestComposeCommandsPublishOnLoopback(t *testing.T) {
-	const env = "conf/loopback.env"
-	files, up := trackedFiles(t, "*.md", "compose.yaml", env), regexp.MustCompile(`docker[ -]compose (-\S+ \S+ )*up\b`)
-	for path, text := range files {
-		for _, command := range up.FindAllString(text, -1) {
-			if !strings.Contains(command, "--env-file "+env) {
-				t.Errorf("%s: %q publishes on every interface", path, command)
-			}
-		}
-	}
-	if compose := files["compose.yaml"]; !strings.Contains(files[env], "\nHOLDFAST_ADDRESS=127.0.0.1:\n") ||
-		strings.Count(compose, " ports:") != strings.Count(compose, ` ports: ["${HOLDFAST_ADDRESS:-}`) {
-		t.Errorf("%s does not limit every published port", env)
+// compose.yaml has no password by default.
+func TestComposePublishesOnLoopback(t *testing.T) {
+	compose := trackedFiles(t, "compose.yaml")["compose.yaml"]
+	published := strings.Count(compose, " ports:")
+	onLoopback := strings.Count(compose, ` ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}`)
+	if published == 0 || onLoopback != published {
+		t.Errorf("compose.yaml publishes %d ports, and only %d on loopback", published, onLoopback)
 	}
 }
 
