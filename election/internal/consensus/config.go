@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,7 +58,8 @@ type Config struct {
 
 // Network connects members within one process. Package memnet implements it.
 type Network interface {
-	Join(addr raft.ServerAddress, greeting func() Greeting) raft.Transport
+	// Join returns a member's transport, whose pending requests fail when ctx ends.
+	Join(ctx context.Context, addr raft.ServerAddress, greeting func() Greeting) raft.Transport
 	Greet(addr string) Greeting // its ID is empty if no member is open at addr
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/backend/netio/testkit"
+	"holdfast/election/internal/consensus/memnet"
 )
 
 // faultyNetwork calls a function after each AppendEntries has been answered, or before it if it has entries. The
@@ -26,18 +27,18 @@ type linkFault func(from, to string, req *raft.AppendEntriesRequest) error
 
 func (w *faultyNetwork) set(f linkFault) { w.fault.Store(&f) }
 
-func (w *faultyNetwork) Join(addr raft.ServerAddress, greeting func() Greeting) raft.Transport {
-	return faultyTransport{w.Network.Join(addr, greeting).(*raft.InmemTransport), w}
+func (w *faultyNetwork) Join(ctx context.Context, addr raft.ServerAddress, greeting func() Greeting) raft.Transport {
+	return faultyTransport{w.Network.Join(ctx, addr, greeting).(*memnet.Transport), w}
 }
 
 type faultyTransport struct {
-	*raft.InmemTransport
+	*memnet.Transport
 	network *faultyNetwork
 }
 
 func (t faultyTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	steps := []func() error{
-		func() error { return t.InmemTransport.AppendEntries(id, addr, req, resp) },
+		func() error { return t.Transport.AppendEntries(id, addr, req, resp) },
 		func() error { return (*t.network.fault.Load())(string(req.ID), string(id), req) },
 	}
 	if len(req.Entries) > 0 {
@@ -259,7 +260,7 @@ func TestLeaderGivesWayOnlyToAMemberThatCanWin(t *testing.T) {
 						return nil
 					}
 					if hasEntries {
-						_ = leader.transport.(faultyTransport).InmemTransport.AppendEntries("", raft.ServerAddress(follower.addr), req, new(raft.AppendEntriesResponse))
+						_ = leader.transport.(faultyTransport).Transport.AppendEntries("", raft.ServerAddress(follower.addr), req, new(raft.AppendEntriesResponse))
 					}
 					return errors.New("dropped")
 				})
@@ -294,7 +295,7 @@ func TestLeaderGivesWayToTheLongestLog(t *testing.T) {
 						return nil
 					}
 					if to == ahead.ID() {
-						_ = leader.transport.(faultyTransport).InmemTransport.AppendEntries("", raft.ServerAddress(ahead.addr), req, new(raft.AppendEntriesResponse))
+						_ = leader.transport.(faultyTransport).Transport.AppendEntries("", raft.ServerAddress(ahead.addr), req, new(raft.AppendEntriesResponse))
 					}
 					return errors.New("dropped")
 				})

@@ -52,7 +52,7 @@ func newVoter(t *testing.T) *voter {
 	v.cfg = Config{ID: "s1", Members: []Member{{"s1", "s1"}, {"s2", "s2"}, {"s3", "s3"}}, Dir: t.TempDir(), Network: memnet.New[Greeting](),
 		NoSync: true, Logger: slog.New(slog.DiscardHandler), wrapDisk: func(d disk) disk { v.disk.disk = d; return v.disk }}
 	for _, id := range rivalIDs {
-		v.rivals[id] = v.cfg.Network.Join(raft.ServerAddress(id), nil)
+		v.rivals[id] = v.cfg.Network.Join(t.Context(), raft.ServerAddress(id), nil)
 		go v.follow(v.rivals[id].Consumer())
 	}
 	t.Cleanup(v.cutPower)

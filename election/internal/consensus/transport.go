@@ -35,7 +35,7 @@ func (n *Node) listen() (raft.Transport, error) {
 		return nil, errors.New("raft: no address: set raft.advertise to the address at which the other sentinels reach this one")
 	}
 	if n.cfg.Network != nil {
-		return n.cfg.Network.Join(raft.ServerAddress(own), n.greeting), nil
+		return n.cfg.Network.Join(n.ctx, raft.ServerAddress(own), n.greeting), nil
 	}
 	at := n.cfg.Listen
 	if at == "" {

@@ -1,6 +1,7 @@
 package memnet
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 
@@ -14,12 +15,12 @@ type DropsEntries[G any] struct {
 }
 
 // Join implements consensus.Network.
-func (w *DropsEntries[G]) Join(addr raft.ServerAddress, greeting func() G) raft.Transport {
-	return droppingTransport{w.Network.Join(addr, greeting).(*raft.InmemTransport), &w.From}
+func (w *DropsEntries[G]) Join(ctx context.Context, addr raft.ServerAddress, greeting func() G) raft.Transport {
+	return droppingTransport{w.Network.Join(ctx, addr, greeting).(*Transport), &w.From}
 }
 
 type droppingTransport struct {
-	*raft.InmemTransport
+	*Transport
 	from *atomic.Value
 }
 
@@ -27,5 +28,5 @@ func (t droppingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	if len(req.Entries) > 0 && t.from.Load() == string(t.LocalAddr()) {
 		return errors.New("memnet: the entries were dropped")
 	}
-	return t.InmemTransport.AppendEntries(id, addr, req, resp)
+	return t.Transport.AppendEntries(id, addr, req, resp)
 }

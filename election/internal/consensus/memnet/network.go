@@ -2,6 +2,7 @@
 package memnet
 
 import (
+	"context"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -11,23 +12,22 @@ import (
 // consensus.Greeting, which this package cannot import, because the tests of consensus import this one.
 type Network[G any] struct {
 	mu      sync.Mutex
-	members map[raft.ServerAddress]*raft.InmemTransport
+	members map[raft.ServerAddress]*Transport
 	greets  map[raft.ServerAddress]func() G
 	cut     map[[2]raft.ServerAddress]bool
 }
 
 // New returns a network without members.
 func New[G any]() *Network[G] {
-	return &Network[G]{members: map[raft.ServerAddress]*raft.InmemTransport{}, greets: map[raft.ServerAddress]func() G{}, cut: map[[2]raft.ServerAddress]bool{}}
+	return &Network[G]{members: map[raft.ServerAddress]*Transport{}, greets: map[raft.ServerAddress]func() G{}, cut: map[[2]raft.ServerAddress]bool{}}
 }
 
 // Join implements consensus.Network.
-func (w *Network[G]) Join(addr raft.ServerAddress, greeting func() G) raft.Transport {
+func (w *Network[G]) Join(ctx context.Context, addr raft.ServerAddress, greeting func() G) raft.Transport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, t := raft.NewInmemTransport(addr)
+	t := &Transport{ctx: ctx, addr: addr, requests: make(chan raft.RPC, backlog), route: w.route}
 	w.members[addr], w.greets[addr] = t, greeting
-	w.wire()
 	return t
 }
 
@@ -53,19 +53,14 @@ func (w *Network[G]) set(a, b string, cut bool) {
 	defer w.mu.Unlock()
 	w.cut[[2]raft.ServerAddress{raft.ServerAddress(a), raft.ServerAddress(b)}] = cut
 	w.cut[[2]raft.ServerAddress{raft.ServerAddress(b), raft.ServerAddress(a)}] = cut
-	w.wire()
 }
 
-func (w *Network[G]) wire() {
-	for from, t := range w.members {
-		for to, peer := range w.members {
-			switch {
-			case from == to:
-			case w.cut[[2]raft.ServerAddress{from, to}]:
-				t.Disconnect(to)
-			default:
-				t.Connect(to, peer)
-			}
-		}
+// route returns the transport that one member reaches at an address, or nil.
+func (w *Network[G]) route(from, to raft.ServerAddress) *Transport {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cut[[2]raft.ServerAddress{from, to}] {
+		return nil
 	}
+	return w.members[to]
 }
