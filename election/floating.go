@@ -51,7 +51,7 @@ func (f *floatingAddress) hear(l *loop, state *group.State, g *group.Group, r to
 	leads := l.leads() && l.s.raft.HearsMajority() // a leader that is cut off must not keep its own proxy out of doubt
 	reply := topology.FloatingReply{Floating: g.Floating.In(g.Opened.Epoch), Leads: leads, Listed: f.clients.Update(r, now)}
 	reply.Wake = f.clients.Take(r, now)
-	reply.HolderFails, reply.HolderServes = v.HolderFails(), v.HolderServes()
+	reply.HolderFails, reply.HolderUnproven, reply.HolderServes = v.HolderFails(), v.HolderUnproven(), v.HolderServes()
 	if r.Machine != l.id && r.Host != "" {
 		reply.Ports = f.endpoints.results(l, r, r.Holds || reply.HolderFails, now)
 	}

@@ -101,7 +101,8 @@ type FloatingReply struct {
 	Listed  int              `json:"listed,omitempty"`  // the length of the sender's list
 	Wake    []FloatingClient `json:"wake,omitempty"`    // clients of former holders, for a sender that holds the address
 
-	Ports        []FloatingPort `json:"ports,omitempty"`         // the sender's, as this sentinel finds them
-	HolderFails  bool           `json:"holder_fails,omitempty"`  // so the sender should test its own way to the master thoroughly
-	HolderServes bool           `json:"holder_serves,omitempty"` // so the sender may report less often
+	Ports          []FloatingPort `json:"ports,omitempty"`           // the sender's, as this sentinel finds them
+	HolderFails    bool           `json:"holder_fails,omitempty"`    // so the sender should test its own way to the master thoroughly
+	HolderUnproven bool           `json:"holder_unproven,omitempty"` // so the sender should report a master that it does not reach
+	HolderServes   bool           `json:"holder_serves,omitempty"`   // so the sender may report less often
 }

@@ -118,6 +118,19 @@ func (v View) HolderFails() bool {
 	return m.isLive(v.Now) && !m.fit.passes
 }
 
+// HolderUnproven reports whether the holder has the master, and the other machines reach neither that nor a client
+// port there. No test that the holder passes has then crossed the network. One other machine is not enough, because
+// the fault could as well be its own.
+func (v View) HolderUnproven() bool {
+	others := slices.DeleteFunc(v.live(), func(m machine) bool { return m.Machine == v.Holder })
+	if v.Holder != v.Master || len(others) < 2 {
+		return false
+	}
+	isOpen := func(p topology.FloatingPort) bool { return p.State == topology.PortOpen }
+	reachesMaster := func(m machine) bool { return m.ReachesMaster }
+	return !slices.ContainsFunc(v.Machines[v.Holder].Ports, isOpen) && !slices.ContainsFunc(others, reachesMaster)
+}
+
 // HolderServes reports whether the holder is heard, has the address, and would serve a client.
 func (v View) HolderServes() bool {
 	m := v.Machines[v.Holder]

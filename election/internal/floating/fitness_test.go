@@ -175,3 +175,26 @@ func TestConditionsOfAilments(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenTheHolderIsUnproven(t *testing.T) {
+	unproven := port(0)
+	for _, c := range []struct {
+		name, master string
+		a, b, c      ailment
+		want         bool
+	}{
+		{"all is well", "a", well, well, well, false},
+		{"it passes only its own tests", "a", unproven, noMaster, noMaster, true},
+		{"only one other machine reports", "a", unproven, noMaster, silent, false},
+		{"its port is open", "a", well, noMaster, noMaster, false},
+		{"another machine reaches its node", "a", unproven, noMaster, well, false},
+		{"it reaches a master elsewhere", "b", unproven, noMaster, noMaster, false},
+	} {
+		v := healthyView()
+		v.Master = c.master
+		v.pass(time.Second, c.a, c.b, c.c)
+		if got := v.HolderUnproven(); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}

@@ -136,7 +136,8 @@ func (h *heartbeat) exchange(ctx context.Context) (more bool, err error) {
 	}
 	reply.Floating = reply.In(cmp.Or(reply.Epoch, t.Epoch)) // a sentinel of 0.3.0 names no epoch
 	h.outside.hear(reply, time.Now())
-	if p := h.awaited.Load(); p != nil && reply.HolderFails && !r.ReachesMaster {
+	clientsMayWait := reply.HolderFails || reply.HolderUnproven
+	if p := h.awaited.Load(); p != nil && clientsMayWait && !r.ReachesMaster {
 		h.SuspectMaster(p.epoch, p.since) // the sentinels replace a master only if most proxies miss it, and most are idle
 	}
 	h.hear(reply, asked)

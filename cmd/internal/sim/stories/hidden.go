@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"holdfast/backend/client"
@@ -23,6 +24,34 @@ func hiddenIdleMaster(g *deploy.Group, _ []*deploy.Machine) {
 	defer kernel.Impair(kernel.Impairment{To: victim.Machine, Ports: victim.Node.Ports[:1]})()
 	time.Sleep(15 * time.Second)
 	writeBeside(g, victim)
+}
+
+// hiddenMasterAtHolder drops the large packets for the machine that has the master and the floating address, and closes
+// its client port to the other machines. Small requests keep arriving, so that machine passes all of its own tests.
+func hiddenMasterAtHolder(g *deploy.Group, _ []*deploy.Machine) {
+	victim := leaderAtHolder(g)
+	masterAtLeader(g)
+	time.Sleep(10 * time.Second)
+	rules := []kernel.Impairment{{To: victim.Machine, LargerThan: 600}}
+	for _, m := range besides(g, victim) {
+		rules = append(rules, kernel.Impairment{From: m.Machine, To: victim.Machine, Ports: victim.Proxy.Ports, Opening: true})
+	}
+	defer kernel.Impair(rules...)()
+	for began := time.Now(); g.Holder() == victim; time.Sleep(200 * time.Millisecond) {
+		if time.Since(began) > 10*time.Second {
+			panic("the address has not left the machine that drops large packets")
+		}
+		knock(g, g.Address())
+	}
+	send(g, g.Address(), "SET", "key", strings.Repeat("v", 9000))
+}
+
+// knock opens a connection and closes it again. It may fail while the address moves.
+func knock(g *deploy.Group, addr string) {
+	c, err := client.Dial(context.Background(), addr, client.Options{Password: g.Spec.Password, Timeout: 500 * time.Millisecond})
+	if err == nil {
+		c.Close()
+	}
 }
 
 // masterAtLeader moves the master to the leader's machine, and returns that machine.
