@@ -19,7 +19,6 @@ const (
 	PhraseUnknownRequest = "ERR unknown request"                   // the leader is older than the sentinel that forwards to it
 	PhraseMaybeDone      = "may have been carried out"             // the leader's reply was lost
 	PhraseNoSuchMember   = "ERR no sentinel "                      // the sentinel to remove is not a member
-	PhraseRaftUnreached  = "raft cannot reach"                     // a removal would leave no majority
 	PhraseUnknownCall    = "does not know the call"                // the address agent is older than its caller
 	PhraseNotLeader      = "NOTLEADER this sentinel does not lead" // a whole reply
 	PhraseReplicaOf      = "NOTMASTER this node is a replica of "  // the master's address follows

@@ -17,7 +17,6 @@ func TestPhrasesAreThoseOfTheReleases(t *testing.T) {
 		PhraseUnknownRequest: "ERR unknown request",
 		PhraseMaybeDone:      "may have been carried out",
 		PhraseNoSuchMember:   "ERR no sentinel ",
-		PhraseRaftUnreached:  "raft cannot reach",
 		PhraseUnknownCall:    "does not know the call",
 		PhraseNotLeader:      "NOTLEADER this sentinel does not lead",
 		PhraseReplicaOf:      "NOTMASTER this node is a replica of ",

@@ -19,8 +19,12 @@ import (
 	"holdfast/election/topology"
 )
 
-// stepWait is the time limit for each step of a removal.
-const stepWait = time.Minute
+const (
+	// stepWait is the time limit for each step of a removal.
+	stepWait = time.Minute
+	// electionWait is how long a removal waits for a leader that hears a majority of the remaining machines.
+	electionWait = 10 * time.Second
+)
 
 // removal takes one machine out of a group.
 type removal struct {
@@ -42,11 +46,11 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 		return err
 	}
 	r := removal{host: host, group: group}
-	members, err := r.connect(ctx, t, slices.Concat(t.Sentinels, sentinels))
+	members, err := r.awaitMajority(ctx, t, sentinels)
 	if err != nil {
 		return err
 	}
-	id, remaining, err := r.check(members, t)
+	id, remaining, err := r.identify(members, t)
 	if err != nil {
 		return err
 	}
@@ -82,6 +86,20 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 
 func (r *removal) isHere(addr string) bool { return hostOf(addr) == r.host }
 
+// awaitMajority connects to a sentinel of the machines that remain, and returns the raft members. A machine is often
+// removed just after it has stopped, while the others still elect a leader.
+func (r *removal) awaitMajority(ctx context.Context, t *topology.Topology, sentinels []string) ([]view.Member, error) {
+	for deadline := time.Now().Add(electionWait); ; {
+		members, err := r.connect(ctx, t, slices.Concat(t.Sentinels, sentinels))
+		if err == nil {
+			err = r.checkMajority(members)
+		}
+		if err == nil || time.Now().After(deadline) || !pause(ctx) {
+			return members, err
+		}
+	}
+}
+
 // connect chooses a sentinel of t's group on another machine, and returns the raft members.
 func (r *removal) connect(ctx context.Context, t *topology.Topology, sentinels []string) ([]view.Member, error) {
 	for _, addr := range slices.DeleteFunc(sentinels, r.isHere) {
@@ -97,27 +115,35 @@ func (r *removal) connect(ctx context.Context, t *topology.Topology, sentinels [
 	return nil, fmt.Errorf("cannot remove %s: no other machine has a sentinel that knows a leader; see holdfast status", r.host)
 }
 
-// check refuses a removal that cannot succeed, before anything has changed. It returns the raft ID of the
-// machine's sentinel, or "" if only its node is left, and the other machines.
-func (r *removal) check(members []view.Member, t *topology.Topology) (id string, remaining []string, _ error) {
+// checkMajority refuses a removal after which too few of the members would be reachable.
+func (r *removal) checkMajority(members []view.Member) error {
+	remaining := slices.DeleteFunc(slices.Clone(members), func(m view.Member) bool { return r.isHere(m.Addr) })
 	var silent []string
-	for _, m := range members {
-		switch {
-		case r.isHere(m.Addr) && id != "":
-			return "", nil, fmt.Errorf("%s has several sentinels, so holdfast serve does not run it: use SENTINEL RAFT REMOVE", r.host)
-		case r.isHere(m.Addr):
-			id = m.ID
-			continue
-		case !m.Heard:
+	for _, m := range remaining {
+		if !m.Heard {
 			silent = append(silent, hostOf(m.Addr))
 		}
-		remaining = append(remaining, hostOf(m.Addr))
 	}
-	switch {
-	case id == "" && !r.hasNode(t):
+	if len(remaining)-len(silent) < supervise.Majority(len(remaining)) {
+		return fmt.Errorf("without %s, no majority of the machines would be reachable: start or remove %s first", r.host, list(silent))
+	}
+	return nil
+}
+
+// identify returns the raft ID of the machine's sentinel, or "" if only its node is left, and the other machines.
+func (r *removal) identify(members []view.Member, t *topology.Topology) (id string, remaining []string, _ error) {
+	for _, m := range members {
+		switch {
+		case !r.isHere(m.Addr):
+			remaining = append(remaining, hostOf(m.Addr))
+		case id != "":
+			return "", nil, fmt.Errorf("%s has several sentinels, so holdfast serve does not run it: use SENTINEL RAFT REMOVE", r.host)
+		default:
+			id = m.ID
+		}
+	}
+	if id == "" && !r.hasNode(t) {
 		return "", nil, fmt.Errorf("%s is not in the group, whose machines are %s", r.host, list(remaining))
-	case len(remaining)-len(silent) < supervise.Majority(len(remaining)):
-		return "", nil, fmt.Errorf("without %s, no majority of the machines would be reachable: start or remove %s first", r.host, list(silent))
 	}
 	return id, remaining, nil
 }
@@ -193,22 +219,33 @@ func (r *removal) isAwaited(t *topology.Topology) bool {
 	return !t.Serves() && needsOperator(t, stepWait) && r.hasNode(t)
 }
 
-// removeSentinel removes a raft member. It first lowers a quorum that exceeds a majority of the remaining
-// sentinels, so that they can still fail over when one of them is lost.
+// removeSentinel removes a raft member. A refusal is final only after electionWait, because the leader may change, and
+// a new one has not heard from everyone yet.
 func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
+	var refusedAt time.Time
+	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (done bool, err error) {
+		if err = r.lowerQuorum(ctx, remaining); err == nil {
+			_, err = r.do(ctx, "RAFT", "REMOVE", id)
+		}
+		switch {
+		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has succeeded
+			return true, nil
+		case strings.HasPrefix(err.Error(), "TRYAGAIN"):
+			return false, err
+		}
+		refusedAt = cmp.Or(refusedAt, time.Now())
+		return time.Since(refusedAt) > electionWait, err
+	})
+}
+
+// lowerQuorum lowers a quorum that exceeds a majority of the remaining sentinels, so that they can still fail over when
+// one of them is lost.
+func (r *removal) lowerQuorum(ctx context.Context, remaining int) error {
 	v, err := r.do(ctx, "MASTER", r.group)
 	if quorum, _ := strconv.Atoi(v.Pairs()["quorum"].Text); err == nil && quorum > supervise.Majority(remaining) {
 		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(supervise.Majority(remaining)))
 	}
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (bool, error) {
-		v, err := r.do(ctx, "RAFT", "REMOVE", id)
-		unheard := strings.Contains(v.Text, protocol.PhraseRaftUnreached) && time.Since(began) < restartWait // a new leader has not heard from everyone yet
-		return !strings.HasPrefix(v.Text, "TRYAGAIN") && !unheard, err
-	})
+	return err
 }
 
 // tryToForget is the step that repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.

@@ -65,7 +65,7 @@ func (v *View) mayRemove(id string) error {
 	case len(left) == 0:
 		return fmt.Errorf("ERR %s is the only sentinel: without it there is no failover", id)
 	case len(left)-len(silent) < len(left)/2+1:
-		return fmt.Errorf("ERR without %s no majority would be left that can replace a master: %s would remain, and "+protocol.PhraseRaftUnreached+" %s. Start or remove the unreachable sentinels first",
+		return fmt.Errorf("ERR without %s no majority would be left that can replace a master: %s would remain, and raft cannot reach %s. Start or remove the unreachable sentinels first",
 			id, strings.Join(left, ", "), strings.Join(silent, ", "))
 	}
 	return nil

@@ -83,6 +83,7 @@ func TestServeKeepsARemovedMachineOut(t *testing.T) {
 		rest.each((*server).stop)
 		removed.start()
 		removed.await(":26379", "PING")
+		removed.pid(":6379") // a machine that learns of its removal before its node runs refuses to start instead
 		rest.each((*server).start)
 		removed.awaitExit()
 		rest.awaitWhole()

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,8 +24,11 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"priority-zero-after-power-cut": priorityZeroAfterPowerCut, "power-cut-after-failed-sync": powerCutAfterFailedSync,
 	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
 	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader, "leader-deaf-to-proxies": leaderDeafToProxies,
-	"master-deaf-to-proxies": masterDeafToProxies, "lone-power-cut": lonePowerCut,
+	"master-deaf-to-proxies": masterDeafToProxies, "lone-power-cut": lonePowerCut, "remove-leader": removeLeader,
+	"hidden-master-at-holder": hiddenMasterAtHolder,
 }
+
+var withFloatingAddress = []string{"leader-deaf-to-proxies", "master-deaf-to-proxies", "hidden-master-at-holder"}
 
 func main() {
 	kernel.Run(1, func() int {
@@ -33,7 +36,7 @@ func main() {
 		operator.Run("story", func() {
 			g := deploy.Start(deploy.Spec{
 				Name: "m", Net: netip.MustParsePrefix("192.0.2.0/24"), Machines: 5, Password: "password-of-a-story",
-				Settings: settings(os.Args[1], os.Args[2]), Floating: strings.HasSuffix(os.Args[1], "-deaf-to-proxies"),
+				Settings: settings(os.Args[1], os.Args[2]), Floating: slices.Contains(withFloatingAddress, os.Args[1]),
 			}, operator, must)
 			must(g.AwaitWhole(time.Minute))
 			stories[os.Args[1]](g, besides(g, g.Master()))
@@ -104,6 +107,15 @@ func removeTwo(g *deploy.Group, replicas []*deploy.Machine) {
 	time.Sleep(20 * time.Second)
 	must(g.Leave(replicas[0]))
 	must(g.Leave(replicas[1]))
+}
+
+// removeLeader removes the leader's machine during the slow election that its loss causes.
+func removeLeader(g *deploy.Group, _ []*deploy.Machine) {
+	leader := g.Leader()
+	leader.PowerOff()
+	time.AfterFunc(3*time.Second, kernel.Impair(kernel.Impairment{Ports: []uint16{deploy.RaftPort}}))
+	time.Sleep(time.Second)
+	must(g.Leave(leader))
 }
 
 func must(err error) {
