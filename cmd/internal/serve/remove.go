@@ -219,17 +219,19 @@ func (r *removal) isAwaited(t *topology.Topology) bool {
 	return !t.Serves() && needsOperator(t, stepWait) && r.hasNode(t)
 }
 
-// removeSentinel removes a raft member. A refusal is final only after electionWait, because the leader may change, and
-// a new one has not heard from everyone yet.
+// removeSentinel removes a raft member, and waits until the topology lacks it. Only then is the removal committed, and
+// the machine's node barred from joining again. A refusal is final only after electionWait, because the leader may
+// change, and a new one has not heard from everyone yet.
 func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
 	var refusedAt time.Time
-	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (done bool, err error) {
-		if err = r.lowerQuorum(ctx, remaining); err == nil {
+	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		err = r.lowerQuorum(ctx, remaining)
+		if err == nil {
 			_, err = r.do(ctx, "RAFT", "REMOVE", id)
 		}
 		switch {
-		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has succeeded
-			return true, nil
+		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has removed it
+			return !slices.ContainsFunc(t.Sentinels, r.isHere), nil
 		case strings.HasPrefix(err.Error(), "TRYAGAIN"):
 			return false, err
 		}
