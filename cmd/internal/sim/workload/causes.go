@@ -61,9 +61,14 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "UNBLOCKED": // as when a Redis becomes a replica
 		return c.Standby.during(o) && o.blocksFor() > 0
 	case "NOSCRIPT":
-		return o.name() == "EVALSHA" && (c.mayHaveLost(o.basis) || c.Standby.during(o) || c.Standby.during(o.basis))
+		return o.name() == "EVALSHA" && (c.mayHaveForgotten(o.basis) || c.Standby.during(o))
 	}
 	return false
+}
+
+// mayHaveForgotten reports whether the group may lack the script of a SCRIPT LOAD.
+func (c checker) mayHaveForgotten(load *operation) bool {
+	return c.mayHaveLost(load) || anyReaches(c.LoneCrashes, load) || c.Standby.during(load)
 }
 
 // explainsWait reports whether a fault has lasted until the end of o. If a fault has kept a blocking pop from reaching

@@ -19,6 +19,7 @@ func span(from, to int) Spans { return Spans{{From: at(from), To: at(to)}} }
 // happen to a connection.
 func parseHistory(text string) (h history) {
 	conns, watches, gets := map[string]*connection{}, map[string]*operation{}, map[string]*operation{}
+	var load *operation
 	for entry := range strings.SplitSeq(text, "|") {
 		entry, reply, _ := strings.Cut(strings.TrimSpace(entry), " = ")
 		f := strings.SplitN(entry, " ", 4)
@@ -43,6 +44,10 @@ func parseHistory(text string) (h history) {
 			gets[name] = o
 		case o.name() == "WATCH":
 			o.key, watches[name] = key{}, o
+		case o.name() == "SCRIPT":
+			o.key, o.reply, load = key{}, scriptDigest(o.commands[0][2]), o
+		case o.name() == "EVALSHA":
+			o.basis = load
 		case o.name() == "PUBLISH":
 			o.key.use = subscriptions
 		}
@@ -154,6 +159,9 @@ func TestCheck(t *testing.T) {
 		{"write after a lone crash", crashed, unwritten + "a1 190 310 SET k w GET = u", ""},
 		{"unknown at a full disk", fullDisk, "a1 100 101 SET k u = -UNKNOWN", noCause},
 		{"unknown at a lone master's full disk", crashed, "a1 100 101 SET k u = -UNKNOWN", ""},
+		{"lone crash forgets a new script", crashed, "a1 100 101 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", ""},
+		{"lone crash forgets an older script", crashed, "a1 0 1 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", noCause},
+		{"full disk forgets a script", fullDisk, "a1 100 101 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", noCause},
 		{"lone crash after the disk has recovered", crashed, unwritten + "a1 160 161 SET k w = +OK | a1 400 401 GET k = v", noOrder},
 
 		{"error without a fault", calm, "a1 0 15000 SET k u = -UNAVAILABLE", noCause},

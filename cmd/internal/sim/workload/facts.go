@@ -56,7 +56,7 @@ type Facts struct {
 	// excuse UNKNOWN for a write, which that master does not confirm to a proxy that has lost its connection.
 	LoneFullDisks Spans
 	// LoneCrashes are the restarts of that master in those times. They excuse the disappearance of a write that was
-	// not acknowledged, although a read has shown it.
+	// not acknowledged, although a read has shown it, and of a script that was cached meanwhile.
 	LoneCrashes []Loss
 }
 
@@ -151,5 +151,10 @@ func (f Facts) lossBetween(from, to instant) bool {
 
 // mayHaveLost reports whether a loss may have undone o.
 func (f Facts) mayHaveLost(o *operation) bool {
-	return slices.ContainsFunc(f.Losses, func(l Loss) bool { return instantOf(l.Since) <= o.ended && o.sent <= l.end() })
+	return anyReaches(f.Losses, o)
+}
+
+// anyReaches reports whether o may have taken effect in the time that one of the losses undoes.
+func anyReaches(losses []Loss, o *operation) bool {
+	return slices.ContainsFunc(losses, func(l Loss) bool { return instantOf(l.Since) <= o.ended && o.sent <= l.end() })
 }
