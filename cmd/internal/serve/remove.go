@@ -70,6 +70,9 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 			return fmt.Errorf("cannot remove the sentinel of %s: %w", host, err)
 		}
 	}
+	if err := r.until(ctx, r.hasDeparted); err != nil {
+		return fmt.Errorf("the sentinels have not committed the removal of %s: %w; see holdfast status, and repeat this command", host, err)
+	}
 	if err := r.until(ctx, r.tryToForget); err != nil {
 		return fmt.Errorf("the sentinel of %s is removed, but its node is still in the group: %w; stop that node, and repeat this command", host, err)
 	}
@@ -219,19 +222,18 @@ func (r *removal) isAwaited(t *topology.Topology) bool {
 	return !t.Serves() && needsOperator(t, stepWait) && r.hasNode(t)
 }
 
-// removeSentinel removes a raft member, and waits until the topology lacks it. Only then is the removal committed, and
-// the machine's node barred from joining again. A refusal is final only after electionWait, because the leader may
-// change, and a new one has not heard from everyone yet.
+// removeSentinel removes a raft member. A refusal is final only after electionWait, because the leader may change, and
+// a new one has not heard from everyone yet.
 func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
 	var refusedAt time.Time
-	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (done bool, err error) {
 		err = r.lowerQuorum(ctx, remaining)
 		if err == nil {
 			_, err = r.do(ctx, "RAFT", "REMOVE", id)
 		}
 		switch {
 		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has removed it
-			return !slices.ContainsFunc(t.Sentinels, r.isHere), nil
+			return true, nil
 		case strings.HasPrefix(err.Error(), "TRYAGAIN"):
 			return false, err
 		}
@@ -248,6 +250,12 @@ func (r *removal) lowerQuorum(ctx context.Context, remaining int) error {
 		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(supervise.Majority(remaining)))
 	}
 	return err
+}
+
+// hasDeparted is the step that waits until the topology lacks the machine's sentinel. Only then is its removal
+// committed, and its node barred from joining again.
+func (r *removal) hasDeparted(_ context.Context, t *topology.Topology) (bool, error) {
+	return !slices.ContainsFunc(t.Sentinels, r.isHere), nil
 }
 
 // tryToForget is the step that repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.

@@ -61,14 +61,19 @@ func (c checker) explainsError(o *operation, sameKey []*operation) bool {
 	case "UNBLOCKED": // as when a Redis becomes a replica
 		return c.Standby.during(o) && o.blocksFor() > 0
 	case "NOSCRIPT":
-		return o.name() == "EVALSHA" && (c.mayHaveForgotten(o.basis) || c.Standby.during(o))
+		return o.name() == "EVALSHA" && c.mayLackScript(o)
 	}
 	return false
 }
 
-// mayHaveForgotten reports whether the group may lack the script of a SCRIPT LOAD.
-func (c checker) mayHaveForgotten(load *operation) bool {
-	return c.mayHaveLost(load) || anyReaches(c.LoneCrashes, load) || c.Standby.during(load)
+// mayLackScript reports whether an EVALSHA may have met a node without its script.
+func (c checker) mayLackScript(o *operation) bool {
+	load := o.basis
+	if c.Standby.during(load) || c.Standby.during(o) {
+		return true
+	}
+	forgets := func(crash Loss) bool { return crash.mayUndo(load) && crash.start() <= o.ended }
+	return c.mayHaveLost(load) || slices.ContainsFunc(c.LoneCrashes, forgets)
 }
 
 // explainsWait reports whether a fault has lasted until the end of o. If a fault has kept a blocking pop from reaching

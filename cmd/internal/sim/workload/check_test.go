@@ -161,6 +161,7 @@ func TestCheck(t *testing.T) {
 		{"unknown at a lone master's full disk", crashed, "a1 100 101 SET k u = -UNKNOWN", ""},
 		{"lone crash forgets a new script", crashed, "a1 100 101 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", ""},
 		{"lone crash forgets an older script", crashed, "a1 0 1 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", noCause},
+		{"script is missing before a lone crash", crashed, "a1 100 101 SCRIPT LOAD s | a1 110 111 EVALSHA s 1 k v = -NOSCRIPT", noCause},
 		{"full disk forgets a script", fullDisk, "a1 100 101 SCRIPT LOAD s | a1 400 401 EVALSHA s 1 k v = -NOSCRIPT", noCause},
 		{"lone crash after the disk has recovered", crashed, unwritten + "a1 160 161 SET k w = +OK | a1 400 401 GET k = v", noOrder},
 

@@ -82,6 +82,8 @@ type Loss struct {
 	Since time.Time
 }
 
+func (l Loss) mayUndo(o *operation) bool { return instantOf(l.Since) <= o.ended && o.sent <= l.end() }
+
 // Span is a period in which something was true of an endpoint.
 type Span struct {
 	From, To time.Time // a zero To means that it has not ended
@@ -151,10 +153,5 @@ func (f Facts) lossBetween(from, to instant) bool {
 
 // mayHaveLost reports whether a loss may have undone o.
 func (f Facts) mayHaveLost(o *operation) bool {
-	return anyReaches(f.Losses, o)
-}
-
-// anyReaches reports whether o may have taken effect in the time that one of the losses undoes.
-func anyReaches(losses []Loss, o *operation) bool {
-	return slices.ContainsFunc(losses, func(l Loss) bool { return instantOf(l.Since) <= o.ended && o.sent <= l.end() })
+	return slices.ContainsFunc(f.Losses, func(l Loss) bool { return l.mayUndo(o) })
 }
