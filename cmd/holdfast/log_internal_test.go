@@ -64,10 +64,16 @@ func TestFullLogDropsLinesAndSaysSo(t *testing.T) {
 		for range 100 {
 			log.Info(strings.Repeat("x", 32<<10))
 		}
-		for lines, report := bufio.NewScanner(pipe), regexp.MustCompile(want); !report.Match(lines.Bytes()); {
+		log.Info("last line")
+		lines, report, reported := bufio.NewScanner(pipe), regexp.MustCompile(want), false
+		for !strings.Contains(lines.Text(), "last line") { // a line written after the test would create the file again
 			if !lines.Scan() {
-				t.Fatalf("no line matches %s: %v", want, lines.Err())
+				t.Fatalf("the last line is missing: %v", lines.Err())
 			}
+			reported = reported || report.Match(lines.Bytes())
+		}
+		if !reported {
+			t.Errorf("no line matches %s", want)
 		}
 	}
 }
