@@ -26,7 +26,8 @@ func cronFrequency(cfg *conf.NodeConfig, clients int) int {
 func (n *Node) cron() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var turned, second, ping time.Time
+	var turned, second time.Time
+	ping := time.Now() // the first is due after a whole period, like the others
 	var rested <-chan struct{}
 	for {
 		select {
