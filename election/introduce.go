@@ -136,10 +136,11 @@ func outcomeOf(c group.Command) string {
 
 // newcomer is what the leader remembers of a node that asked to join.
 type newcomer struct {
-	runID string
-	since time.Time // when the leader first recorded a join request with this run ID and address
-	seen  time.Time // when the node last asked to join
-	why   string    // why the node was refused; "" if it was not
+	runID  string
+	since  time.Time // when the leader first recorded a join request with this run ID and address
+	seen   time.Time // when the node last asked to join
+	why    string    // why the node was refused; "" if it was not
+	nodeID string    // the persistent ID in the refused request
 }
 
 // Limits on the leader's records of nodes that have asked to join a group.
@@ -170,15 +171,20 @@ func (l *loop) noteRefused(name string, i *protocol.Introduction, why error) {
 	}
 	c := m.newcomer(i.Addr, i.RunID, time.Now())
 	if text := why.Error(); c.why != text && !errors.Is(why, failover.ErrNotYet) {
-		c.why = text
+		c.why, c.nodeID = text, i.NodeID
 		l.log.Warn("A node asked to join the group, and was refused", "group", name, "node", i.Addr, "reason", text)
 	}
 }
 
-// refusedNewcomers returns the nodes that asked to join and were refused, for INFO.
+// refusedNewcomers returns the nodes that asked to join and were refused, for INFO. It omits the node of a removed
+// machine, which may ask once more before it stops: nobody wants that node to join.
 func (m *monitored) refusedNewcomers(g *group.Group, now time.Time) (lines []string) {
 	for addr, c := range m.newcomers {
-		if _, known := g.Nodes[addr]; !known && c.why != "" && now.Sub(c.seen) <= newcomerMemory {
+		_, known := g.Nodes[addr]
+		if known || g.IsRetired(addr, c.nodeID) {
+			continue
+		}
+		if c.why != "" && now.Sub(c.seen) <= newcomerMemory {
 			lines = append(lines, fmt.Sprintf("%s cannot join %s: %s", addr, g.Name, strings.Join(strings.Fields(c.why), " ")))
 		}
 	}

@@ -1,14 +1,19 @@
 package election
 
 import (
+	"errors"
+	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/backend/acl"
 	"holdfast/backend/netio/testkit"
+	"holdfast/backend/protocol"
 	"holdfast/conf"
+	"holdfast/election/internal/group"
 )
 
 // stranger listens, and tells who connects.
@@ -81,5 +86,18 @@ func TestStrangersAreNotCalled(t *testing.T) {
 	}
 	if n := len(c.leader().group().Nodes); n != 2 {
 		t.Errorf("the group has %d nodes", n)
+	}
+}
+
+func TestRefusedNewcomersOmitRemovedMachines(t *testing.T) {
+	g := &group.Group{Name: "m", Nodes: map[string]group.Node{"a:1": {}}, Retired: map[string]string{"b:1": "old", "c:1": "old"}}
+	m := &monitored{newcomers: map[string]*newcomer{}}
+	l := &loop{log: slog.New(slog.DiscardHandler), groups: map[string]*monitored{"m": m}}
+	for addr, id := range map[string]string{"a:1": "member", "b:1": "old", "c:1": "successor", "d:1": ""} {
+		l.noteRefused("m", &protocol.Introduction{Addr: addr, NodeID: id}, errors.New("NO"))
+	}
+	want := []string{"c:1 cannot join m: NO", "d:1 cannot join m: NO"}
+	if got := m.refusedNewcomers(g, time.Now()); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -123,6 +123,7 @@ func (l *loop) startProbes(state *group.State) {
 			if _, known := g.Nodes[addr]; !known {
 				w.cancel()
 				delete(m.nodes, addr)
+				delete(m.newcomers, addr) // a refusal of a member says nothing about a later request
 			}
 		}
 	}

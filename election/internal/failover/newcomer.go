@@ -57,7 +57,7 @@ func Admit(g *group.Group, a *Answers, n Newcomer, now time.Time) (group.Command
 			return nil, nil
 		}
 	}
-	if id := g.Retired[n.Addr]; id != "" && id == n.Hello.NodeID {
+	if g.IsRetired(n.Addr, n.Hello.NodeID) {
 		return nil, fmt.Errorf("REMOVED the machine of the node at %s was removed from the group: to add it again, move its directory aside and start it with --join", n.Addr)
 	}
 	from := s.entryOf(n.Hello.NodeID, n.Addr)

@@ -13,6 +13,9 @@ const maxDeparted = 256
 // has registered it since.
 func (s *State) HasDeparted(id string) bool { return slices.Contains(s.Departed, id) }
 
+// IsRetired reports whether the node with this address and persistent ID belongs to a removed machine.
+func (g *Group) IsRetired(addr, nodeID string) bool { return nodeID != "" && g.Retired[addr] == nodeID }
+
 // depart records the removal of a sentinel, so that it can learn of it when it returns.
 func (t *turn) depart(gone Sentinel) {
 	if len(t.state.Departed) == maxDeparted {

@@ -101,7 +101,7 @@ func TestApplicationAndMachines(t *testing.T) {
 		s.members = []int{1, 2, 4}
 		s.each("systemctl reload holdfast")
 		if status := s.whole(); strings.Contains(status, "\n10.0.0.3:") {
-			t.Error("the removed machine is still in the group")
+			t.Errorf("the status still lists the removed machine:\n%s", status)
 		}
 		added.expect("hahahahah", "get abc")
 		added.await("holdfast status", "upgrade: complete (all 9 components") // without the proxies of the lost hosts
