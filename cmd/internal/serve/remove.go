@@ -50,7 +50,7 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if err != nil {
 		return err
 	}
-	id, remaining, err := r.identify(members, t)
+	remaining, err := r.remainingMachines(members, t)
 	if err != nil {
 		return err
 	}
@@ -65,13 +65,8 @@ func Remove(ctx context.Context, host, group string, sentinels []string, out io.
 	if err := r.moveMaster(ctx); err != nil {
 		return err
 	}
-	if id != "" {
-		if err := r.removeSentinel(ctx, id, len(remaining)); err != nil {
-			return fmt.Errorf("cannot remove the sentinel of %s: %w", host, err)
-		}
-	}
-	if err := r.until(ctx, r.hasDeparted); err != nil {
-		return fmt.Errorf("the sentinels have not committed the removal of %s: %w; see holdfast status, and repeat this command", host, err)
+	if err := r.removeSentinel(ctx, len(remaining)); err != nil {
+		return fmt.Errorf("cannot remove the sentinel of %s: %w; see holdfast status, and repeat this command", host, err)
 	}
 	if err := r.until(ctx, r.tryToForget); err != nil {
 		return fmt.Errorf("the sentinel of %s is removed, but its node is still in the group: %w; stop that node, and repeat this command", host, err)
@@ -133,22 +128,20 @@ func (r *removal) checkMajority(members []view.Member) error {
 	return nil
 }
 
-// identify returns the raft ID of the machine's sentinel, or "" if only its node is left, and the other machines.
-func (r *removal) identify(members []view.Member, t *topology.Topology) (id string, remaining []string, _ error) {
+// remainingMachines returns the other machines. It checks that the group has the machine's sentinel, or at least its node.
+func (r *removal) remainingMachines(members []view.Member, t *topology.Topology) (remaining []string, _ error) {
 	for _, m := range members {
-		switch {
-		case !r.isHere(m.Addr):
+		if !r.isHere(m.Addr) {
 			remaining = append(remaining, hostOf(m.Addr))
-		case id != "":
-			return "", nil, fmt.Errorf("%s has several sentinels, so holdfast serve does not run it: use SENTINEL RAFT REMOVE", r.host)
-		default:
-			id = m.ID
 		}
 	}
-	if id == "" && !r.hasNode(t) {
-		return "", nil, fmt.Errorf("%s is not in the group, whose machines are %s", r.host, list(remaining))
+	switch own := len(members) - len(remaining); {
+	case own > 1:
+		return nil, fmt.Errorf("%s has several sentinels, so holdfast serve does not run it: use SENTINEL RAFT REMOVE", r.host)
+	case own == 0 && !r.hasNode(t):
+		return nil, fmt.Errorf("%s is not in the group, whose machines are %s", r.host, list(remaining))
 	}
-	return id, remaining, nil
+	return remaining, nil
 }
 
 // checkWriteAcks refuses a removal after which writes would wait forever. settings is the reply to
@@ -222,18 +215,24 @@ func (r *removal) isAwaited(t *topology.Topology) bool {
 	return !t.Serves() && needsOperator(t, stepWait) && r.hasNode(t)
 }
 
-// removeSentinel removes a raft member. A refusal is final only after electionWait, because the leader may change, and
-// a new one has not heard from everyone yet.
-func (r *removal) removeSentinel(ctx context.Context, id string, remaining int) error {
+// removeSentinel removes the machine's raft member, and returns when the topology lacks it too. Only then is the removal
+// committed, and the node barred from joining again; until then a new leader may bring the member back. A refusal is
+// final only after electionWait, because a new leader has not heard from everyone yet.
+func (r *removal) removeSentinel(ctx context.Context, remaining int) error {
 	var refusedAt time.Time
-	return r.until(ctx, func(ctx context.Context, _ *topology.Topology) (done bool, err error) {
+	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
+		s := view.AskSentinel(ctx, r.sentinel)
+		i := slices.IndexFunc(s.Members, func(m view.Member) bool { return r.isHere(m.Addr) })
+		if i < 0 {
+			return len(s.Members) > 0 && !slices.ContainsFunc(t.Sentinels, r.isHere), s.Err
+		}
 		err = r.lowerQuorum(ctx, remaining)
 		if err == nil {
-			_, err = r.do(ctx, "RAFT", "REMOVE", id)
+			_, err = r.do(ctx, "RAFT", "REMOVE", s.Members[i].ID)
 		}
 		switch {
 		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has removed it
-			return true, nil
+			return false, nil
 		case strings.HasPrefix(err.Error(), "TRYAGAIN"):
 			return false, err
 		}
@@ -250,12 +249,6 @@ func (r *removal) lowerQuorum(ctx context.Context, remaining int) error {
 		_, err = r.do(ctx, "SET", r.group, "quorum", strconv.Itoa(supervise.Majority(remaining)))
 	}
 	return err
-}
-
-// hasDeparted is the step that waits until the topology lacks the machine's sentinel. Only then is its removal
-// committed, and its node barred from joining again.
-func (r *removal) hasDeparted(_ context.Context, t *topology.Topology) (bool, error) {
-	return !slices.ContainsFunc(t.Sentinels, r.isHere), nil
 }
 
 // tryToForget is the step that repeats SENTINEL RESET until the node has stopped and the sentinels have dropped it.

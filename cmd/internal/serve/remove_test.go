@@ -1,7 +1,9 @@
 package serve
 
 import (
+	"net"
 	"strings"
+	"sync"
 	"testing"
 
 	"holdfast/backend/resp"
@@ -60,5 +62,76 @@ func TestNewGroupSurvivesAMinority(t *testing.T) {
 		if got.Value(conf.Sentinel, "monitor.write-acks") != want {
 			t.Errorf("%d machines: got %v, want write-acks %s", len(machines), got, want)
 		}
+	}
+}
+
+// forgetfulSentinel confirms every removal of the member c, but commits only the second. After the first, the member
+// is absent from one list, and then returns, as when a new leader lacks the entry.
+type forgetfulSentinel struct {
+	removals int
+	hidden   bool
+}
+
+func (s *forgetfulSentinel) reply(request string) []byte {
+	committed := s.removals > 1
+	switch {
+	case strings.HasPrefix(request, "HOLDFAST WATCH"):
+		t := topology.Topology{Group: "m", Sentinels: []string{"a:26379", "c:26379"}}
+		if committed {
+			t.Sentinels = t.Sentinels[:1]
+		}
+		return resp.AppendBulk(nil, t.Marshal())
+	case request == "SENTINEL RAFT LIST":
+		hosts := []string{"a", "c"}
+		if committed || s.hidden {
+			hosts = hosts[:1]
+		}
+		s.hidden = false
+		list := resp.AppendArray(nil, len(hosts))
+		for _, host := range hosts {
+			list = resp.AppendCommand(list, "id", host, "address", host+":27379")
+		}
+		return list
+	case request == "SENTINEL RAFT REMOVE c":
+		s.removals++
+		s.hidden = true
+	}
+	return resp.AppendSimple(nil, "OK")
+}
+
+// serve answers one connection at a time, until l is closed.
+func (s *forgetfulSentinel) serve(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		buf := make([]byte, 4096)
+		for n, err := conn.Read(buf); err == nil; n, err = conn.Read(buf) {
+			request, _ := resp.Parse(buf[:n])
+			var words []string
+			for _, word := range request.Elems {
+				words = append(words, word.Text)
+			}
+			conn.Write(s.reply(strings.Join(words, " ")))
+		}
+		conn.Close()
+	}
+}
+
+func TestRemovalIsRepeatedUntilCommitted(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sentinel forgetfulSentinel
+	var served sync.WaitGroup
+	served.Go(func() { sentinel.serve(l) })
+	r := removal{host: "c", group: "m", sentinel: l.Addr().String()}
+	err = r.removeSentinel(t.Context(), 1)
+	l.Close()
+	served.Wait()
+	if err != nil || sentinel.removals != 2 {
+		t.Errorf("got %v after %d removals, want success after 2", err, sentinel.removals)
 	}
 }
