@@ -78,7 +78,9 @@ func (r *repair) mayCut(file string, t aof.Tear) bool {
 		n.alone.Retract()
 		syncedEach = false
 	}
-	switch unexplained := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd) || t.Odd && keptPower; {
+	refutesClaim := claim != nil && (t.Long || t.Odd && claim.By == datadir.ByEnd)
+	unexplained := refutesClaim || t.Odd && keptPower
+	switch {
 	case !n.SharedRole.Load().Managed:
 	case t.Remains:
 		return (claim != nil || syncedEach) && !unexplained // a damaged node has neither at its next start, so the verdict lasts

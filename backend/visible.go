@@ -179,7 +179,10 @@ func (s *session) noteRead() {
 
 // noteCommand calls noteRead if the command's reply shows data.
 func (s *session) noteCommand(h *handler, args [][]byte) {
-	if h.needsReadIndex() && (s.strongReads || s.freshReads && !isProbe(h, args)) {
+	if !h.needsReadIndex() {
+		return
+	}
+	if s.strongReads || s.freshReads && !isProbe(h, args) {
 		s.noteRead()
 	}
 }

@@ -133,10 +133,21 @@ func (k *Keeper) Configure(cfg *conf.NodeConfig) {
 		return
 	}
 	r := record{Epoch: k.Role.ActedEpoch, HoldersVersion: version, Synced: wanted == persist.AlwaysSynced}
-	isNew := last == nil || last.Epoch != r.Epoch || last.HoldersVersion != version || last.Synced != r.Synced
-	if isNew || last.failed.Load() && last.overdue() || last.lacksBase && !k.AOF.WritesBase() {
+	if last == nil || !last.describes(r) || k.mustRepeat(last) {
 		k.store(r)
 	}
+}
+
+// describes reports whether the attempt is for the same holders as r, and makes the same promise.
+func (a *attempt) describes(r record) bool {
+	return a.Epoch == r.Epoch && a.HoldersVersion == r.HoldersVersion && a.Synced == r.Synced
+}
+
+// mustRepeat reports whether an attempt has not stored a usable record, and the next one is due.
+func (k *Keeper) mustRepeat(a *attempt) bool {
+	retryIsDue := a.failed.Load() && a.overdue()
+	baseIsWritten := a.lacksBase && !k.AOF.WritesBase()
+	return retryIsDue || baseIsWritten
 }
 
 // FileStops applies rule 4 before the append-only file is turned off. The engine lock is held.

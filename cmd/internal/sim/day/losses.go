@@ -122,7 +122,8 @@ func (a announcement) syncedAlone() bool {
 	}
 	lowering := workload.Spans{{From: began.Add(-recordPatience), To: began}}
 	return !slices.ContainsFunc(a.day.strikes, func(s *strike) bool {
-		return s.group == a.group && s.hitsNode(stalls|fills) && s.reaches(master) && lowering.Overlap(a.spanOf(s))
+		hindersMaster := s.group == a.group && s.hitsNode(stalls|fills) && s.reaches(master)
+		return hindersMaster && lowering.Overlap(a.spanOf(s))
 	})
 }
 
