@@ -126,6 +126,7 @@ func tokenRequest(cmd *cobra.Command) func(args []string) (resp.Value, error) {
 // findLeader returns the address of the leading sentinel alone. Another one may be cut off, and list revoked tokens.
 func findLeader(ctx context.Context, group string, sentinels []string) ([]string, error) {
 	g := view.AskGroup(ctx, group, nil, sentinels)
+	g.AwaitElection(ctx, func(g *view.Group) bool { return g.Leader() != "" })
 	if g.Err != nil {
 		return nil, fmt.Errorf("%w (%s)", g.Err, tokenAdvice)
 	}

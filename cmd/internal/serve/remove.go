@@ -19,12 +19,8 @@ import (
 	"holdfast/election/topology"
 )
 
-const (
-	// stepWait is the time limit for each step of a removal.
-	stepWait = time.Minute
-	// electionWait is how long a removal waits for a leader that hears a majority of the remaining machines.
-	electionWait = 10 * time.Second
-)
+// stepWait is the time limit for each step of a removal.
+const stepWait = time.Minute
 
 // removal takes one machine out of a group.
 type removal struct {
@@ -87,7 +83,7 @@ func (r *removal) isHere(addr string) bool { return hostOf(addr) == r.host }
 // awaitMajority connects to a sentinel of the machines that remain, and returns the raft members. A machine is often
 // removed just after it has stopped, while the others still elect a leader.
 func (r *removal) awaitMajority(ctx context.Context, t *topology.Topology, sentinels []string) ([]view.Member, error) {
-	for deadline := time.Now().Add(electionWait); ; {
+	for deadline := time.Now().Add(view.ElectionWait); ; {
 		members, err := r.connect(ctx, t, slices.Concat(t.Sentinels, sentinels))
 		if err == nil {
 			err = r.checkMajority(members)
@@ -217,7 +213,7 @@ func (r *removal) isAwaited(t *topology.Topology) bool {
 
 // removeSentinel removes the machine's raft member, and returns when the topology lacks it too. Only then is the removal
 // committed, and the node barred from joining again; until then a new leader may bring the member back. A refusal is
-// final only after electionWait, because a new leader has not heard from everyone yet.
+// final only after view.ElectionWait, because a new leader has not heard from everyone yet.
 func (r *removal) removeSentinel(ctx context.Context, remaining int) error {
 	var refusedAt time.Time
 	return r.until(ctx, func(ctx context.Context, t *topology.Topology) (done bool, err error) {
@@ -232,12 +228,13 @@ func (r *removal) removeSentinel(ctx context.Context, remaining int) error {
 		}
 		switch {
 		case err == nil, strings.HasPrefix(err.Error(), protocol.PhraseNoSuchMember): // an earlier attempt has removed it
+			refusedAt = time.Time{}
 			return false, nil
 		case strings.HasPrefix(err.Error(), "TRYAGAIN"):
 			return false, err
 		}
 		refusedAt = cmp.Or(refusedAt, time.Now())
-		return time.Since(refusedAt) > electionWait, err
+		return time.Since(refusedAt) > view.ElectionWait, err
 	})
 }
 

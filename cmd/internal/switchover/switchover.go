@@ -38,6 +38,7 @@ const refused = "nothing was changed: "
 
 // Run moves the master of g, and prints the result. It returns nil only if the wanted node is the master, without loss.
 func Run(ctx context.Context, g *view.Group, o Options, out io.Writer) error {
+	g.AwaitElection(ctx, func(g *view.Group) bool { return bestSentinel(g) != "" })
 	to, err := check(g, o.To)
 	if err != nil {
 		return fmt.Errorf(refused+"%w", err)

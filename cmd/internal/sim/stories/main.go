@@ -25,7 +25,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"rolled-back-file": rolledBackFile, "distant-leader": distantLeader, "all-distant": allDistant,
 	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader, "leader-deaf-to-proxies": leaderDeafToProxies,
 	"master-deaf-to-proxies": masterDeafToProxies, "lone-power-cut": lonePowerCut, "remove-leader": removeLeader,
-	"hidden-master-at-holder": hiddenMasterAtHolder,
+	"hidden-master-at-holder": hiddenMasterAtHolder, "switchover-in-election": switchoverInElection,
 }
 
 var withFloatingAddress = []string{"leader-deaf-to-proxies", "master-deaf-to-proxies", "hidden-master-at-holder"}
@@ -116,6 +116,13 @@ func removeLeader(g *deploy.Group, _ []*deploy.Machine) {
 	time.AfterFunc(3*time.Second, kernel.Impair(kernel.Impairment{Ports: []uint16{deploy.RaftPort}}))
 	time.Sleep(time.Second)
 	must(g.Leave(leader))
+}
+
+// switchoverInElection asks for a switchover when the sentinels have just lost their leader.
+func switchoverInElection(g *deploy.Group, replicas []*deploy.Machine) {
+	time.AfterFunc(2*time.Second, kernel.Impair(kernel.Impairment{Ports: []uint16{deploy.RaftPort}}))
+	time.Sleep(1500 * time.Millisecond)
+	must(g.SwitchTo(replicas[0]).Err)
 }
 
 func must(err error) {
