@@ -120,8 +120,11 @@ func removeLeader(g *deploy.Group, _ []*deploy.Machine) {
 
 // switchoverInElection asks for a switchover when the sentinels have just lost their leader.
 func switchoverInElection(g *deploy.Group, replicas []*deploy.Machine) {
+	leader := g.Leader().Sentinel
+	leader.Process().Kill()
+	defer leader.Start()
 	time.AfterFunc(2*time.Second, kernel.Impair(kernel.Impairment{Ports: []uint16{deploy.RaftPort}}))
-	time.Sleep(1500 * time.Millisecond)
+	time.Sleep(time.Second)
 	must(g.SwitchTo(replicas[0]).Err)
 }
 
