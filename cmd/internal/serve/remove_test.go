@@ -1,11 +1,11 @@
 package serve
 
 import (
-	"net"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 
+	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/conf"
 	"holdfast/election/topology"
@@ -68,12 +68,12 @@ func TestNewGroupSurvivesAMinority(t *testing.T) {
 // forgetfulSentinel confirms every removal of the member c, but commits only the second. After the first, the member
 // is absent from one list, and then returns, as when a new leader lacks the entry.
 type forgetfulSentinel struct {
-	removals int
+	removals atomic.Int32
 	hidden   bool
 }
 
 func (s *forgetfulSentinel) reply(request string) []byte {
-	committed := s.removals > 1
+	committed := s.removals.Load() > 1
 	switch {
 	case strings.HasPrefix(request, "HOLDFAST WATCH"):
 		t := topology.Topology{Group: "m", Sentinels: []string{"a:26379", "c:26379"}}
@@ -93,45 +93,17 @@ func (s *forgetfulSentinel) reply(request string) []byte {
 		}
 		return list
 	case request == "SENTINEL RAFT REMOVE c":
-		s.removals++
+		s.removals.Add(1)
 		s.hidden = true
 	}
 	return resp.AppendSimple(nil, "OK")
 }
 
-// serve answers one connection at a time, until l is closed.
-func (s *forgetfulSentinel) serve(l net.Listener) {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		buf := make([]byte, 4096)
-		for n, err := conn.Read(buf); err == nil; n, err = conn.Read(buf) {
-			request, _ := resp.Parse(buf[:n])
-			var words []string
-			for _, word := range request.Elems {
-				words = append(words, word.Text)
-			}
-			conn.Write(s.reply(strings.Join(words, " ")))
-		}
-		conn.Close()
-	}
-}
-
 func TestRemovalIsRepeatedUntilCommitted(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var sentinel forgetfulSentinel
-	var served sync.WaitGroup
-	served.Go(func() { sentinel.serve(l) })
-	r := removal{host: "c", group: "m", sentinel: l.Addr().String()}
-	err = r.removeSentinel(t.Context(), 1)
-	l.Close()
-	served.Wait()
-	if err != nil || sentinel.removals != 2 {
-		t.Errorf("got %v after %d removals, want success after 2", err, sentinel.removals)
+	r := removal{host: "c", group: "m", sentinel: testkit.StartScripted(t, sentinel.reply)}
+	err := r.removeSentinel(t.Context(), 1)
+	if removals := sentinel.removals.Load(); err != nil || removals != 2 {
+		t.Errorf("got %v after %d removals, want success after 2", err, removals)
 	}
 }

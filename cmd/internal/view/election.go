@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"holdfast/cmd/internal/poll"
@@ -14,16 +15,24 @@ const (
 	electionPoll = 200 * time.Millisecond
 )
 
-// AwaitElection queries the group again while hasLeader rejects it. It gives up after ElectionWait, or once a
-// sentinel reports that the leader has been missing for longer than an election takes.
+// AwaitElection queries the sentinels that have answered again, while hasLeader rejects the group. It gives up after
+// ElectionWait, or once all of them report that the leader has been missing for some seconds.
 func (g *Group) AwaitElection(ctx context.Context, hasLeader func(*Group) bool) {
-	deadline := time.Now().Add(ElectionWait)
+	sentinels, deadline := g.Answering(), time.Now().Add(ElectionWait)
 	for !hasLeader(g) && g.mayBeElecting() {
 		if time.Now().After(deadline) || !poll.Sleep(ctx, electionPoll) {
 			return
 		}
-		*g = AskGroup(ctx, g.Name, nil, g.Answering())
+		again := askListed(ctx, g.Name, nil, sentinels)
+		if len(again.Answering()) > 0 && again.Err == nil && again.Topology.SameGroup(g.Topology) {
+			*g = again
+		}
 	}
 }
 
-func (g *Group) mayBeElecting() bool { return g.Topology != nil && g.Topology.Leaderless == "" }
+func (g *Group) mayBeElecting() bool {
+	return slices.ContainsFunc(g.Answering(), func(addr string) bool {
+		t := g.topologies[addr]
+		return t != nil && t.Leaderless == ""
+	})
+}

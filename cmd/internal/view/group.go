@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -23,7 +24,8 @@ type Group struct {
 	Sentinels []Sentinel
 	Proxies   []Proxy
 
-	otherTimings map[string]protocol.Timings // see AskTimings
+	topologies   map[string]*topology.Topology // of each sentinel, by address
+	otherTimings map[string]protocol.Timings   // see AskTimings
 }
 
 // AskGroup queries the given nodes and sentinels, and the others that the topology lists. The result does not depend on
@@ -46,7 +48,19 @@ func AskGroup(ctx context.Context, name string, nodes, sentinels []string) Group
 		g.sortNodes()
 	}
 	g.addSentinels(others.Sentinels)
+	maps.Copy(g.topologies, others.topologies)
+	g.markStrangers()
 	return g
+}
+
+// markStrangers records the sentinels that monitor another group than the one of g.Topology.
+func (g *Group) markStrangers() {
+	g.Strangers = nil
+	for _, s := range g.Sentinels {
+		if t := g.topologies[s.Addr]; t != nil && !t.SameGroup(g.Topology) {
+			g.Strangers = append(g.Strangers, &protocol.StrangerError{Addr: s.Addr, Component: "sentinel", Got: t.GroupID, Want: g.Topology.GroupID})
+		}
+	}
 }
 
 // askMembers queries the nodes of the topology that g lacks.
@@ -112,10 +126,11 @@ func followRedirects(t *topology.Topology) (stale bool) {
 func askOnce(ctx context.Context, name string, nodes, sentinels []string) Group {
 	g := Group{Name: name}
 	var asked sync.WaitGroup
-	asked.Go(func() { g.Topology, g.Strangers, g.Err = CompareTopologies(ctx, sentinels, name) })
+	asked.Go(func() { g.Topology, g.topologies, g.Err = askTopologies(ctx, sentinels, name) })
 	asked.Go(func() { g.Nodes = askNodes(ctx, nodes) })
 	g.Sentinels = askSentinels(ctx, name, sentinels)
 	asked.Wait()
+	g.markStrangers()
 	return g
 }
 

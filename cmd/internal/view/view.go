@@ -212,13 +212,12 @@ func AskProxy(ctx context.Context, addr string) Proxy {
 // sentinels report different groups under that name, it uses the group that most of them report. It
 // fails if no sentinel returns a topology.
 func AskTopology(ctx context.Context, sentinels []string, group string) (*topology.Topology, error) {
-	t, _, err := CompareTopologies(ctx, sentinels, group)
+	t, _, err := askTopologies(ctx, sentinels, group)
 	return t, err
 }
 
-// CompareTopologies is like AskTopology, but also returns an error for each sentinel that monitors a
-// different group under the same name.
-func CompareTopologies(ctx context.Context, sentinels []string, group string) (_ *topology.Topology, strangers []*protocol.StrangerError, _ error) {
+// askTopologies is like AskTopology, but also returns the topology of each sentinel that has one, by address.
+func askTopologies(ctx context.Context, sentinels []string, group string) (*topology.Topology, map[string]*topology.Topology, error) {
 	if len(sentinels) == 0 {
 		return nil, nil, errors.New("there is no sentinel to ask: no sentinel address is known")
 	}
@@ -240,23 +239,20 @@ func CompareTopologies(ctx context.Context, sentinels []string, group string) (_
 	})
 	var reports []*topology.Topology
 	var failed []error
-	for _, t := range told {
+	byAddr := map[string]*topology.Topology{}
+	for i, t := range told {
 		if t.err != nil {
 			failed = append(failed, t.err)
 		} else {
 			reports = append(reports, t.topology)
+			byAddr[sentinels[i]] = t.topology
 		}
 	}
 	newest, _ := topology.MostReported(reports)
 	if newest == nil {
 		return nil, nil, fmt.Errorf("no sentinel reports the topology of %s: %s", group, strings.Join(Summarize(failed), "; "))
 	}
-	for i, t := range told {
-		if t.err == nil && !t.topology.SameGroup(newest) {
-			strangers = append(strangers, &protocol.StrangerError{Addr: sentinels[i], Component: "sentinel", Got: t.topology.GroupID, Want: newest.GroupID})
-		}
-	}
-	return newest, strangers, nil
+	return newest, byAddr, nil
 }
 
 // All queries all addresses concurrently and returns the results in the order of addrs.
