@@ -84,7 +84,10 @@ func request(ctx context.Context, g *view.Group, to string, mayDiffer bool) erro
 // bestSentinel returns the address of the leader, or of a sentinel that knows it, or "".
 func bestSentinel(g *view.Group) (addr string) {
 	for _, s := range g.Sentinels {
-		if s.Leader != "" && (addr == "" || s.Leader == s.ID) && slices.Contains(g.Answering(), s.Addr) {
+		if s.Leader == "" || !g.Monitors(s.Addr) {
+			continue
+		}
+		if addr == "" || s.Leader == s.ID {
 			addr = s.Addr
 		}
 	}

@@ -15,15 +15,15 @@ const (
 	electionPoll = 200 * time.Millisecond
 )
 
-// AwaitElection queries the sentinels that have answered again, while hasLeader rejects the group. It gives up after
-// ElectionWait, or once all of them report that the leader has been missing for some seconds.
+// AwaitElection queries the group again while hasLeader rejects it. It gives up after ElectionWait, or once all
+// sentinels report that the leader has been missing for some seconds.
 func (g *Group) AwaitElection(ctx context.Context, hasLeader func(*Group) bool) {
 	sentinels, deadline := g.Answering(), time.Now().Add(ElectionWait)
 	for !hasLeader(g) && g.mayBeElecting() {
 		if time.Now().After(deadline) || !poll.Sleep(ctx, electionPoll) {
 			return
 		}
-		again := askListed(ctx, g.Name, nil, sentinels)
+		again := AskGroup(ctx, g.Name, nil, sentinels)
 		if len(again.Answering()) > 0 && again.Err == nil && again.Topology.SameGroup(g.Topology) {
 			*g = again
 		}
@@ -32,7 +32,6 @@ func (g *Group) AwaitElection(ctx context.Context, hasLeader func(*Group) bool) 
 
 func (g *Group) mayBeElecting() bool {
 	return slices.ContainsFunc(g.Answering(), func(addr string) bool {
-		t := g.topologies[addr]
-		return t != nil && t.Leaderless == ""
+		return g.Monitors(addr) && g.topologies[addr].Leaderless == ""
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"holdfast/backend/netio/freeport"
 	"holdfast/backend/netio/testkit"
 	"holdfast/backend/resp"
 	"holdfast/election/topology"
@@ -36,11 +37,11 @@ func (s sentinel) start(t *testing.T) string {
 
 func hasLeader(g *Group) bool { return g.Leader() != "" }
 
-// The leader of another group answers at an address that only the topology lists.
+// The leader of another group answers at an address that only the topology lists, and has the same raft ID.
 func TestElectionIsAwaitedInTheOwnGroup(t *testing.T) {
 	var asked atomic.Int32
-	stranger := sentinel{"b", topology.Topology{GroupID: "other"}, func() bool { return true }}.start(t)
-	listed := []string{stranger, "127.0.0.1:1"}
+	stranger := sentinel{"a", topology.Topology{GroupID: "other"}, func() bool { return true }}.start(t)
+	listed := []string{stranger, freeport.Addr(t)}
 	own := sentinel{"a", topology.Topology{GroupID: "own", Sentinels: listed}, func() bool { return asked.Add(1) > 2 }}.start(t)
 
 	g := AskGroup(t.Context(), "m", nil, []string{own})
@@ -50,6 +51,24 @@ func TestElectionIsAwaitedInTheOwnGroup(t *testing.T) {
 	g.AwaitElection(t.Context(), hasLeader)
 	if g.Leader() != own {
 		t.Errorf("the leader is %q, want %s", g.Leader(), own)
+	}
+}
+
+// The given sentinel is cut off, and the topology's others are a stranger and the next leader.
+func TestElectionIsAwaitedBeyondASentinelThatIsCutOff(t *testing.T) {
+	var asked atomic.Int32
+	stranger := sentinel{"c", topology.Topology{GroupID: "other"}, func() bool { return true }}.start(t)
+	next := sentinel{"b", topology.Topology{GroupID: "own", Version: 2}, func() bool { return asked.Add(1) > 2 }}.start(t)
+	stale := topology.Topology{GroupID: "own", Version: 1, Sentinels: []string{stranger, next}, Leaderless: "no majority"}
+	cutOff := sentinel{"a", stale, func() bool { return false }}.start(t)
+
+	g := AskGroup(t.Context(), "m", nil, []string{cutOff})
+	if g.Topology.Version != 2 {
+		t.Errorf("got version %d of the topology, want 2", g.Topology.Version)
+	}
+	g.AwaitElection(t.Context(), hasLeader)
+	if g.Leader() != next {
+		t.Errorf("the leader is %q, want %s", g.Leader(), next)
 	}
 }
 

@@ -42,23 +42,35 @@ func AskGroup(ctx context.Context, name string, nodes, sentinels []string) Group
 	}
 	g.askMembers(ctx)
 	asked.Wait()
-	if others.Topology.Newer(g.Topology) && others.Topology.SameGroup(g.Topology) {
-		g.Topology = others.Topology
+	maps.Copy(g.topologies, others.topologies)
+	if newest := g.newestTopology(others.Sentinels); newest != g.Topology {
+		g.Topology = newest
 		g.askMembers(ctx)
 		g.sortNodes()
 	}
 	g.addSentinels(others.Sentinels)
-	maps.Copy(g.topologies, others.topologies)
 	g.markStrangers()
 	return g
+}
+
+// newestTopology returns g.Topology, or a newer one that one of the sentinels has of the same group.
+func (g *Group) newestTopology(sentinels []Sentinel) *topology.Topology {
+	newest := g.Topology
+	for _, s := range sentinels {
+		if t := g.topologies[s.Addr]; g.Monitors(s.Addr) && t.Newer(newest) {
+			newest = t
+		}
+	}
+	return newest
 }
 
 // markStrangers records the sentinels that monitor another group than the one of g.Topology.
 func (g *Group) markStrangers() {
 	g.Strangers = nil
 	for _, s := range g.Sentinels {
-		if t := g.topologies[s.Addr]; t != nil && !t.SameGroup(g.Topology) {
-			g.Strangers = append(g.Strangers, &protocol.StrangerError{Addr: s.Addr, Component: "sentinel", Got: t.GroupID, Want: g.Topology.GroupID})
+		if g.isStranger(s.Addr) {
+			got := g.topologies[s.Addr].GroupID
+			g.Strangers = append(g.Strangers, &protocol.StrangerError{Addr: s.Addr, Component: "sentinel", Got: got, Want: g.Topology.GroupID})
 		}
 	}
 }
@@ -85,10 +97,10 @@ func (g *Group) sortNodes() {
 func (g *Group) addSentinels(others []Sentinel) {
 	listed, all := g.Topology.Sentinels, slices.Concat(g.Sentinels, others)
 	silenceIsAmbiguous := slices.ContainsFunc(g.Sentinels, func(s Sentinel) bool {
-		return s.Err == nil && !slices.ContainsFunc(all, func(o Sentinel) bool { return o.ID == s.ID && slices.Contains(listed, o.Addr) })
+		return s.Err == nil && !slices.ContainsFunc(all, func(o Sentinel) bool { return g.isAlias(o, s) && slices.Contains(listed, o.Addr) })
 	})
 	for _, s := range others {
-		alias := slices.IndexFunc(g.Sentinels, func(known Sentinel) bool { return known.ID == s.ID })
+		alias := slices.IndexFunc(g.Sentinels, func(known Sentinel) bool { return g.isAlias(known, s) })
 		switch {
 		case s.Err == nil && alias >= 0:
 			g.Sentinels[alias] = s
@@ -99,6 +111,11 @@ func (g *Group) addSentinels(others []Sentinel) {
 	if len(others) > 0 {
 		slices.SortStableFunc(g.Sentinels, func(a, b Sentinel) int { return slices.Index(listed, a.Addr) - slices.Index(listed, b.Addr) })
 	}
+}
+
+// isAlias reports whether two replies are from one sentinel. Different groups may use the same raft IDs.
+func (g *Group) isAlias(a, b Sentinel) bool {
+	return a.ID == b.ID && g.isStranger(a.Addr) == g.isStranger(b.Addr)
 }
 
 // askListed queries only the given nodes and sentinels. It does so again if out-of-date DNS answers may have led
@@ -160,16 +177,22 @@ func (g *Group) Answering() (addrs []string) {
 func (g *Group) Leader() (addr string) {
 	var term int64
 	for _, s := range g.Sentinels {
-		if s.Err == nil && s.ID != "" && s.ID == s.Leader && s.Term > term && !g.isStranger(s.Addr) {
+		leads := s.Err == nil && s.ID != "" && s.ID == s.Leader
+		if leads && s.Term > term && g.Monitors(s.Addr) {
 			addr, term = s.Addr, s.Term
 		}
 	}
 	return addr
 }
 
-func (g *Group) isStranger(addr string) bool {
-	return slices.ContainsFunc(g.Strangers, func(e *protocol.StrangerError) bool { return e.Addr == addr })
+// Monitors reports whether the sentinel at addr has sent a topology of this group. Only such a sentinel may be asked
+// to change the group.
+func (g *Group) Monitors(addr string) bool {
+	t := g.topologies[addr]
+	return t != nil && t.SameGroup(g.Topology)
 }
+
+func (g *Group) isStranger(addr string) bool { return g.topologies[addr] != nil && !g.Monitors(addr) }
 
 // Judge returns the verdicts on the group.
 func (g *Group) Judge() verdict.Verdicts {
