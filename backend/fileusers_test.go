@@ -292,6 +292,21 @@ func TestNoticeEndsWhenANodeHasMoved(t *testing.T) {
 	}
 }
 
+// The master drops the node's listing before the sentinels tell the replica of the removal.
+func TestRemovedNodeIsNotMissed(t *testing.T) {
+	t.Parallel()
+	g := newFiledGroup(t, "users.acl")
+	g.tell("2 stop")
+	testkit.Eventually(t, "the master has lost the node", func() bool { return g.lead.info("connected_slaves") == "1" })
+	replica := g.nodes[1]
+	g.lead.group("", "NODES g "+g.lead.addr()+" "+replica.addr())
+	g.lead.node.UserNotices()
+	replica.awaitCopyOf(g.lead.process)
+	if notices := replica.node.UserNotices(); notices != nil {
+		t.Errorf("the replica has %v", notices)
+	}
+}
+
 func newFiledPair(t *testing.T) (source, standby *filedGroup) {
 	source, standby = newFiledGroup(t, "users.acl"), newFiledGroup(t, "users.acl")
 	peer := func(g *filedGroup) protocol.SitePeer {

@@ -118,8 +118,12 @@ func (g *Setup) updateFindings() {
 	}
 }
 
-// unknownNotice names the members without a listing, if another node's files have users.
+// unknownNotice names the members without a listing, if another node's files have users. Only the master can tell: a
+// replica may lose the listing of a removed node before the sentinels give it the new members.
 func (g *Setup) unknownNotice() (all protocol.Conditions) {
+	if !g.Leads() {
+		return nil
+	}
 	unknown := slices.Sorted(slices.Values(g.unknownNodes()))
 	if unknown != nil && slices.ContainsFunc(g.files.nodes(), func(l listing.Listing) bool { return !l.Empty() }) {
 		all.Noticef("users-unknown", "the users in the files of %s are unknown, so a failover can change who logs in: start these nodes with 0.4.0 or later",
