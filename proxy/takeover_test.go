@@ -1,10 +1,7 @@
 package proxy
 
 import (
-	"io"
-	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,15 +15,15 @@ import (
 func TestSuccessorWaitsForAProof(t *testing.T) {
 	var probes atomic.Int32
 	var confirms atomic.Bool
-	master := answerWith(t, func(request string) string {
+	master := testkit.StartScripted(t, func(request string) []byte {
 		switch {
 		case strings.Contains(request, "ROLE"):
 			probes.Add(1)
-			return "*1\r\n$6\r\nmaster\r\n"
+			return []byte("*1\r\n$6\r\nmaster\r\n")
 		case confirms.Load():
-			return "+OK\r\n"
+			return []byte("+OK\r\n")
 		}
-		return "-ERR no holder has acknowledged\r\n"
+		return []byte("-ERR no holder has acknowledged\r\n")
 	})
 	p, _ := startProxy(t, "--sentinels", freeport.Addr(t), "--group", "g", "--consistency", "fresh", "--hold-timeout", "10s")
 	p.watch.Offer(&topology.Topology{Epoch: 1, Version: 1, Phase: topology.Stable, Master: topology.Node{Addr: master, Up: true}, Sentinels: make([]string, 3)})
@@ -55,26 +52,4 @@ func TestSuccessorWaitsForAProof(t *testing.T) {
 		began := time.Now()
 		return next.awaitReady() == nil && time.Since(began) < next.successorWait()
 	})
-}
-
-// answerWith starts a server for clients that send one request at a time, and returns its address.
-func answerWith(t *testing.T, reply func(request string) string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var serving sync.WaitGroup
-	t.Cleanup(func() { l.Close(); serving.Wait() })
-	serving.Go(func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			serving.Go(func() {
-				defer c.Close()
-				requests := testkit.NewRaw(t, c)
-				for request, err := requests.ReadReply(); err == nil; request, err = requests.ReadReply() {
-					io.WriteString(c, reply(request))
-				}
-			})
-		}
-	})
-	return l.Addr().String()
 }
