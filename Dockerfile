@@ -12,17 +12,20 @@ ARG BUILDER=golang:1.26
 FROM ${BUILDER} AS build
 ARG COMMIT=
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS="-buildvcs=false -trimpath -ldflags=-X=main.buildCommit=$COMMIT"
-# This empty directory becomes /data below, with its owner.
+# This empty directory becomes each writable directory below, with its owner.
 WORKDIR /out/data
 COPY . /src
 RUN ["go", "build", "-C", "/src", "-gcflags=all=-dwarf=false", "-o", "/out/holdfast", "./cmd/holdfast"]
 
-FROM scratch
+# compose.yaml asks for this name, so that it never builds an application's Dockerfile by mistake.
+FROM scratch AS holdfast
 # A backup over HTTPS needs CA certificates. The pattern lets the build succeed with a builder that has none.
 COPY --from=build /out/holdfast /etc/ssl/certs/ca-certificates.cr[t] /
 ENV SSL_CERT_FILE=/ca-certificates.crt
 # A new named volume that is mounted here inherits this owner.
 COPY --from=build --chown=10001:10001 /out/data /data
+COPY --from=build --chown=10001:10001 /out/data /backup
+COPY --from=build --chown=10001:10001 /out/data /tmp
 USER 10001:10001
 WORKDIR /data
 EXPOSE 6379 6380 9121 16379 26379 27379

@@ -1,141 +1,105 @@
-# A whole group: 3 nodes, 3 sentinels, and 2 proxies at ports 6380 and 6381.
+# A whole group on one host: 3 nodes, 3 sentinels and 2 proxies.
 #
-#   docker compose up --build --detach
-#   redis-cli -p 6380 set abc hahahahah
-#   docker compose kill node1           # the endpoint stays up
+#   docker compose up
 #
-# All of them run on one machine. To survive the loss of a machine, give each
-# of three machines a node, a sentinel and a proxy.
-#
-# More replicas: add `--scale more-nodes=2`. A node that is recreated on its volume
-# keeps its identity; the named ones cannot be scaled, since a volume has one node.
-#
-# The endpoints are published only at 127.0.0.1. To serve other hosts, set both an
-# address and a password. Set variables in the environment, or in the file .env:
-#
-#   HOLDFAST_ADDRESS=0.0.0.0:      publish them at this address (with the colon)
-#   HOLDFAST_PASSWORD=…            protects every port: endpoints, nodes, sentinels, raft
-#   HOLDFAST_PORT1, HOLDFAST_PORT2 other ports
-#   HOLDFAST_COMMIT                the commit that `holdfast version` reports
-#   HOLDFAST_BUILDER               the image to build with, instead of golang:1.26
-#
-# A read at one endpoint sees the writes at the other, unless HOLDFAST_CONSISTENCY=session.
-#
-# The nodes write the append-only file; with HOLDFAST_APPENDONLY=no only snapshots.
-# It has timestamps for `holdfast backup restore`, unless HOLDFAST_AOF_TIMESTAMPS=no.
-#
-# For a continuous backup, add --backup-url and an s3:// URL to the entrypoint of
-# x-node, and AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the environment.
+# Containers connect to holdfast:6380, and this host to 127.0.0.1:6380 or 6381. The status page is
+# at http://127.0.0.1:9121/. docs/containers.md explains the variables, which belong in the file .env.
 #
 # Valid for `docker compose` and for docker-compose 1.29.
+
+# Components, health checks and tools all read the password from the environment.
+x-password: &password
+  HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:-}
+  HOLDFAST_PASSWORD_FILE: ${HOLDFAST_PASSWORD_FILE:-}
 
 x-component: &component
   image: ${HOLDFAST_IMAGE:-holdfast}
   restart: unless-stopped
-  # The components and their health checks read the password from the environment.
-  environment:
-    HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:-}
+  environment: *password
 
+# Each check starts a process in the container, which costs more than Holdfast does when it is idle.
 x-health: &health
-  interval: 2s
-  timeout: 2s
-  retries: 5
+  interval: 30s
+  timeout: 5s
+  retries: 2
   start_period: 20s
 
 x-node: &node
   <<: *component
   # A node saves its data when it stops.
   stop_grace_period: 30m
-  entrypoint:
-    - /holdfast
-    - node
-    - --bind
-    - "*"
-    - --protected-mode
-    - "no"
-    - --dir
-    - /data
-    - --appendonly
-    - ${HOLDFAST_APPENDONLY:-yes}
-    - --aof-timestamp-enabled
-    - ${HOLDFAST_AOF_TIMESTAMPS:-yes}
-    - --managed
-    - "yes"
-    - --replicaof
-    - node1 6379
+  entrypoint: >-
+    /holdfast node --bind * --protected-mode no --admin 0.0.0.0:9131 --dir /data
+    --appendonly ${HOLDFAST_APPENDONLY:-yes} --aof-timestamp-enabled ${HOLDFAST_AOF_TIMESTAMPS:-yes}
+    --backup-url "${HOLDFAST_BACKUP_URL:-}"
+    --managed yes --replicaof node1 6379
+    ${HOLDFAST_FLAGS:-} ${HOLDFAST_NODE_FLAGS:-}
+  environment:
+    <<: *password
+    HOLDFAST_ACL_USERS: ${HOLDFAST_ACL_USERS:-}
+    # The prefix keeps the keys of your shell out of the containers.
+    AWS_ACCESS_KEY_ID: ${HOLDFAST_AWS_ACCESS_KEY_ID:-}
+    AWS_SECRET_ACCESS_KEY: ${HOLDFAST_AWS_SECRET_ACCESS_KEY:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:6379"]
 
-# The members and the group must be the same on every sentinel. Epoch 1 goes to
-# node1; from then on the raft state overrides this file.
+# The first master is node1. From then on, the raft log overrides these members and nodes.
 x-sentinel: &sentinel
   <<: *component
-  entrypoint:
-    - /holdfast
-    - sentinel
-    - --bind
-    - "*"
-    - --protected-mode
-    - "no"
-    - --dir
-    - /data
-    - --raft.listen
-    - 0.0.0.0:27379
-    - --raft.members
-    - s1=sentinel1:27379 s2=sentinel2:27379 s3=sentinel3:27379
-    - --monitor.mymaster.master
-    - node1:6379
-    - --monitor.mymaster.replicas
-    - node2:6379 node3:6379
+  entrypoint: >-
+    /holdfast sentinel --bind * --protected-mode no --admin 0.0.0.0:9141 --dir /data
+    --raft.listen 0.0.0.0:27379 --raft.members "s1=sentinel1:27379 s2=sentinel2:27379 s3=sentinel3:27379"
+    --monitor.mymaster.master node1:6379 --monitor.mymaster.replicas "node2:6379 node3:6379"
+    ${HOLDFAST_FLAGS:-} ${HOLDFAST_SENTINEL_FLAGS:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:26379"]
 
 x-proxy: &proxy
   <<: *component
-  entrypoint:
-    - /holdfast
-    - proxy
-    - --bind
-    - "*"
-    - --protected-mode
-    - "no"
-    - --sentinels
-    - sentinel1:26379 sentinel2:26379 sentinel3:26379
-    - --group
-    - mymaster
-    - --consistency
-    - ${HOLDFAST_CONSISTENCY:-fresh}
+  entrypoint: >-
+    /holdfast proxy --bind * --protected-mode no --admin 0.0.0.0:9121
+    --sentinels "sentinel1:26379 sentinel2:26379 sentinel3:26379" --group mymaster
+    --consistency ${HOLDFAST_CONSISTENCY:-fresh} --load-balanced yes
+    ${HOLDFAST_FLAGS:-} ${HOLDFAST_PROXY_FLAGS:-}
+  # Docker resolves this name to the proxies that run.
+  networks:
+    default:
+      aliases: [holdfast]
+  # An application that depends on a proxy thus starts the whole group.
+  depends_on: [node1, node2, node3, sentinel1, sentinel2, sentinel3]
   healthcheck:
     <<: *health
+    # Applications wait for the first check.
+    interval: 5s
     test: [CMD, /holdfast, health, "127.0.0.1:6380"]
+
+# A proxy refuses to be published beyond loopback without a password.
+x-proxy-environment: &proxy-environment
+  <<: *password
+  HOLDFAST_PUBLISHED_AT: "${HOLDFAST_ADDRESS:-127.0.0.1:}"
 
 services:
   node1:
     <<: *node
     # The image is built once, here, and used by all.
     build:
-      context: .
+      context: ${HOLDFAST_SOURCE:-.}
+      target: holdfast
       args:
         BUILDER: ${HOLDFAST_BUILDER:-golang:1.26}
         COMMIT: ${HOLDFAST_COMMIT:-}
     command: [--replica-announce-ip, node1]
-    volumes: ["node1:/data"]
+    volumes: ["node1:/data", "holdfast-backup:/backup"]
   node2:
     <<: *node
     command: [--replica-announce-ip, node2]
-    volumes: ["node2:/data"]
+    volumes: ["node2:/data", "holdfast-backup:/backup"]
   node3:
     <<: *node
     command: [--replica-announce-ip, node3]
-    volumes: ["node3:/data"]
-
-  # Each has an anonymous volume, and is identified by its container's address.
-  more-nodes:
-    <<: *node
-    scale: 0
-    volumes: [/data]
+    volumes: ["node3:/data", "holdfast-backup:/backup"]
 
   sentinel1:
     <<: *sentinel
@@ -150,15 +114,23 @@ services:
     command: [--raft.id, s3, --announce-ip, sentinel3]
     volumes: ["sentinel3:/data"]
 
-  # Each proxy also serves /metrics and /healthz inside the network, at 9121.
+  # The status page has no password, so it stays on loopback.
   proxy1:
     <<: *proxy
-    command: [--admin, "0.0.0.0:9121"]
-    ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT1:-6380}:6380"]
+    environment:
+      <<: *proxy-environment
+      HOLDFAST_PROXY_NAME: proxy1
+    ports:
+      - "${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT1:-6380}:6380"
+      - "127.0.0.1:${HOLDFAST_STATUS_PORT1:-9121}:9121"
   proxy2:
     <<: *proxy
-    command: [--admin, "0.0.0.0:9121"]
-    ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT2:-6381}:6380"]
+    environment:
+      <<: *proxy-environment
+      HOLDFAST_PROXY_NAME: proxy2
+    ports:
+      - "${HOLDFAST_ADDRESS:-127.0.0.1:}${HOLDFAST_PORT2:-6381}:6380"
+      - "127.0.0.1:${HOLDFAST_STATUS_PORT2:-9122}:9121"
 
 volumes:
   node1:
@@ -167,3 +139,4 @@ volumes:
   sentinel1:
   sentinel2:
   sentinel3:
+  holdfast-backup:

@@ -209,6 +209,9 @@ func fill[C Config](s *allSources) *C {
 		}
 	}
 	any(cfg).(interface{ relaxAuthClients(*allSources) }).relaxAuthClients(s)
+	if proxy, ok := any(cfg).(*ProxyConfig); ok {
+		proxy.Container = containerInEnvironment()
+	}
 	if sentinel, ok := any(cfg).(*SentinelConfig); ok {
 		sentinel.DefaultAuthPass = os.Getenv(Variable("auth-pass"))
 		for _, declared := range s.monitors {

@@ -91,7 +91,8 @@ func trimmedLines(text string) (lines []string) {
 // overrides HOLDFAST_PASSWORD.
 func (v validator) groupPassword(g *GroupPassword) {
 	if g.PasswordFile == "" {
-		v.passwordIsNotLost(g)
+		v.passwordIsNotLost(g, "password")
+		v.passwordIsNotLost(g, "password-file")
 		return
 	}
 	if len(g.Passwords) > 0 && v.at("password", "") != variablePlace("password") {
@@ -106,14 +107,14 @@ func (v validator) groupPassword(g *GroupPassword) {
 	v.secretFiles = append(v.secretFiles, g.PasswordFile)
 }
 
-// passwordIsNotLost refuses to leave the ports open when HOLDFAST_PASSWORD is set. Only an empty flag may
+// passwordIsNotLost refuses to leave the ports open when the directive's variable is set. Only an empty flag may
 // do that.
-func (v validator) passwordIsNotLost(g *GroupPassword) {
-	switch at := v.at("password", ""); {
-	case len(g.Passwords) > 0 || os.Getenv(Variable("password")) == "":
-	case at == variablePlace("password"):
-		v.fault("password", "is blank: put the password into the variable, or unset it")
+func (v validator) passwordIsNotLost(g *GroupPassword, directive string) {
+	switch at := v.at(directive, ""); {
+	case len(g.Passwords) > 0 || os.Getenv(Variable(directive)) == "":
+	case at == variablePlace(directive):
+		v.fault(directive, "is blank: give the variable a value, or unset it")
 	case at.Line > 0:
-		v.fault("password", "is empty, and would override %s: remove one of them", Variable("password"))
+		v.fault(directive, "is empty, and would override %s: remove one of them", Variable(directive))
 	}
 }

@@ -9,6 +9,8 @@ type ProxyConfig struct {
 	Serving
 	Admin string `conf:"admin"` // host:port of /metrics and /healthz; empty: none
 
+	Container Container
+
 	// How the proxy finds the master and its replicas.
 	Sentinels    []string `conf:"sentinels"` // host:port of each sentinel
 	Group        string   `conf:"group"`

@@ -16,6 +16,11 @@ func (s *Settings[C]) Reread(take func(read *C, changes []Pair, fixed []string) 
 	if err != nil {
 		return err
 	}
+	mark := PasswordMarkOf(read.Config())
+	mark.file = PasswordMarkOf(s.Config()).file // a reload does not change the directory
+	if err := mark.Check(); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	was, is, now := s.asRead, read.asRead, s.now.Load()
 	s.mu.Unlock()

@@ -22,14 +22,20 @@ func Variable(directive string) string {
 
 func variablePlace(directive string) Place { return Place{File: "$" + Variable(directive)} }
 
+// plainVariables are the directives that have a variable although they are no secrets.
+var plainVariables = []string{
+	"availability-zone", // earlier releases refuse its flag, and a pod's label cannot reach a file
+	"backup-recipients", // ignoring the variable would leave the backup unencrypted
+	"password-file",     // the usual way to pass a Docker secret
+	"join-file",
+}
+
 // environment returns the secret settings that come from environment variables. They are applied
 // before the file's own settings whenever the file is parsed. To CONFIG REWRITE, the file thus appears
 // to contain these secrets already, so they are not written into it.
 func environment(part Part) (all []setting) {
 	for _, d := range Directives(part) {
-		// The zone has a variable too, because earlier releases refuse its flag, and a pod's label cannot reach a file.
-		// So does backup-recipients, because ignoring that variable would leave the backup unencrypted.
-		if !d.Has(Secret) && d.Name != "availability-zone" && d.Name != "backup-recipients" || isMonitorKey(d) {
+		if !d.Has(Secret) && !slices.Contains(plainVariables, d.Name) || isMonitorKey(d) {
 			continue
 		}
 		if os.Getenv(Variable(d.Name)) != "" {
@@ -37,6 +43,21 @@ func environment(part Part) (all []setting) {
 		}
 	}
 	return all
+}
+
+// secretFileVariables refuses a variable such as HOLDFAST_REQUIREPASS_FILE. Many images read a secret from the file that
+// such a variable names, so ignoring it would leave a port open unnoticed.
+func (v validator) secretFileVariables() {
+	for _, d := range Directives(v.part) {
+		name := Variable(d.Name)
+		if !d.Has(Secret) || slices.Contains(plainVariables, d.Name+"-file") {
+			continue
+		}
+		if os.Getenv(name+"_FILE") != "" && os.Getenv(name) == "" {
+			v.problems.add(Place{File: "$" + name + "_FILE"}, "", fmt.Errorf(
+				"this variable is not supported: put the secret itself into %s, or use %s", name, Variable("password-file")))
+		}
+	}
 }
 
 // secretInEnvironment returns the value of a directive's variable. One that was filled from a file may begin

@@ -56,6 +56,7 @@ func (v validator) faultOf(monitor, name, format string, args ...any) {
 
 func (v validator) common(c *Common) {
 	v.groupPassword(&c.GroupPassword)
+	v.secretFileVariables()
 	if warning, _ := c.Comments(); warning != "" {
 		v.warnings = append(v.warnings, Warning{Place: cmp.Or(v.at("password-file", ""), v.at("password", "")), Why: warning})
 	}
@@ -280,6 +281,7 @@ func (v validator) monitor(c *SentinelConfig, m *Monitor) {
 }
 
 func (v validator) proxy(c *ProxyConfig) {
+	v.container(c)
 	dynamic, static := len(c.Sentinels) > 0, c.Master != ""
 	switch {
 	case c.Join != "" || c.JoinFile != "":

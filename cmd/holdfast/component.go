@@ -142,11 +142,12 @@ func runComponent[C conf.Config](ctx context.Context, args []string, assemble as
 	}
 	running.Store(&p)
 	defer logCrashes(log, queue.Flush)()
-	return runAssembled(ctx, p, cfg.Supervised, log)
+	markPassword(settings, log)
+	return runAssembled(ctx, p, cfg.Supervised, log, func() { markPassword(settings, log) })
 }
 
 // runAssembled runs p, forwards signals and reload requests to it, and logs why it stopped.
-func runAssembled(ctx context.Context, p component, supervised string, log *slog.Logger) error {
+func runAssembled(ctx context.Context, p component, supervised string, log *slog.Logger, reloaded func()) error {
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // SIGHUP is ignored only until the reload handler is installed
 	if s, ok := p.(signalled); ok {
 		defer relaySignals(s)()
@@ -156,7 +157,7 @@ func runAssembled(ctx context.Context, p component, supervised string, log *slog
 		ctx = context.WithoutCancel(ctx)
 	}
 	if r, ok := p.(reloader); ok {
-		defer relayReloads(r, log)()
+		defer relayReloads(r, log, reloaded)()
 	}
 	stopping := supervise(p, supervised, log)
 	defer stopping()

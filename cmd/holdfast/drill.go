@@ -12,6 +12,7 @@ import (
 
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/reach"
+	"holdfast/cmd/internal/status"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -30,6 +31,9 @@ duplicated, or is present although it must not be.
 
 On a machine of "holdfast serve" it drills that group, through the machine's endpoint.
 It can kill or pause only that machine's node and sentinel.
+
+In a proxy's container it drills that proxy's group, with switchover or kill-master. The
+latter sends SHUTDOWN NOW NOSAVE, and relies on the master's container being restarted.
 
 With -h, -p or -u the load goes to that endpoint of the group only.`,
 		Example: `  holdfast up --down-after-milliseconds 1000 &
@@ -77,7 +81,7 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 	}
 	state, err := up.ReadState(named.Dir)
 	if err != nil {
-		return err
+		return connectDrillToContainer(ctx, o, named, err)
 	}
 	if err := named.Resolve(ctx, conf.Proxy); err != nil {
 		return err
@@ -105,6 +109,20 @@ func connectDrillToMachine(ctx context.Context, o *drill.Options, named *reach.G
 		return err
 	}
 	return named.Diagnose(ctx)
+}
+
+// connectDrillToContainer is connectDrill for a proxy's container. Elsewhere it returns notFound.
+func connectDrillToContainer(ctx context.Context, o *drill.Options, named *reach.GroupFlags, notFound error) error {
+	c, err := status.OwnContainer(notFound)
+	if err != nil {
+		return err
+	}
+	if err := named.Resolve(ctx, conf.Proxy); err != nil {
+		return err
+	}
+	o.Endpoint, o.Remote = cmp.Or(named.Proxies...), &drill.Remote{Group: c.Group, Sentinels: c.Sentinels, Endpoint: c.Proxy}
+	o.Access, err = named.Access(c.Access, append(named.Proxies, c.Proxy)...)
+	return err
 }
 
 func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {

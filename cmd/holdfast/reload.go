@@ -62,12 +62,14 @@ type reloader interface {
 	Unapplied() (restart, notes []string)
 }
 
-// relayReloads serves reload requests until stop is called.
-func relayReloads(r reloader, log *slog.Logger) (stop func()) {
+// relayReloads serves reload requests until stop is called. It calls reloaded before it answers one.
+func relayReloads(r reloader, log *slog.Logger, reloaded func()) (stop func()) {
 	requests, stop := reload.Listen(log)
 	go func() {
 		for answer := range requests {
-			answer(cmp.Or(r.Reload(), reload.Succeeded(r.Unapplied())))
+			err := r.Reload()
+			reloaded()
+			answer(cmp.Or(err, reload.Succeeded(r.Unapplied())))
 		}
 	}()
 	return stop

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,9 @@ import (
 // Redis's default values. It also creates the data directory and sets the working directory. It
 // returns the settings, possibly reloaded, and warnings to log.
 func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []string) (_ *conf.Settings[C], notes []string, err error) {
+	if err := conf.PasswordMarkOf(settings.Config()).Check(); err != nil {
+		return nil, nil, err
+	}
 	if added, err := settings.TakeRedisDefaults(); err == nil && len(added) > 0 {
 		notes = append(notes, fmt.Sprintf("%s relies on Redis defaults that differ from Holdfast's. Added to the file: %s", file, strings.Join(added, "; ")))
 		if settings, err = conf.Load[C](file, flags); err != nil {
@@ -66,7 +70,15 @@ func checkSettings[C conf.Config](args []string) error {
 	if proxy, ok := any(settings.Config()).(*conf.ProxyConfig); ok && proxy.Join != "" {
 		_, err = protocol.ParseJoinToken(proxy.Join)
 	}
-	return err
+	return errors.Join(err, conf.PasswordMarkOf(settings.Config()).Check())
+}
+
+// markPassword records whether the running component requires the group's password. A failure must not stop a component
+// whose disk is full.
+func markPassword[C conf.Config](settings *conf.Settings[C], log *slog.Logger) {
+	if err := conf.PasswordMarkOf(settings.Config()).Update(); err != nil {
+		log.Warn("Cannot record whether the password is required: repair the disk, and reload", "error", err)
+	}
 }
 
 // filesToRead are the directives that name files which must exist at startup.

@@ -20,6 +20,7 @@ import (
 type Options struct {
 	Dir      string      // directory of the running group
 	Machine  *Machine    // nil if that is a group of `holdfast up`
+	Remote   *Remote     // if not nil, the group has no directory here
 	Access   view.Access // credentials and TLS settings for connecting to the group's nodes, sentinels and proxies
 	Endpoint string      // where to send the load; "": to all proxies
 	Fault    string      // name of the fault to inject; see Faults
@@ -80,7 +81,12 @@ func Run(ctx context.Context, o Options, report func(*Outcome)) ([]*Outcome, err
 	if o.Deadline == 0 {
 		o.Deadline = time.Minute
 	}
-	g := &group{dir: o.Dir, machine: o.Machine}
+	if o.Remote != nil {
+		if fault, err = remoteForm(fault); err != nil {
+			return nil, err
+		}
+	}
+	g := &group{dir: o.Dir, machine: o.Machine, remote: o.Remote}
 	if _, err := g.state(); err != nil {
 		return nil, err
 	}
@@ -165,7 +171,7 @@ func (d *run) startLoad(ctx context.Context, number int) error {
 		if own, err := replicationID(ctx, d.Endpoint); err != nil {
 			return err
 		} else if group, err := replicationID(ctx, proxies[0]); err != nil || own != group {
-			return cmp.Or(err, fmt.Errorf("%s is no endpoint of the group in %s, the only one that this drill can strike", d.Endpoint, d.Dir))
+			return cmp.Or(err, fmt.Errorf("%s is no endpoint of the group in %s, the only one that this drill can strike", d.Endpoint, cmp.Or(d.Dir, "this container")))
 		}
 		proxies = []string{d.Endpoint}
 	}

@@ -15,17 +15,24 @@ import (
 type group struct {
 	dir     string
 	machine *Machine // nil with `holdfast up`
+	remote  *Remote  // if not nil, it takes the place of dir
 }
 
 func (g *group) state() (*up.State, error) {
-	if g.machine != nil {
+	switch {
+	case g.remote != nil:
+		return g.remote.state(), nil
+	case g.machine != nil:
 		return g.machine.state(g.dir)
 	}
 	return up.ReadState(g.dir)
 }
 
 func (g *group) name() string {
-	if g.machine != nil {
+	switch {
+	case g.remote != nil:
+		return g.remote.Group
+	case g.machine != nil:
 		return g.machine.Group
 	}
 	return up.Group

@@ -51,7 +51,7 @@ type Flags struct {
 	tls, insecure                      bool
 	sni, ca, caDir, cert, key, groupCA string
 
-	passwords []string // those of passwordFile, which may be a pipe
+	passwords []string // those of the password file, which may be a pipe
 	denied    error    // why the files of holdfast serve could not be looked for
 }
 
@@ -65,7 +65,7 @@ func (f *Flags) Register(s *pflag.FlagSet) {
 	s.StringVar(&f.Dir, "dir", supervise.DefaultDir, "directory of the group that runs on this machine")
 	s.StringVar(&f.user, "user", "", "user to log in as")
 	s.StringVarP(&f.password, "password", "a", "", "password to log in with; default: the environment variable REDISCLI_AUTH or HOLDFAST_PASSWORD")
-	s.StringVar(&f.passwordFile, "password-file", "", "file whose first line, apart from # comments, is the password")
+	s.StringVar(&f.passwordFile, "password-file", "", "file whose first line, apart from # comments, is the password; default: the environment variable HOLDFAST_PASSWORD_FILE")
 	s.BoolVar(&f.tls, "tls", false, "connect with TLS")
 	s.StringVar(&f.sni, "sni", "", "server name to request in the TLS handshake, instead of the host")
 	s.StringVar(&f.ca, "cacert", "", "CA certificates for verifying the server; default: the system's")
@@ -95,6 +95,11 @@ func (f *Flags) typedPassword() bool { return f.set.Changed("password") || f.set
 
 // readPassword returns the password from the terminal, the flags or the environment.
 func (f *Flags) readPassword() (_ string, err error) {
+	file, source := f.passwordFile, "--password-file"
+	if file == "" && os.Getenv("REDISCLI_AUTH") == "" {
+		source = conf.Variable("password-file")
+		file = os.Getenv(source)
+	}
 	switch {
 	case f.ask:
 		fmt.Fprint(os.Stderr, "Please input password: ")
@@ -103,11 +108,11 @@ func (f *Flags) readPassword() (_ string, err error) {
 		return string(text), err
 	case f.password != "", f.redisCLI && f.typedPassword():
 		return f.password, nil
-	case f.passwordFile == "":
+	case file == "":
 		return cmp.Or(os.Getenv("REDISCLI_AUTH"), conf.PasswordInEnvironment()), nil
 	case f.passwords == nil:
-		if f.passwords, err = conf.ReadPasswords(f.passwordFile); err != nil {
-			return "", fmt.Errorf("--password-file: %w", err)
+		if f.passwords, err = conf.ReadPasswords(file); err != nil {
+			return "", fmt.Errorf("%s: %w", source, err)
 		}
 	}
 	// A server that takes a comment for a password accepts the real one too.

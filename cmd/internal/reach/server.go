@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"golang.org/x/term"
@@ -134,7 +135,7 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 func (f *Flags) isGroupPassword(s Server) bool {
 	fromVariable := f.password+os.Getenv("REDISCLI_AUTH") == "" && s.Password == conf.PasswordInEnvironment()
 	ofMachine := !f.redisCLI && s.port != nil && s.Password == s.port.login.Password
-	return s.Password != "" && (f.passwordFile != "" || fromVariable || ofMachine)
+	return s.Password != "" && (f.passwordFile != "" || slices.Contains(f.passwords, s.Password) || fromVariable || ofMachine)
 }
 
 // locate returns the address that a name means, and its port if that belongs to m's group. m may be nil.

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -27,6 +28,11 @@ type configs struct {
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +
 	"give every machine the same --password-file, or open all ports to the network with --protected-mode no")
+
+// checkPasswordMarks refuses settings that have lost the password with which the machine has run.
+func (c *configs) checkPasswordMarks() error {
+	return cmp.Or(conf.PasswordMarkOf(c.node).Check(), conf.PasswordMarkOf(c.sentinel).Check(), conf.PasswordMarkOf(c.proxy).Check())
+}
 
 // checkExposure refuses a component that other machines could reach without a password, unless the user
 // has turned protected mode off.

@@ -162,7 +162,7 @@ func (p plan) check(membership supervise.Settings) (*configs, error) {
 	var errLogins error
 	c.logins, errLogins = supervise.ReadLogins(node, sentinel, proxy)
 	c.access, err = view.ProxyAccess(c.proxy)
-	return c, cmp.Or(err, c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), errLogins, check.BackupSettings(c.node))
+	return c, cmp.Or(err, c.checkPasswordMarks(), c.checkExposure(), c.listeners().CheckDistinct(), c.checkCertificates(), c.checkFiles(), errLogins, check.BackupSettings(c.node))
 }
 
 // preview returns a component's configuration after the changes, and adds its warnings to c.

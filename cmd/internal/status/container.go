@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cmd/internal/up"
+	"holdfast/cmd/internal/view"
 	"holdfast/conf"
 )
 
@@ -18,6 +20,28 @@ var errInContainer = errors.New("this container does not describe a whole group:
 func firstProcess() []string {
 	b, _ := os.ReadFile("/proc/1/cmdline") // if it is unreadable, this is not a container of Holdfast
 	return strings.Split(strings.TrimSuffix(string(b), "\x00"), "\x00")
+}
+
+// Container describes the group of the proxy in whose container a tool runs.
+type Container struct {
+	Group     string
+	Sentinels []string
+	Proxy     string // the address of the container's own proxy
+	Access    view.Access
+}
+
+// OwnContainer returns the group of this container's proxy. Outside the container of a component, it returns notFound.
+func OwnContainer(notFound error) (*Container, error) {
+	t, err := new(Options).locateInContainer(firstProcess(), notFound)
+	switch {
+	case errors.Is(err, errInContainer):
+		return nil, errors.New("this container does not describe a whole group: run the command in a proxy's container")
+	case err != nil:
+		return nil, err
+	case len(t.state.Sentinels) == 0 || t.ownProxy == "":
+		return nil, errors.New("the proxy of this container has no sentinels, or no TCP port")
+	}
+	return &Container{Group: t.group, Sentinels: up.Addrs(t.state.Sentinels), Proxy: t.ownProxy, Access: t.access}, nil
 }
 
 // locateInContainer takes the group from the container's command, which an init process may precede. It

@@ -49,7 +49,7 @@ func (o *Options) clientPassword() string {
 }
 
 func (o *Options) groupPassword() *conf.GroupPassword {
-	g := &conf.GroupPassword{PasswordFile: o.Extra.Value(conf.Node, "password-file")}
+	g := &conf.GroupPassword{PasswordFile: cmp.Or(o.Extra.Value(conf.Node, "password-file"), os.Getenv(conf.Variable("password-file")))}
 	for line := range strings.Lines(o.Extra.Value(conf.Node, "password")) {
 		if line = strings.TrimSpace(line); line != "" {
 			g.Passwords = append(g.Passwords, line)

@@ -23,7 +23,7 @@ func memberOf(cfg *conf.ProxyConfig) protocol.ProxyMember {
 	}
 	id := sha256.Sum256(fmt.Append(nil, host, cfg.Bind, cmp.Or(cfg.Port, cfg.TLS.Port), cfg.UnixSocket))
 	inContainer := os.Getpid() == 1 || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
-	return protocol.ProxyMember{ID: fmt.Sprintf("%.8x", id), Zone: cfg.Zone, Sidecar: inContainer}
+	return protocol.ProxyMember{ID: fmt.Sprintf("%.8x", id), Zone: cfg.Zone, Sidecar: inContainer && cfg.Container.Name == ""}
 }
 
 // MachineMember describes the proxy of `holdfast serve`. Its machine's raft ID is unique, and outlasts new ports.

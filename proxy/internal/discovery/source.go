@@ -255,7 +255,7 @@ func ownAddr(cfg *conf.ProxyConfig, local string) string {
 			break
 		}
 	}
-	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(cfg.Port, cfg.TLS.Port)))
+	return net.JoinHostPort(cmp.Or(cfg.Container.Name, host), strconv.Itoa(cmp.Or(cfg.Port, cfg.TLS.Port)))
 }
 
 // followTopology connects to a sentinel and takes every topology that it reports. A sentinel that does

@@ -1,0 +1,46 @@
+package conf
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+)
+
+// The variables in which compose.yaml tells a proxy what a container cannot see.
+const (
+	nameVariable      = "HOLDFAST_PROXY_NAME"
+	publishedVariable = "HOLDFAST_PUBLISHED_AT"
+)
+
+// Container describes the container of a proxy. Both fields are empty if nobody has described it.
+type Container struct {
+	Name        string // unlike the address, it stays when the container is recreated
+	PublishedAt string // the address of the host at which the proxy's port is published
+}
+
+func containerInEnvironment() Container {
+	return Container{
+		Name:        os.Getenv(nameVariable),
+		PublishedAt: strings.TrimSuffix(os.Getenv(publishedVariable), ":"), // in a port mapping, a colon follows the address
+	}
+}
+
+// isPublic reports whether the port is published beyond loopback.
+func (c Container) isPublic() bool {
+	addr, _ := netip.ParseAddr(strings.Trim(c.PublishedAt, "[]")) // an invalid one is no loopback address
+	return c.PublishedAt != "" && !addr.IsLoopback()
+}
+
+// container refuses a proxy that is published to other hosts without a password.
+func (v validator) container(c *ProxyConfig) {
+	if strings.ContainsFunc(c.Container.Name, func(r rune) bool { return r <= ' ' || strings.ContainsRune(":[],=", r) }) {
+		v.problems.add(Place{File: "$" + nameVariable}, "", fmt.Errorf("%q is not a host name", c.Container.Name))
+	}
+	hasPassword := len(c.Passwords) > 0 || c.PasswordFile != "" || c.RequirePass != ""
+	if c.Container.isPublic() && !hasPassword {
+		v.problems.add(Place{File: "$" + publishedVariable}, "", fmt.Errorf(
+			"the endpoint is published at %s without a password: set %s, or unset HOLDFAST_ADDRESS to publish it only on loopback",
+			c.Container.PublishedAt, Variable("password")))
+	}
+}
