@@ -39,6 +39,14 @@ func NewLoneHost(t *testing.T) *Host {
 	return h
 }
 
+// HostAt returns the network namespace of an existing file, such as that of a Docker container.
+func HostAt(t *testing.T, namespace string) *Host {
+	t.Helper()
+	ns, err := os.Open(namespace)
+	Must(t, err)
+	return &Host{T: t, ns: ns}
+}
+
 // NewContainer returns a host behind h's NAT and stateful firewall.
 func (h *Host) NewContainer() *Host {
 	c := NewLoneHost(h.T)

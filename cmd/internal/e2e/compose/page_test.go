@@ -1,0 +1,174 @@
+package compose
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/backend/netio/testkit"
+	"holdfast/cmd/internal/e2e/harness"
+	"holdfast/cmd/internal/load"
+	"holdfast/cmd/internal/testonly/docpage"
+)
+
+const password = "a-long-random-password"
+
+func (e *engine) testFirstUp(t *testing.T) {
+	p := e.newClone(t)
+	harness.Must(t, harness.CheckText(p.follow(docpage.Procedure(t, "containers.md", "Start")), "hello"))
+	p.tool("version", "(commit "+imageCommit+", ")
+	p.must("docker compose logs sentinel1 sentinel2 sentinel3", "+switch-master mymaster node1 6379")
+	for _, proxy := range []string{"proxy1", "proxy2"} {
+		if at := p.inspect(proxy, "{{range .HostConfig.PortBindings}}{{range .}}{{.HostIp}} {{end}}{{end}}"); at != "127.0.0.1 127.0.0.1" {
+			t.Errorf("%s is published at %q", proxy, at)
+		}
+	}
+}
+
+// One group goes through the page's routine work.
+func (e *engine) testPage(t *testing.T) {
+	p := e.newClone(t)
+	p.must("docker compose up --detach")
+	p.awaitWhole()
+	p.tool("cli set abc hello")
+	p.follow(docpage.Procedure(t, "containers.md", "Add a replica"))
+	app := p.newApplication("holdfast")
+
+	c := app.connect()
+	p.follow(docpage.Procedure(t, "containers.md", "Settings"))
+	c.finish("new settings", longestGap)
+	p.tool("cli config get maxmemory", "1073741824")
+	p.tool("cli --user app --pass app-password get abc", "hello")
+	p.wantNoNotice("node4:6379")
+
+	p.follow(docpage.Procedure(t, "containers.md", "Routine work"))
+	p.follow(docpage.Procedure(t, "containers.md", "Metrics").With("127.0.0.1", p.ip("proxy1")))
+	for service, port := range map[string]string{"node4": "9131", "sentinel3": "9141", "proxy2": "9121"} {
+		harness.Must(t, harness.CheckText(harness.MustGet(t, "http://"+p.ip(service)+":"+port+"/metrics"), "holdfast_"))
+	}
+	p.follow(docpage.Procedure(t, "containers.md", "Backup and restore").With(
+		"> backup.rdb\n", "> backup.rdb\ndocker compose exec proxy1 /holdfast cli del abc\n",
+		"now -h holdfast\n", "now -h holdfast\ndocker compose exec proxy1 /holdfast cli flushall\ndocker compose exec node1 /holdfast backup now -h holdfast\n",
+		"holdfast --replace\n", "holdfast --replace --to last-flush\n",
+	))
+	p.tool("cli get abc", "hello")
+
+	docker(t, "rm", "--force", "--volumes", app.idle)
+	p.moveToNewSubnet()
+	p.tool("cli get abc", "hello")
+	p.wantNoNotice("node4:6379")
+}
+
+// moveToNewSubnet takes the group down and up again. Its nodes and sentinels must stay the same.
+func (p *project) moveToNewSubnet() {
+	identities := func() (ids string) {
+		for _, n := range []string{"1", "2", "3"} {
+			ids += p.tool("cli -h sentinel"+n+" -p 26379 sentinel myid") + p.must("docker cp "+p.container("node"+n)+":/data/node-id - | tar -xO")
+		}
+		return ids
+	}
+	before, former := identities(), p.subnet+"."
+	if out, err := p.try("docker compose down"); p.networkIsStuck(out) {
+		p.t.Logf("Docker cannot remove the network, so the subnet stays: %s", out)
+		former = "no address"
+	} else if err != nil {
+		p.t.Fatalf("%v: %s", err, out)
+	} else {
+		p.subnet = newSubnet()
+	}
+	p.must("docker compose up --detach")
+	if status := p.awaitWhole(); strings.Contains(status, former) {
+		p.t.Errorf("the status has a former address:\n%s", status)
+	}
+	if after := identities(); after != before {
+		p.t.Errorf("the identities have changed from\n%s\nto\n%s", before, after)
+	}
+}
+
+var condition = regexp.MustCompile(`(?m)^ *(?:notice|problem)\b.*`)
+
+// wantNoNotice checks that the whole group has all of its members, and nothing to report but a missing password.
+func (p *project) wantNoNotice(members ...string) {
+	p.t.Helper()
+	status := p.awaitWhole()
+	harness.Must(p.t, harness.CheckText(status, members...))
+	for _, line := range condition.FindAllString(status, -1) {
+		if !strings.Contains(line, "password") {
+			p.t.Errorf("the status has %q:\n%s", line, status)
+		}
+	}
+	want := regexp.MustCompile(`upgrade: complete \(all (\d+) components`)
+	if !want.MatchString(status) {
+		p.t.Errorf("the sentinels list other components:\n%s", status)
+	}
+}
+
+func (e *engine) testPassword(t *testing.T) {
+	p := e.newClone(t)
+	p.must("HOLDFAST_ADDRESS=0.0.0.0: docker compose up --detach")
+	p.awaitLog("proxy1", "is published at 0.0.0.0 without a password")
+	p.must("docker compose up --detach")
+	p.awaitWhole()
+	p.tool("cli set card private")
+
+	app := p.newApplication("holdfast")
+	app.login = load.Login{User: "default", Password: password}
+	c := app.connect()
+	p.follow(docpage.Procedure(t, "containers.md", "Password"))
+	c.finish("a new password", longestGap)
+	wantProtected := func() {
+		t.Helper()
+		for service, port := range map[string]string{"proxy1": ":6380", "node2": ":6379", "sentinel3": ":26379"} {
+			if _, err := harness.Do(t, time.Minute, p.ip(service)+port, "ROLE"); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH ") {
+				t.Errorf("%s without the password: %v", service, err)
+			}
+		}
+	}
+	wantProtected()
+	if logs := p.must("docker compose logs"); strings.Contains(logs, password) {
+		t.Errorf("a log has the password:\n%s", logs)
+	}
+
+	p.must("rm .env; docker compose up --detach")
+	for _, service := range []string{"node1", "node2", "node3", "sentinel1", "sentinel2", "sentinel3"} {
+		p.awaitLog(service, "has been used with the group's password")
+	}
+
+	p.follow(docpage.Procedure(t, "containers.md", "As a Docker secret"))
+	p.awaitWhole()
+	p.tool("cli get card", "private")
+	wantProtected()
+}
+
+// applicationFile writes the page's compose.yaml, whose application writes one key and exits.
+func (p *project) applicationFile(blocks docpage.Blocks) {
+	p.clone("holdfast")
+	p.follow(blocks.With("image: my-app", "image: "+p.image+"\n    dns: [127.0.0.1]\n    command: cli -u redis://holdfast:6380 set started yes"))
+}
+
+func (p *project) wantApplicationStarted() {
+	if status := docker(p.t, "wait", p.container("app")); status != "0" {
+		p.t.Errorf("the application has exited with status %s", status)
+	}
+	p.tool("cli get started", "yes")
+	p.must("docker compose build node1") // the context is the clone
+}
+
+func (e *engine) testInclude(t *testing.T) {
+	if e.compose == "docker-compose" {
+		testkit.Require(t, "compose-v2", errors.New("docker compose is not installed"))
+	}
+	p := e.newProject(t)
+	p.applicationFile(docpage.Procedure(t, "containers.md", "In your application's project"))
+	p.wantApplicationStarted()
+}
+
+func (e *engine) testSecondFile(t *testing.T) {
+	p := e.newProject(t)
+	p.applicationFile(docpage.Section(t, "containers.md", "In your application's project")[:1].With("include:\n  - holdfast/compose.yaml\n", ""))
+	p.follow(docpage.Procedure(t, "containers.md", "Without include"))
+	p.must("echo COMPOSE_FILE=compose.yaml:holdfast/compose.yaml >> .env")
+	p.wantApplicationStarted()
+}
