@@ -16,19 +16,20 @@ const (
 // Container describes the container of a proxy. Both fields are empty if nobody has described it.
 type Container struct {
 	Name        string // unlike the address, it stays when the container is recreated
-	PublishedAt string // the address of the host at which the proxy's port is published
+	PublishedAt string // the address of the host at which the proxy's port is published, and a colon
 }
 
 func containerInEnvironment() Container {
 	return Container{
 		Name:        os.Getenv(nameVariable),
-		PublishedAt: strings.TrimSuffix(os.Getenv(publishedVariable), ":"), // in a port mapping, a colon follows the address
+		PublishedAt: os.Getenv(publishedVariable),
 	}
 }
 
 // isPublic reports whether the port is published beyond loopback.
 func (c Container) isPublic() bool {
-	addr, _ := netip.ParseAddr(strings.Trim(c.PublishedAt, "[]")) // an invalid one is no loopback address
+	host := strings.Trim(strings.TrimSuffix(c.PublishedAt, ":"), "[]")
+	addr, _ := netip.ParseAddr(host) // an invalid one is no loopback address
 	return c.PublishedAt != "" && !addr.IsLoopback()
 }
 
@@ -41,6 +42,6 @@ func (v validator) container(c *ProxyConfig) {
 	if c.Container.isPublic() && !hasPassword {
 		v.problems.add(Place{File: "$" + publishedVariable}, "", fmt.Errorf(
 			"the endpoint is published at %s without a password: set %s, or unset HOLDFAST_ADDRESS to publish it only on loopback",
-			c.Container.PublishedAt, Variable("password")))
+			strings.TrimSuffix(c.Container.PublishedAt, ":"), Variable("password")))
 	}
 }

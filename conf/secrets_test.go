@@ -71,6 +71,54 @@ func TestPasswordVariableIsNotLost(t *testing.T) {
 	}
 }
 
+func TestPasswordFileVariable(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "secret", "\ufeffone\r\ntwo")
+	write(t, "other", "other\n")
+	write(t, "empty", "\n")
+	t.Setenv("HOLDFAST_PASSWORD", "overridden")
+	for _, c := range []struct{ variable, text, want string }{
+		{"secret", "", "[one two]"},
+		{"secret", `password-file = "other"`, "[other]"},
+		{"secret", `password = "a"`, "remove one of them"},
+		{"empty", "", "$HOLDFAST_PASSWORD_FILE: password-file: empty is empty"},
+		{"missing", "", "no such file"},
+	} {
+		t.Setenv("HOLDFAST_PASSWORD_FILE", c.variable)
+		write(t, "node.toml", c.text+"\n")
+		s, err := Load[NodeConfig]("node.toml", nil)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(s.Config().Passwords)
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+q: got %s", c, got)
+		}
+	}
+}
+
+// A variable that names the file of a secret is used or refused, but never ignored.
+func TestNoFileVariableIsIgnored(t *testing.T) {
+	loads := map[Part]func() error{
+		Node:     func() error { _, err := New[NodeConfig](); return err },
+		Sentinel: func() error { _, err := New[SentinelConfig]("--raft.single", "yes"); return err },
+		Proxy:    func() error { _, err := New[ProxyConfig]("--master", "127.0.0.1:1"); return err },
+	}
+	for part, load := range loads {
+		for _, d := range Directives(part) {
+			if !d.Has(Secret) {
+				continue
+			}
+			name := Variable(d.Name) + "_FILE"
+			t.Setenv(name, "missing")
+			if err := load(); !strings.Contains(fmt.Sprint(err), name) {
+				t.Errorf("%v with %s: %v", part, name, err)
+			}
+			t.Setenv(name, "")
+		}
+	}
+}
+
 func TestPasswordLinesAddUp(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOLDFAST_PASSWORD", "env")

@@ -32,7 +32,7 @@ func prepare[C conf.Config](settings *conf.Settings[C], file string, flags []str
 	}
 	notes = append(notes, settings.OtherDefaults()...)
 	notes = append(notes, settings.ExposedSecrets()...)
-	if common(settings).PasswordOptional {
+	if cfg := common(settings); cfg.PasswordOptional && len(cfg.Passwords) > 0 {
 		notes = append(notes, "password-optional is set, so the password is not enforced: remove the directive once all components and clients have the password")
 	}
 	if _, isProxy := any(settings).(*conf.Settings[conf.ProxyConfig]); isProxy { // a proxy has no data directory

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/cmd/internal/e2e/harness"
 	"holdfast/cmd/internal/testonly/docpage"
@@ -14,7 +16,29 @@ import (
 // machine is the project of conf/compose/machine on one host. An idle container stands for the host's network.
 type machine struct {
 	*project
-	host string
+	host, address string
+}
+
+// has reports whether the machine's host has an IP address.
+func (m machine) has(ip string) bool {
+	return harness.HostAt(m.t, docker(m.t, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", m.host)).HasIP(ip)
+}
+
+// fail makes the machine the master, and then kills its container under writes.
+func (m machine) fail(app *application, withHost bool) {
+	containers := m.container("holdfast")
+	m.must("docker exec " + containers + " /holdfast switchover --to " + m.address)
+	m.awaitWhole()
+	what := fmt.Sprintf("the loss of %s (with its host: %v, with the floating address: %v)", m.address, withHost, m.has(app.names[0]))
+	if withHost {
+		containers = m.host + " " + containers
+	}
+	c := app.connect()
+	m.must("docker kill " + containers)
+	c.awaitWrites(200)
+	m.must("docker start " + containers)
+	m.awaitWhole()
+	c.finish(what, replyTimeout+time.Second)
 }
 
 func (m machine) awaitWhole() {
@@ -30,7 +54,8 @@ func (e *engine) testThreeHosts(t *testing.T) {
 	blocks := docpage.Procedure(t, "containers.md", "Three hosts").With("10.0.0.", site.subnet+".")
 	var machines []machine
 	for n := 1; n <= 3; n++ {
-		m := machine{e.newClone(t), site.startIdle("--ip", fmt.Sprint(site.subnet, ".", n))}
+		address := fmt.Sprint(site.subnet, ".", n)
+		m := machine{e.newClone(t), site.startIdle("--ip", address), address}
 		m.write("conf/compose/machine/compose.override.yaml", "services:\n  holdfast:\n    network_mode: container:"+m.host+"\n")
 		m.follow(blocks[:1])
 		machines = append(machines, m)
@@ -40,21 +65,12 @@ func (e *engine) testThreeHosts(t *testing.T) {
 
 	app := site.newApplication(site.subnet + ".100")
 	app.login.Password = password
-	for n, m := range machines {
-		for _, fault := range []struct{ name, containers string }{
-			{"host", m.host + " " + m.container("holdfast")},
-			{"container", m.container("holdfast")},
-		} {
-			m.awaitWhole()
-			m.must(fmt.Sprint("docker exec ", m.container("holdfast"), " /holdfast switchover --to ", site.subnet, ".", n+1))
-			m.awaitWhole()
-			c := app.connect()
-			m.must("docker kill " + fault.containers)
-			c.awaitWrites(400)
-			m.must("docker start " + fault.containers)
-			m.awaitWhole()
-			c.finish(fmt.Sprintf("the loss of %s %d", fault.name, n+1), replyTimeout+longestGap)
+	for _, withHost := range []bool{true, false} {
+		for _, m := range machines {
+			m.fail(app, withHost)
 		}
+		holder := slices.IndexFunc(machines, func(m machine) bool { return m.has(app.names[0]) })
+		machines[holder].fail(app, withHost)
 	}
 	machines[0].must("docker exec " + machines[0].container("holdfast") + " /holdfast compare")
 }

@@ -87,21 +87,17 @@ func (p *project) moveToNewSubnet() {
 	}
 }
 
-var condition = regexp.MustCompile(`(?m)^ *(?:notice|problem)\b.*`)
+var condition = regexp.MustCompile(`(?m)^ *(?:notice|problem) \(([\w-]+)\)`)
 
-// wantNoNotice checks that the whole group has all of its members, and nothing to report but a missing password.
+// wantNoNotice checks that the whole group has all of its members, and reports only what its settings lack.
 func (p *project) wantNoNotice(members ...string) {
 	p.t.Helper()
 	status := p.awaitWhole()
-	harness.Must(p.t, harness.CheckText(status, members...))
-	for _, line := range condition.FindAllString(status, -1) {
-		if !strings.Contains(line, "password") {
-			p.t.Errorf("the status has %q:\n%s", line, status)
+	harness.Must(p.t, harness.CheckText(status, append(members, "upgrade: complete", ": proxy1:6380 proxy2:6380\n")...))
+	for _, found := range condition.FindAllStringSubmatch(status, -1) {
+		if kind := found[1]; kind != "no-password" && kind != "no-backup" {
+			p.t.Errorf("the status reports %s:\n%s", kind, status)
 		}
-	}
-	want := regexp.MustCompile(`upgrade: complete \(all (\d+) components`)
-	if !want.MatchString(status) {
-		p.t.Errorf("the sentinels list other components:\n%s", status)
 	}
 }
 

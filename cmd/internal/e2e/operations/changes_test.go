@@ -61,7 +61,7 @@ func TestManualForChanges(t *testing.T) {
 	s.whole()
 	s.wantClosed("SECRET", "NEW")
 
-	s.returnToRequirepass()
+	s.returnToRequirepass(1, 2, 3)
 	s.awaitClosedRaftPorts()
 	s.wantClosed("SECRET", "NEW")
 

@@ -119,15 +119,15 @@ func TestManualForProtectedSentinels(t *testing.T) {
 	s.awaitClosedRaftPorts()
 }
 
-// returnToRequirepass takes the steps of "Return to requirepass" in docs/migration.md.
-func (s *site) returnToRequirepass() {
+// returnToRequirepass takes the steps of "Return to requirepass" in docs/migration.md. Only the given machines run.
+func (s *site) returnToRequirepass(running ...int) {
 	s.t.Helper()
 	reload := docpage.Commands("# on each machine\nsystemctl reload holdfast-node holdfast-sentinel holdfast-proxy")
 	s.shell(1, s.here(1, "holdfast cli config set requirepass "+s.password))
 	s.do(docpage.Blocks{
 		{Language: "toml", Text: fmt.Sprintf("# /etc/holdfast/sentinel.toml\nrequirepass = %q\n", s.password)},
 		{Language: "toml", Text: "# /etc/holdfast/*.toml\npassword-optional = true\n"}, reload,
-	}, 1, 2, 3)
+	}, running...)
 	for m := 1; m <= 3; m++ {
 		for _, component := range []string{"node", "sentinel", "proxy"} {
 			name := "/etc/holdfast/" + component + ".toml"
@@ -139,5 +139,5 @@ func (s *site) returnToRequirepass() {
 			s.write(m, name, strings.ReplaceAll(withRequirepass(name, strings.Join(lines, "")), `"SECRET"`, fmt.Sprintf("%q", s.password)))
 		}
 	}
-	s.do(docpage.Blocks{reload}, 1, 2, 3)
+	s.do(docpage.Blocks{reload}, running...)
 }

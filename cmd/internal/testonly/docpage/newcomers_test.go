@@ -9,7 +9,7 @@ import (
 	"holdfast/conf"
 )
 
-var newcomersPages = []string{"README.md", "docs/start.md", "docs/deploy.md", "docs/connect.md", "docs/clients.md", "docs/reference/glossary.md"}
+var newcomersPages = []string{"README.md", "docs/start.md", "docs/containers.md", "docs/deploy.md", "docs/connect.md", "docs/clients.md", "docs/reference/glossary.md"}
 
 // dottedNumber matches a whole version or IP address, so that a part of an address never passes for a version.
 var dottedNumber = regexp.MustCompile(`\d+(?:\.\d+)+`)

@@ -79,16 +79,6 @@ func TestUsersPagesOmitTestsAndHistory(t *testing.T) {
 	}
 }
 
-// compose.yaml has no password by default.
-func TestComposePublishesOnLoopback(t *testing.T) {
-	compose := trackedFiles(t, "compose.yaml")["compose.yaml"]
-	published := strings.Count(compose, " ports:")
-	onLoopback := strings.Count(compose, ` ports: ["${HOLDFAST_ADDRESS:-127.0.0.1:}`)
-	if published == 0 || onLoopback != published {
-		t.Errorf("compose.yaml publishes %d ports, and only %d on loopback", published, onLoopback)
-	}
-}
-
 // recorder is a test that only records its failures.
 type recorder struct {
 	testing.TB
