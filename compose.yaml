@@ -14,8 +14,11 @@ x-password: &password
 
 x-component: &component
   image: ${HOLDFAST_IMAGE:-holdfast}
+  pull_policy: never
   restart: unless-stopped
   environment: *password
+  # This makes docker-compose 1.29 begin with node1, which builds the image.
+  depends_on: [node1]
 
 # Each check starts a process in the container, which costs more than Holdfast does when it is idle.
 x-health: &health
@@ -33,7 +36,7 @@ x-node: &node
     --appendonly ${HOLDFAST_APPENDONLY:-yes} --aof-timestamp-enabled ${HOLDFAST_AOF_TIMESTAMPS:-yes}
     --backup-url "${HOLDFAST_BACKUP_URL:-}"
     --managed yes --replicaof node1 6379
-    ${HOLDFAST_FLAGS:-} ${HOLDFAST_NODE_FLAGS:-}
+    --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-} ${HOLDFAST_NODE_FLAGS:-}
   environment:
     <<: *password
     HOLDFAST_ACL_USERS: ${HOLDFAST_ACL_USERS:-}
@@ -51,7 +54,7 @@ x-sentinel: &sentinel
     /holdfast sentinel --bind * --protected-mode no --admin 0.0.0.0:9141 --dir /data
     --raft.listen 0.0.0.0:27379 --raft.members "s1=sentinel1:27379 s2=sentinel2:27379 s3=sentinel3:27379"
     --monitor.mymaster.master node1:6379 --monitor.mymaster.replicas "node2:6379 node3:6379"
-    ${HOLDFAST_FLAGS:-} ${HOLDFAST_SENTINEL_FLAGS:-}
+    --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-} ${HOLDFAST_SENTINEL_FLAGS:-}
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:26379"]
@@ -62,7 +65,7 @@ x-proxy: &proxy
     /holdfast proxy --bind * --protected-mode no --admin 0.0.0.0:9121
     --sentinels "sentinel1:26379 sentinel2:26379 sentinel3:26379" --group mymaster
     --consistency ${HOLDFAST_CONSISTENCY:-fresh} --load-balanced yes
-    ${HOLDFAST_FLAGS:-} ${HOLDFAST_PROXY_FLAGS:-}
+    --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-} ${HOLDFAST_PROXY_FLAGS:-}
   # Docker resolves this name to the proxies that run.
   networks:
     default:
@@ -83,6 +86,7 @@ x-proxy-environment: &proxy-environment
 services:
   node1:
     <<: *node
+    depends_on: []
     # The image is built once, here, and used by all.
     build:
       context: ${HOLDFAST_SOURCE:-.}

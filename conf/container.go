@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -33,10 +34,12 @@ func (c Container) isPublic() bool {
 	return c.PublishedAt != "" && !addr.IsLoopback()
 }
 
-// container refuses a proxy that is published to other hosts without a password.
+var isProxyName = regexp.MustCompile(`^[\w.-]{0,63}$`).MatchString
+
+// container refuses an invalid name, and a proxy that is published to other hosts without a password.
 func (v validator) container(c *ProxyConfig) {
-	if strings.ContainsFunc(c.Container.Name, func(r rune) bool { return r <= ' ' || strings.ContainsRune(":[],=", r) }) {
-		v.problems.add(Place{File: "$" + nameVariable}, "", fmt.Errorf("%q is not a host name", c.Container.Name))
+	if !isProxyName(c.Container.Name) {
+		v.problems.add(Place{File: "$" + nameVariable}, "", fmt.Errorf("%q is not a name: use up to 63 letters, digits, dots and hyphens", c.Container.Name))
 	}
 	hasPassword := len(c.Passwords) > 0 || c.PasswordFile != "" || c.RequirePass != ""
 	if c.Container.isPublic() && !hasPassword {

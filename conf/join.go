@@ -11,6 +11,9 @@ func (v validator) join(c *ProxyConfig) {
 			v.fault(name, "cannot be combined with join: the token names the group and is the proxy's only login, and clients log in as themselves. Remove one of them")
 		}
 	}
+	if c.Join != "" && v.overridesFileVariable("join") {
+		c.JoinFile = ""
+	}
 	if c.JoinFile == "" {
 		return
 	}

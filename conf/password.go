@@ -90,6 +90,9 @@ func trimmedLines(text string) (lines []string) {
 // groupPassword loads g.Passwords from the file named by password-file, if that is set. The file
 // overrides HOLDFAST_PASSWORD.
 func (v validator) groupPassword(g *GroupPassword) {
+	if len(g.Passwords) > 0 && v.overridesFileVariable("password") {
+		g.PasswordFile = ""
+	}
 	if g.PasswordFile == "" {
 		v.passwordIsNotLost(g, "password")
 		v.passwordIsNotLost(g, "password-file")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 )
 
 // PasswordMark is an empty file in a component's directory. It records that the component has required the group's
@@ -16,28 +18,40 @@ type PasswordMark struct {
 	waived   bool   // the settings do without it on purpose
 }
 
+// PasswordMarkFile returns the path of the mark of a node or sentinel that has the given directory.
+func PasswordMarkFile(dir string, part Part) string {
+	return filepath.Join(dir, part.String()+markSuffix)
+}
+
+const markSuffix = ".password-required"
+
 // PasswordMarkOf returns the mark of the component that cfg configures.
 func PasswordMarkOf[C Config](cfg *C) PasswordMark {
 	switch c := any(cfg).(type) {
 	case *NodeConfig:
-		return newPasswordMark(&c.Common, "node", false)
+		return newPasswordMark(PasswordMarkFile(c.Dir, Node), &c.Common, requirepassHolds(c.RequirePass, c.ACLFile, c.Users))
 	case *SentinelConfig:
-		return newPasswordMark(&c.Common, "sentinel", false)
+		return newPasswordMark(PasswordMarkFile(c.Dir, Sentinel), &c.Common, requirepassHolds(c.RequirePass, c.ACLFile, c.Users))
 	case *ProxyConfig:
-		if c.Dir != "" { // proxies may share it
-			return newPasswordMark(&c.Common, fmt.Sprint("proxy-", cmp.Or(c.Port, c.TLS.Port)), c.AuthPass != "" || c.Join != "")
+		if c.Dir != "" {
+			name := fmt.Sprint("proxy-", cmp.Or(c.Port, c.TLS.Port), markSuffix) // proxies may share the directory
+			nodesCheckLogins := c.AuthPass != "" || c.Join != ""
+			return newPasswordMark(filepath.Join(c.Dir, name), &c.Common, c.RequirePass != "" || nodesCheckLogins)
 		}
 	}
 	return PasswordMark{}
 }
 
-// newPasswordMark returns the mark of the named component. With otherLogin, the nodes check its clients' passwords.
-func newPasswordMark(c *Common, component string, otherLogin bool) PasswordMark {
-	return PasswordMark{
-		file:     filepath.Join(c.Dir, component+".password-required"),
-		required: c.PasswordRequired(),
-		waived:   c.PasswordOptional || c.RequirePass != "" || otherLogin,
-	}
+// newPasswordMark returns a mark. With replaced, other settings protect the component in place of the group's password.
+func newPasswordMark(file string, c *Common, replaced bool) PasswordMark {
+	return PasswordMark{file: file, required: c.PasswordRequired(), waived: c.PasswordOptional || replaced}
+}
+
+var opensDefaultUser = regexp.MustCompile(`(?i)^default\s.*\bnopass\b`).MatchString
+
+// requirepassHolds reports whether requirepass is certain to protect the default user. An ACL file or a user line overrides it.
+func requirepassHolds(requirepass, aclFile string, users []string) bool {
+	return requirepass != "" && aclFile == "" && !slices.ContainsFunc(users, opensDefaultUser)
 }
 
 // Check returns an error if the directory has the mark, and the settings have lost the password.

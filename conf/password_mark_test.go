@@ -21,6 +21,7 @@ func TestPasswordMark(t *testing.T) {
 		playHistory[SentinelConfig](t, "--raft.single yes", history)
 		playHistory[ProxyConfig](t, "--master 127.0.0.1:1", history)
 	}
+	playHistory[NodeConfig](t, "", []string{required, "!--requirepass a --user default on nopass", "!--requirepass a --aclfile users.acl"})
 	playHistory[ProxyConfig](t, "--master 127.0.0.1:1", []string{required, "--port 7000", "!", "--auth-pass a", ""})
 }
 

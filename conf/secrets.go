@@ -45,6 +45,11 @@ func environment(part Part) (all []setting) {
 	return all
 }
 
+// overridesFileVariable reports whether the file or a flag sets a secret whose file comes from a variable.
+func (v validator) overridesFileVariable(secret string) bool {
+	return v.at(secret+"-file", "") == variablePlace(secret+"-file") && v.at(secret, "") != variablePlace(secret)
+}
+
 // secretFileVariables refuses a variable such as HOLDFAST_REQUIREPASS_FILE. Many images read a secret from the file that
 // such a variable names, so ignoring it would leave a port open unnoticed.
 func (v validator) secretFileVariables() {
@@ -54,8 +59,7 @@ func (v validator) secretFileVariables() {
 			continue
 		}
 		if os.Getenv(name+"_FILE") != "" && os.Getenv(name) == "" {
-			v.problems.add(Place{File: "$" + name + "_FILE"}, "", fmt.Errorf(
-				"this variable is not supported: put the secret itself into %s, or use %s", name, Variable("password-file")))
+			v.problems.add(Place{File: "$" + name + "_FILE"}, "", fmt.Errorf("this variable is not supported: put the secret itself into %s", name))
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestPasswordFileVariable(t *testing.T) {
 	for _, c := range []struct{ variable, text, want string }{
 		{"secret", "", "[one two]"},
 		{"secret", `password-file = "other"`, "[other]"},
-		{"secret", `password = "a"`, "remove one of them"},
+		{"secret", `password = "a"`, "[a]"},
 		{"empty", "", "$HOLDFAST_PASSWORD_FILE: password-file: empty is empty"},
 		{"missing", "", "no such file"},
 	} {

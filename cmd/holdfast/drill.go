@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
+	"holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -80,8 +81,11 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 		return connectDrillToMachine(ctx, o, named)
 	}
 	state, err := up.ReadState(named.Dir)
-	if err != nil {
+	if err != nil && named.Dir == supervise.DefaultDir {
 		return connectDrillToContainer(ctx, o, named, err)
+	}
+	if err != nil {
+		return err
 	}
 	if err := named.Resolve(ctx, conf.Proxy); err != nil {
 		return err
@@ -121,8 +125,11 @@ func connectDrillToContainer(ctx context.Context, o *drill.Options, named *reach
 		return err
 	}
 	o.Endpoint, o.Remote = cmp.Or(named.Proxies...), &drill.Remote{Group: c.Group, Sentinels: c.Sentinels, Endpoint: c.Proxy}
-	o.Access, err = named.Access(c.Access, append(named.Proxies, c.Proxy)...)
-	return err
+	if o.Access, err = named.Access(c.Access, named.Proxies...); err != nil {
+		return err
+	}
+	o.Access.At[c.Proxy] = c.ProxyAccess
+	return named.Diagnose(ctx, c.Sentinels...)
 }
 
 func runDrill(cmd *cobra.Command, o *drill.Options, asJSON bool) error {

@@ -31,7 +31,7 @@ exits. Run the same command on every machine. Clients connect to port 6380 of an
 
   --peers A,B,C         hosts of the machines that bootstrap the group, including this one
   --join HOST           add this machine to the group of a running one
-  --password-file FILE  password for all ports; default: the environment variable HOLDFAST_PASSWORD
+  --password-file FILE  password for all ports; default: HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD
   --tls-group-ca FILE   TLS between all components, and for clients at port 6381; the
                         file is from holdfast ca create, the same on every machine
   --floating-address IP one address for clients, which survives the loss of any machine;

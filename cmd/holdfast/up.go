@@ -34,7 +34,7 @@ until the endpoint is ready, writes DIR/up.json and prints example commands.
   --admin-port 9121
   --port-offset 0       added to all these ports, so that several groups can run on one machine
   --restart-after 5s    delay before a process that has exited is restarted; 0: never
-  --password-file FILE  password for all ports; default: the environment variable HOLDFAST_PASSWORD
+  --password-file FILE  password for all ports; default: HOLDFAST_PASSWORD_FILE or HOLDFAST_PASSWORD
 
 Any other directive is passed to every component that supports it. Use --node.KEY,
 --sentinel.KEY or --proxy.KEY to pass it to one kind of component only.

@@ -2,7 +2,10 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"syscall"
 	"time"
 
 	"holdfast/cmd/internal/up"
@@ -49,8 +52,9 @@ func shutDownMaster(ctx context.Context, g *group) (*strike, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	if _, err := conn.Do(ctx, "SHUTDOWN", "NOW", "NOSAVE"); conn.Broken() == nil { // only a refusal is a reply
-		return nil, fmt.Errorf("the master %s refuses to shut down: %w", topo.Master.Addr, err)
+	_, err = conn.Do(ctx, "SHUTDOWN", "NOW", "NOSAVE")
+	if closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); !closed { // a node that exits sends no reply
+		return nil, fmt.Errorf("the master %s does not shut down: %w", topo.Master.Addr, err)
 	}
 	return &strike{target: topo.Master.Addr, serving: g.servesPast(topo.Epoch), undo: func() {}}, nil
 }

@@ -31,7 +31,7 @@ var errNoPassword = errors.New("without a password, holdfast serve listens only 
 
 // checkPasswordMarks refuses settings that have lost the password with which the machine has run.
 func (c *configs) checkPasswordMarks() error {
-	return cmp.Or(conf.PasswordMarkOf(c.node).Check(), conf.PasswordMarkOf(c.sentinel).Check(), conf.PasswordMarkOf(c.proxy).Check())
+	return cmp.Or(conf.PasswordMarkOf(c.node).Check(), conf.PasswordMarkOf(c.sentinel).Check())
 }
 
 // checkExposure refuses a component that other machines could reach without a password, unless the user

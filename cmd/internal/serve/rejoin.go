@@ -40,7 +40,8 @@ func (r *rejoining) prepare(p plan, cfg *configs) (folders []string, _ error) {
 	name := asidePrefix + "machine-" + time.Now().UTC().Format("20060102-150405.000")
 	for _, kind := range parts {
 		folder := filepath.Join(componentDir(p.dir, kind), name) // the directory itself may be a mount point
-		if err := moveAside(folder, File(p.dir, kind), below(cfg.node.Dir, cfg.node.ACLFile), below(cfg.sentinel.Dir, cfg.sentinel.ACLFile)); err != nil {
+		keep := []string{File(p.dir, kind), passwordMark(p.dir, kind), below(cfg.node.Dir, cfg.node.ACLFile), below(cfg.sentinel.Dir, cfg.sentinel.ACLFile)}
+		if err := moveAside(folder, keep...); err != nil {
 			return nil, fmt.Errorf("%w, but cannot move its outdated files aside: %w", r, err)
 		}
 		folders = append(folders, folder)

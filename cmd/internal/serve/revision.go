@@ -3,6 +3,7 @@ package serve
 import (
 	"errors"
 	"maps"
+	"os"
 
 	"holdfast/conf"
 )
@@ -11,12 +12,23 @@ import (
 type revision struct {
 	previous      plan
 	before, after map[string]string // the texts of the files, by path
+	unmarked      []string          // the password marks that did not exist before
 }
 
 // newRevision starts a change of the files that previous has written.
 func newRevision(previous plan) (*revision, error) {
 	before, err := readFiles(previous.dir)
-	return &revision{previous: previous, before: before}, err
+	r := &revision{previous: previous, before: before}
+	for _, kind := range kinds {
+		if _, err := os.Stat(passwordMark(previous.dir, kind)); errors.Is(err, os.ErrNotExist) {
+			r.unmarked = append(r.unmarked, passwordMark(previous.dir, kind))
+		}
+	}
+	return r, err
+}
+
+func passwordMark(dir string, kind conf.Part) string {
+	return conf.PasswordMarkFile(componentDir(dir, kind), kind)
 }
 
 // write updates the files to p.
@@ -36,6 +48,9 @@ func (r *revision) undo() error {
 		if now, _ := conf.ReadText(file); now != r.before[file] { // a full disk would refuse even the same text
 			err = errors.Join(err, conf.WriteText(file, r.before[file]))
 		}
+	}
+	for _, mark := range r.unmarked { // it would refuse the former files
+		err = errors.Join(err, os.RemoveAll(mark))
 	}
 	return err
 }

@@ -26,8 +26,10 @@ func firstProcess() []string {
 type Container struct {
 	Group     string
 	Sentinels []string
-	Proxy     string // the address of the container's own proxy
 	Access    view.Access
+
+	Proxy       string // the address of the container's own proxy
+	ProxyAccess view.Access
 }
 
 // OwnContainer returns the group of this container's proxy. Outside the container of a component, it returns notFound.
@@ -41,7 +43,7 @@ func OwnContainer(notFound error) (*Container, error) {
 	case len(t.state.Sentinels) == 0 || t.ownProxy == "":
 		return nil, errors.New("the proxy of this container has no sentinels, or no TCP port")
 	}
-	return &Container{Group: t.group, Sentinels: up.Addrs(t.state.Sentinels), Proxy: t.ownProxy, Access: t.access}, nil
+	return &Container{Group: t.group, Sentinels: up.Addrs(t.state.Sentinels), Access: t.access, Proxy: t.ownProxy, ProxyAccess: t.proxyAccess}, nil
 }
 
 // locateInContainer takes the group from the container's command, which an init process may precede. It

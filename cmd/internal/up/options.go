@@ -68,7 +68,7 @@ func Parse(args []string) (Options, error) {
 		return o, err
 	}
 	own := o.own()
-	for _, f := range append(secretsInEnvironment(), flags...) {
+	for _, f := range append(secretsInEnvironment(), withPasswordFile(flags)...) {
 		if target, ok := own[f.Key]; ok {
 			err = store(target, f.Value)
 			if why := (&conf.Directive{Name: f.Key, Type: conf.Duration}).UnitWarning(f.Value); why != "" && target == &o.RestartAfter {

@@ -43,6 +43,7 @@ func (r *running) start() error {
 		secrets = slices.Concat(r.super.opts.users.Env, secrets)
 	}
 	cmd.Env = append(os.Environ(), secrets...)
+	cmd.Env = append(cmd.Env, conf.Variable("password-file")+"=") // it would override a password among the secrets
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Stdin = r.super.componentsLock
 	return r.Start(cmd)

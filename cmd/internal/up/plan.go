@@ -45,7 +45,7 @@ func Plan(o Options) ([]Part, error) {
 	return parts, cmp.Or(checkPorts(parts), o.checkBackup(parts[0].Dir), checkLogins(parts[0], parts[o.Nodes], parts[len(parts)-1]))
 }
 
-// checkLogins refuses users with which the components could not log in to each other.
+// checkLogins refuses users with which the components could not log in to each other, and a forgotten password.
 func checkLogins(node, sentinel, proxy Part) error {
 	n, errNode := conf.New[conf.NodeConfig](node.Args[1:]...)
 	s, errSentinel := conf.New[conf.SentinelConfig](sentinel.Args[1:]...)
@@ -54,7 +54,7 @@ func checkLogins(node, sentinel, proxy Part) error {
 		return nil // the component reports it
 	}
 	_, err := supervise.ReadLogins(n.Config(), s.Config(), p.Config())
-	return err
+	return cmp.Or(err, conf.PasswordMarkOf(n.Config()).Check(), conf.PasswordMarkOf(s.Config()).Check())
 }
 
 // checkBackup refuses the backup's settings if the node in dir would. Keys in them thus reach no command line or log.

@@ -20,6 +20,15 @@ func secretsInEnvironment() (flags []supervise.Flag) {
 	return flags
 }
 
+// withPasswordFile adds HOLDFAST_PASSWORD_FILE to the flags, unless they have a password.
+func withPasswordFile(flags []supervise.Flag) []supervise.Flag {
+	file := os.Getenv(conf.Variable("password-file"))
+	if file == "" || slices.ContainsFunc(flags, func(f supervise.Flag) bool { return f.Key == "password" || f.Key == "password-file" }) {
+		return flags
+	}
+	return append([]supervise.Flag{{Key: "password-file", Value: file}}, flags...)
+}
+
 // command returns the component's arguments without the secret ones, and the environment variables that replace those.
 // Other users can read the arguments of a process, but not its environment.
 func (p *Part) command() (args, env []string) {
@@ -49,7 +58,7 @@ func (o *Options) clientPassword() string {
 }
 
 func (o *Options) groupPassword() *conf.GroupPassword {
-	g := &conf.GroupPassword{PasswordFile: cmp.Or(o.Extra.Value(conf.Node, "password-file"), os.Getenv(conf.Variable("password-file")))}
+	g := &conf.GroupPassword{PasswordFile: o.Extra.Value(conf.Node, "password-file")}
 	for line := range strings.Lines(o.Extra.Value(conf.Node, "password")) {
 		if line = strings.TrimSpace(line); line != "" {
 			g.Passwords = append(g.Passwords, line)

@@ -2,7 +2,7 @@
 # this file, and run `docker compose up --detach` here. See docs/containers.md#three-hosts.
 #
 #   HOLDFAST_PEERS=10.0.0.1,10.0.0.2,10.0.0.3
-#   HOLDFAST_PASSWORD=a-long-random-password
+#   HOLDFAST_PASSWORD='a-long-random-password'
 #   HOLDFAST_FLOATING_ADDRESS=10.0.0.100
 #
 # Valid for `docker compose` and for docker-compose 1.29.
@@ -10,6 +10,7 @@
 services:
   holdfast:
     image: ${HOLDFAST_IMAGE:-holdfast}
+    pull_policy: never
     build:
       context: ../../..
       args:
@@ -21,7 +22,7 @@ services:
     command: >-
       serve --peers "${HOLDFAST_PEERS:?list the addresses of the three hosts in the file .env}"
       --floating-address "${HOLDFAST_FLOATING_ADDRESS:-}" --backup-url "${HOLDFAST_BACKUP_URL:-}"
-      ${HOLDFAST_FLAGS:-}
+      --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-}
     environment:
       HOLDFAST_PASSWORD: ${HOLDFAST_PASSWORD:-}
       HOLDFAST_PASSWORD_FILE: ${HOLDFAST_PASSWORD_FILE:-}

@@ -8,7 +8,7 @@ import (
 )
 
 // ExposureAdvice describes a proxy for which Exposed is true.
-const ExposureAdvice = "the proxy serves any host that reaches its port without a password: set password or password-file, " +
+const ExposureAdvice = "the proxy serves any host that reaches its port without a password: set password or password-file without password-optional, " +
 	"unless the port is published only on loopback or in a trusted network"
 
 // Exposed reports whether WatchExposure has found that other hosts need no password. It does not block.

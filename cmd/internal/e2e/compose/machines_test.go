@@ -67,9 +67,14 @@ func (e *engine) testThreeHosts(t *testing.T) {
 	app.login.Password = password
 	for _, withHost := range []bool{true, false} {
 		for _, m := range machines {
-			m.fail(app, withHost)
+			if withHost || *all {
+				m.fail(app, withHost)
+			}
 		}
 		holder := slices.IndexFunc(machines, func(m machine) bool { return m.has(app.names[0]) })
+		if holder < 0 {
+			t.Fatal("no machine has the floating address")
+		}
 		machines[holder].fail(app, withHost)
 	}
 	machines[0].must("docker exec " + machines[0].container("holdfast") + " /holdfast compare")

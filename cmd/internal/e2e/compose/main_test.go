@@ -19,7 +19,7 @@ import (
 
 var (
 	enabled = flag.Bool("compose", false, "build an image and run the Compose files")
-	all     = flag.Bool("compose.all", false, "strike all containers, instead of one of each kind")
+	all     = flag.Bool("compose.all", false, "strike all containers and hosts, change the password, and go back to the previous release")
 )
 
 func TestMain(m *testing.M) { harness.MainWithParallelism(m, 3) }
@@ -45,21 +45,17 @@ func TestCompose(t *testing.T) {
 	if !t.Run("the first up builds the image", e.testFirstUp) {
 		return
 	}
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
-		{"page", e.testPage},
-		{"faults", e.testFaults},
-		{"upgrade", e.testUpgrade},
-		{"password", e.testPassword},
-		{"three hosts", e.testThreeHosts},
-		{"second file", e.testSecondFile},
-		{"include", e.testInclude},
-	} {
-		t.Run(test.name, func(t *testing.T) {
+	tests := map[string]func(*testing.T){
+		"page": e.testPage, "faults": e.testFaults, "upgrade": e.testUpgrade, "password": e.testPassword,
+		"three hosts": e.testThreeHosts, "second file": e.testSecondFile, "include": e.testInclude,
+	}
+	if *all {
+		tests["changes of the password"] = e.testPasswordChanges
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
-			test.run(t)
+			test(t)
 		})
 	}
 }

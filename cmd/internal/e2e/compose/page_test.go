@@ -2,6 +2,7 @@ package compose
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -41,7 +42,10 @@ func (e *engine) testPage(t *testing.T) {
 	c.finish("new settings", longestGap)
 	p.tool("cli config get maxmemory", "1073741824")
 	p.tool("cli --user app --pass app-password get abc", "hello")
+	p.tool("cli --user reader --pass reader-password get abc", "hello")
 	p.wantNoNotice("node4:6379")
+	p.wantRollRefused("HOLDFAST_PROXY_FLAGS='--no-such-flag 1'", "no-such-flag")
+	p.wantRollRefused("HOLDFAST_ADDRESS=0.0.0.0:", "without a password")
 
 	p.follow(docpage.Procedure(t, "containers.md", "Routine work"))
 	p.follow(docpage.Procedure(t, "containers.md", "Metrics").With("127.0.0.1", p.ip("proxy1")))
@@ -59,6 +63,15 @@ func (e *engine) testPage(t *testing.T) {
 	p.moveToNewSubnet()
 	p.tool("cli get abc", "hello")
 	p.wantNoNotice("node4:6379")
+
+	p.follow(docpage.Procedure(t, "containers.md", "Remove a replica"))
+	p.wantNoNotice("(all 8 components")
+}
+
+// wantRollRefused checks that roll refuses a variable before it stops any container.
+func (p *project) wantRollRefused(variable, cause string) {
+	p.t.Helper()
+	p.must("if "+variable+" conf/compose/roll; then false; fi", cause, "Nothing was changed")
 }
 
 // moveToNewSubnet takes the group down and up again. Its nodes and sentinels must stay the same.
@@ -71,13 +84,11 @@ func (p *project) moveToNewSubnet() {
 	}
 	before, former := identities(), p.subnet+"."
 	if out, err := p.try("docker compose down"); p.networkIsStuck(out) {
-		p.t.Logf("Docker cannot remove the network, so the subnet stays: %s", out)
-		former = "no address"
+		p.t.Skipf("Docker cannot remove the network, so the subnet cannot change: %s", out)
 	} else if err != nil {
 		p.t.Fatalf("%v: %s", err, out)
-	} else {
-		p.subnet = newSubnet()
 	}
+	p.subnet = newSubnet(p.t)
 	p.must("docker compose up --detach")
 	if status := p.awaitWhole(); strings.Contains(status, former) {
 		p.t.Errorf("the status has a former address:\n%s", status)
@@ -127,7 +138,9 @@ func (e *engine) testPassword(t *testing.T) {
 		t.Errorf("a log has the password:\n%s", logs)
 	}
 
-	p.must("rm .env; docker compose up --detach")
+	p.must("rm .env")
+	p.wantRollRefused("", "has been used with the group's password")
+	p.must("docker compose up --detach")
 	for _, service := range []string{"node1", "node2", "node3", "sentinel1", "sentinel2", "sentinel3"} {
 		p.awaitLog(service, "has been used with the group's password")
 	}
@@ -138,9 +151,34 @@ func (e *engine) testPassword(t *testing.T) {
 	wantProtected()
 }
 
+// The steps of "Change or remove the password", under writes.
+func (e *engine) testPasswordChanges(t *testing.T) {
+	p := e.newClone(t)
+	const old, changed = "old $word #1", "new"
+	p.write(".env", "HOLDFAST_PASSWORD='"+old+"'\n")
+	p.must("docker compose up --detach")
+	p.awaitWhole()
+	app := p.newApplication("holdfast")
+	for _, step := range []struct{ env, password string }{
+		{"HOLDFAST_PASSWORD='" + old + "\n" + changed + "'", old},
+		{"HOLDFAST_PASSWORD='" + changed + "\n" + old + "'", old},
+		{"HOLDFAST_PASSWORD=" + changed, changed},
+		{"HOLDFAST_PASSWORD=" + changed + "\nHOLDFAST_PASSWORD_OPTIONAL=yes", changed},
+		{"HOLDFAST_PASSWORD_OPTIONAL=yes", ""},
+		{"", ""},
+	} {
+		app.login.Password = step.password
+		c := app.connect()
+		p.write(".env", step.env+"\n")
+		p.must("conf/compose/roll")
+		c.finish(fmt.Sprintf("%q", step.env), longestGap)
+	}
+}
+
 // applicationFile writes the page's compose.yaml, whose application writes one key and exits.
 func (p *project) applicationFile(blocks docpage.Blocks) {
 	p.clone("holdfast")
+	p.useOwnImage()
 	p.follow(blocks.With("image: my-app", "image: "+p.image+"\n    dns: [127.0.0.1]\n    command: cli -u redis://holdfast:6380 set started yes"))
 }
 
@@ -149,7 +187,6 @@ func (p *project) wantApplicationStarted() {
 		p.t.Errorf("the application has exited with status %s", status)
 	}
 	p.tool("cli get started", "yes")
-	p.must("docker compose build node1") // the context is the clone
 }
 
 func (e *engine) testInclude(t *testing.T) {
@@ -165,6 +202,6 @@ func (e *engine) testSecondFile(t *testing.T) {
 	p := e.newProject(t)
 	p.applicationFile(docpage.Section(t, "containers.md", "In your application's project")[:1].With("include:\n  - holdfast/compose.yaml\n", ""))
 	p.follow(docpage.Procedure(t, "containers.md", "Without include"))
-	p.must("echo COMPOSE_FILE=compose.yaml:holdfast/compose.yaml >> .env")
 	p.wantApplicationStarted()
+	p.must("echo COMPOSE_FILE=compose.yaml:holdfast/compose.yaml >> .env; docker compose exec proxy1 /holdfast status --wait 1m")
 }

@@ -28,8 +28,19 @@ type project struct {
 
 var subnets atomic.Int32
 
-// newSubnet returns the first three bytes of a subnet that is reserved for tests of networks.
-func newSubnet() string { return fmt.Sprintf("198.18.%d", os.Getpid()%10*20+int(subnets.Add(1))) }
+// newSubnet returns the first three bytes of an unused subnet, from the range that is reserved for tests of networks.
+func newSubnet(t *testing.T) string {
+	// A network may vanish between the two commands, which fails only its own line.
+	used, _ := exec.Command("sh", "-c", "docker network inspect -f '{{.IPAM.Config}}' $(docker network ls -q)").Output()
+	for range 256 {
+		subnet := fmt.Sprint("198.18.", (os.Getpid()+int(subnets.Add(1)))%256)
+		if !strings.Contains(string(used), subnet+".") {
+			return subnet
+		}
+	}
+	t.Fatal("Docker's networks use all subnets of 198.18.0.0/16")
+	return ""
+}
 
 // dockerScript stands for docker in a project. It finds this machine's Compose, and makes exec work without a terminal.
 const dockerScript = `#!/bin/sh
@@ -41,7 +52,7 @@ exec %s "$@"
 
 // newProject returns a project with an empty directory. Its containers, volumes and network end with the test.
 func (e *engine) newProject(t *testing.T) *project {
-	p := &project{engine: e, t: t, dir: t.TempDir(), subnet: newSubnet()}
+	p := &project{engine: e, t: t, dir: t.TempDir(), subnet: newSubnet(t)}
 	p.name = e.image + "-" + strings.ReplaceAll(p.subnet, ".", "-")
 	bin := t.TempDir()
 	harness.Must(t, os.WriteFile(bin+"/docker", fmt.Appendf(nil, dockerScript, e.program, e.compose), 0o755))
@@ -60,6 +71,17 @@ func (e *engine) newClone(t *testing.T) *project {
 	p := e.newProject(t)
 	p.clone(".")
 	return p
+}
+
+// useOwnImage makes the project build an image of its own, and returns its name.
+func (p *project) useOwnImage() string {
+	image := p.name + "-image"
+	p.env = append(p.env, "HOLDFAST_IMAGE="+image)
+	p.t.Cleanup(func() {
+		p.remove()
+		exec.Command("docker", "rmi", "--force", image, image+":old").Run() // either may be missing
+	})
+	return image
 }
 
 // clone copies what the Compose files need into a directory of the project.
