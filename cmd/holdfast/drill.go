@@ -13,7 +13,7 @@ import (
 	"holdfast/cmd/internal/drill"
 	"holdfast/cmd/internal/reach"
 	"holdfast/cmd/internal/status"
-	"holdfast/cmd/internal/supervise"
+	supervisor "holdfast/cmd/internal/supervise"
 	"holdfast/cmd/internal/up"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
@@ -81,7 +81,7 @@ func connectDrill(ctx context.Context, o *drill.Options, named *reach.GroupFlags
 		return connectDrillToMachine(ctx, o, named)
 	}
 	state, err := up.ReadState(named.Dir)
-	if err != nil && named.Dir == supervise.DefaultDir {
+	if err != nil && named.Dir == supervisor.DefaultDir {
 		return connectDrillToContainer(ctx, o, named, err)
 	}
 	if err != nil {
