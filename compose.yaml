@@ -17,8 +17,6 @@ x-component: &component
   pull_policy: never
   restart: unless-stopped
   environment: *password
-  # This makes docker-compose 1.29 begin with node1, which builds the image.
-  depends_on: [node1]
 
 # Each check starts a process in the container, which costs more than Holdfast does when it is idle.
 x-health: &health
@@ -55,6 +53,7 @@ x-sentinel: &sentinel
     --raft.listen 0.0.0.0:27379 --raft.members "s1=sentinel1:27379 s2=sentinel2:27379 s3=sentinel3:27379"
     --monitor.mymaster.master node1:6379 --monitor.mymaster.replicas "node2:6379 node3:6379"
     --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-} ${HOLDFAST_SENTINEL_FLAGS:-}
+  depends_on: [node1]
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:26379"]
@@ -86,8 +85,7 @@ x-proxy-environment: &proxy-environment
 services:
   node1:
     <<: *node
-    depends_on: []
-    # The image is built once, here, and used by all.
+    # The image is built once, here. The others depend on node1, so that docker-compose 1.29 builds it before it needs it.
     build:
       context: ${HOLDFAST_SOURCE:-.}
       target: holdfast
@@ -98,10 +96,12 @@ services:
     volumes: ["node1:/data", "holdfast-backup:/backup"]
   node2:
     <<: *node
+    depends_on: [node1]
     command: [--replica-announce-ip, node2]
     volumes: ["node2:/data", "holdfast-backup:/backup"]
   node3:
     <<: *node
+    depends_on: [node1]
     command: [--replica-announce-ip, node3]
     volumes: ["node3:/data", "holdfast-backup:/backup"]
 
