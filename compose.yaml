@@ -18,9 +18,9 @@ x-component: &component
   restart: unless-stopped
   environment: *password
 
-# Each check starts a process in the container, which costs more than Holdfast does when it is idle.
+# Checks are rare, because each starts a process in the container. Docker 25 and later check every 5 s until one passes.
 x-health: &health
-  interval: 30s
+  interval: 1m
   timeout: 5s
   retries: 2
   start_period: 20s
@@ -53,7 +53,8 @@ x-sentinel: &sentinel
     --raft.listen 0.0.0.0:27379 --raft.members "s1=sentinel1:27379 s2=sentinel2:27379 s3=sentinel3:27379"
     --monitor.mymaster.master node1:6379 --monitor.mymaster.replicas "node2:6379 node3:6379"
     --password-optional ${HOLDFAST_PASSWORD_OPTIONAL:-no} ${HOLDFAST_FLAGS:-} ${HOLDFAST_SENTINEL_FLAGS:-}
-  depends_on: [node1]
+  # While a node's name does not resolve, a sentinel may dial its last address, which a new subnet makes a foreign one.
+  depends_on: [node1, node2, node3]
   healthcheck:
     <<: *health
     test: [CMD, /holdfast, health, "127.0.0.1:26379"]
@@ -74,7 +75,7 @@ x-proxy: &proxy
   healthcheck:
     <<: *health
     # Applications wait for the first check.
-    interval: 5s
+    interval: 10s
     test: [CMD, /holdfast, health, "127.0.0.1:6380"]
 
 # A proxy refuses to be published beyond loopback without a password.

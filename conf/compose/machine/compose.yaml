@@ -43,7 +43,7 @@ services:
     volumes: ["holdfast:/var/lib/holdfast"]
     healthcheck:
       test: [CMD, /holdfast, health]
-      interval: 30s
+      interval: 1m
       timeout: 5s
       retries: 2
       start_period: 20s
