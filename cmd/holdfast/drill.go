@@ -66,7 +66,7 @@ With -h, -p or -u the load goes to that endpoint of the group only.`,
 					return err
 				}
 				if o.Fault = fault.Name; o.Dir == reach.UnitDir() && o.Fault != "switchover" && !f.Changed("dir") {
-					return fmt.Errorf("this would strike the group of the systemd unit: confirm that with --dir %s", o.Dir)
+					return fmt.Errorf("this would strike a group in production: confirm that with --dir %s", o.Dir)
 				}
 				return runDrill(cmd, o, asJSON)
 			},

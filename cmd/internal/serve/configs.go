@@ -27,7 +27,7 @@ type configs struct {
 }
 
 var errNoPassword = errors.New("without a password, holdfast serve listens only on loopback addresses: " +
-	"give every machine the same --password-file, or open all ports to the network with --protected-mode no")
+	"give every machine the same --password-file or HOLDFAST_PASSWORD, or open all ports to the network with --protected-mode no")
 
 // checkPasswordMarks refuses settings that have lost the password with which the machine has run.
 func (c *configs) checkPasswordMarks() error {

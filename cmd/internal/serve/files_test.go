@@ -155,6 +155,26 @@ func TestUndoKeepsWhatComponentsWrote(t *testing.T) {
 	}
 }
 
+// A machine that has run with the password refuses settings without it, unless the reload that added it was undone.
+func TestUndoRemovesNewPasswordMarks(t *testing.T) {
+	dir := t.TempDir()
+	previous, _, err := checked(t, dir, "", "--peers ::1")
+	must(t, err)
+	must(t, previous.write(previous.membership(previous.presumed())))
+	next, cfg, err := checked(t, dir, "", "--peers ::1 --password secret")
+	must(t, err)
+	r, err := newRevision(previous)
+	must(t, err)
+	must(t, r.write(next))
+	must(t, conf.PasswordMarkOf(cfg.sentinel).Update())
+	if _, err := previous.check(nil); err == nil || !strings.Contains(err.Error(), "--password-optional") {
+		t.Errorf("without the password: %v", err)
+	}
+	must(t, r.undo())
+	_, err = previous.check(nil)
+	must(t, err)
+}
+
 func TestOnlyNewPortsMustBeFree(t *testing.T) {
 	_, running, err := checked(t, t.TempDir(), "", "--peers 127.0.0.1")
 	must(t, err)
