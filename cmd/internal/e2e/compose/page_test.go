@@ -119,6 +119,7 @@ func (e *engine) testPassword(t *testing.T) {
 	p.must("docker compose up --detach")
 	p.awaitWhole()
 	p.tool("cli set card private")
+	p.wantRollRefused("HOLDFAST_PASSWORD=new", "first roll with HOLDFAST_PASSWORD_OPTIONAL=yes")
 
 	app := p.newApplication("holdfast")
 	app.login = load.Login{User: "default", Password: password}
