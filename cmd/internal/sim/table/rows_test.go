@@ -19,6 +19,7 @@ var elsewhere = []struct{ files, reason, pkg, test string }{
 	{"discovery.json", "serve gives its sentinel a member list", "election/internal/discovery", "TestDamagedVoteIsRefused"},
 	{"proxy-….sentinels", "only a proxy outside serve has it", "proxy/internal/discovery", "TestDamagedSentinelsAreNotFollowed"},
 	{"joined.pem", "the simulation has no TLS", "proxy/internal/join", "TestDamagedIdentityIsRefused"},
+	{"….password-required", "only its existence counts", "conf", "TestPasswordMark"},
 	{"up.json up-flags.json layout", "the simulation does not run holdfast up", "cmd/internal/up", "TestDamagedFiles"},
 }
 
