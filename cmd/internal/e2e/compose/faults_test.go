@@ -12,9 +12,9 @@ func (e *engine) testFaults(t *testing.T) {
 	p.must("docker compose up --detach")
 	p.awaitWhole()
 	app := p.newApplication("holdfast")
-	services := []string{"node1", "sentinel1", "proxy1"}
+	services := []string{"proxy1"}
 	if *all {
-		services = append(services, "node2", "node3", "sentinel2", "sentinel3", "proxy2")
+		services = append(services, "proxy2", "node1", "node2", "node3", "sentinel1", "sentinel2", "sentinel3")
 	}
 	for _, service := range services {
 		for _, fault := range []struct{ name, strike, heal string }{

@@ -22,7 +22,7 @@ var (
 	all     = flag.Bool("compose.all", false, "strike all containers and hosts, change the password, and go back to the previous release")
 )
 
-func TestMain(m *testing.M) { harness.MainWithParallelism(m, 3) }
+func TestMain(m *testing.M) { harness.Main(m) }
 
 // imageCommit is the commit that the image is told to be built from.
 const imageCommit = "27fc1ed4de0f"
@@ -34,7 +34,8 @@ type engine struct {
 	builder, image string
 }
 
-// The subtests share an image, which the first `docker compose up` builds.
+// The subtests share an image, which the first `docker compose up` builds. They run one at a time, because several
+// groups starve each other on two cores.
 func TestCompose(t *testing.T) {
 	if !*enabled {
 		t.Skip("-compose runs it: it builds an image, which takes a minute")
@@ -45,18 +46,15 @@ func TestCompose(t *testing.T) {
 	if !t.Run("the first up builds the image", e.testFirstUp) {
 		return
 	}
-	tests := map[string]func(*testing.T){
-		"page": e.testPage, "faults": e.testFaults, "upgrade": e.testUpgrade, "password": e.testPassword,
-		"three hosts": e.testThreeHosts, "second file": e.testSecondFile, "include": e.testInclude,
-	}
+	t.Run("page", e.testPage)
+	t.Run("password", e.testPassword)
+	t.Run("second file", e.testSecondFile)
+	t.Run("include", e.testInclude)
+	t.Run("three hosts", e.testThreeHosts)
+	t.Run("upgrade", e.testUpgrade)
+	t.Run("faults", e.testFaults)
 	if *all {
-		tests["changes of the password"] = e.testPasswordChanges
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			harness.Parallel(t)
-			test(t)
-		})
+		t.Run("changes of the password", e.testPasswordChanges)
 	}
 }
 
