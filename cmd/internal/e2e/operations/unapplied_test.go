@@ -126,6 +126,7 @@ func TestReloadAppliesOrReportsEveryDirective(t *testing.T) {
 					testkit.Eventually(t, fmt.Sprintf("%s %s is applied, since %q does not report it", d.Name, change.Text, note), applied)
 				}
 				file(filepath.Base(s.File), string(text))
+				harness.Shell(t, "rm -f %s/*.password-required", s.Dir()) // or the password could not be undone
 				if part == conf.Proxy && outcome == nil {
 					continue // saves a process; the next reload undoes it
 				}
