@@ -133,9 +133,10 @@ func (f *Flags) resolve(ctx context.Context, m *machine, n name, kind conf.Part,
 // isGroupPassword reports whether the password comes from where components take theirs, or is this machine's. For
 // cli, -a and REDISCLI_AUTH always mean the default user, as they do for redis-cli.
 func (f *Flags) isGroupPassword(s Server) bool {
+	fromFile := f.passwordFile != "" || slices.Contains(f.passwords, s.Password)
 	fromVariable := f.password+os.Getenv("REDISCLI_AUTH") == "" && s.Password == conf.PasswordInEnvironment()
 	ofMachine := !f.redisCLI && s.port != nil && s.Password == s.port.login.Password
-	return s.Password != "" && (f.passwordFile != "" || slices.Contains(f.passwords, s.Password) || fromVariable || ofMachine)
+	return s.Password != "" && (fromFile || fromVariable || ofMachine)
 }
 
 // locate returns the address that a name means, and its port if that belongs to m's group. m may be nil.
