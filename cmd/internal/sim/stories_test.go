@@ -11,7 +11,7 @@ func TestStories(t *testing.T) {
 	p := build(t, "stories")
 	for _, story := range []string{"lost-reset", "remove-one", "remove-two", "hidden-master", "hidden-successor", "subscriber-after-pause", "later-power-cut",
 		"lost-exec-reply", "deaf-leader", "all-deaf", "deaf-leader-at-master", "hidden-idle-master", "priority-zero", "priority-zero-after-power-cut",
-		"lone-power-cut", "remove-leader", "hidden-master-at-holder", "switchover-in-election",
+		"lone-power-cut", "remove-leader", "hidden-master-at-holder", "switchover-in-election", "unknown-candidates",
 		"power-cut-after-failed-sync", "rolled-back-file", "distant-leader", "all-distant", "distant-restart", "distant-deaf-leader",
 		"leader-deaf-to-proxies", "master-deaf-to-proxies"} {
 		for _, acks := range []string{"0", "2"} {

@@ -12,6 +12,14 @@ import (
 // join starts a member without a group, and adds it to the trio.
 func (c *trio) join(m Member) *Node {
 	c.t.Helper()
+	c.add(m)
+	c.must("promote "+m.ID, func(leader *Node) error { return leader.Promote(m) })
+	return c.nodes[m.ID]
+}
+
+// add is join without the promotion to a voter.
+func (c *trio) add(m Member) {
+	c.t.Helper()
 	c.dirs[m.ID] = c.t.TempDir()
 	c.open(m.ID, func(cfg *Config) { cfg.Addr, cfg.Join = m.Addr, true })
 	g, err := c.leader().Greet(c.t.Context(), m.Addr)
@@ -20,8 +28,6 @@ func (c *trio) join(m Member) *Node {
 	}
 	c.must("add "+m.ID, func(leader *Node) error { return leader.Add(m) })
 	testkit.Eventually(c.t, m.ID+" has the log", func() bool { return slices.Contains(c.nodes[m.ID].Joining(), m) })
-	c.must("promote "+m.ID, func(leader *Node) error { return leader.Promote(m) })
-	return c.nodes[m.ID]
 }
 
 // must has the leader do something, whoever leads.

@@ -41,6 +41,7 @@ type durableTransport struct {
 	requests chan raft.RPC
 
 	replicatesTo func(m Member, term uint64) bool // reports whether this member still leads in term, and m is still a member
+	vouchFor     func(candidate *raft.RPCHeader, last position)
 }
 
 // maxEntries bounds the entries in one message.
@@ -84,11 +85,7 @@ func (t *durableTransport) deliver(rpc raft.RPC) {
 		rpc.Respond(&raft.RequestVoteResponse{Term: req.Term, Granted: false}, nil)
 		return
 	}
-	if req, is := rpc.Command.(*raft.AppendEntriesRequest); is {
-		req = exposeTwins(t.store, *req)
-		t.base.bridge(req)
-		rpc.Command = req
-	}
+	rpc.Command = t.adapt(rpc.Command)
 	if promises(rpc.Command) {
 		rpc.RespChan = t.replyWhenDurable(rpc.RespChan)
 	}
@@ -96,6 +93,25 @@ func (t *durableTransport) deliver(rpc raft.RPC) {
 	case t.requests <- rpc:
 	case <-t.ctx.Done():
 	}
+}
+
+// adapt returns a request as raft must see it. It changes only a copy, because the sender may share the original.
+func (t *durableTransport) adapt(request any) any {
+	switch req := request.(type) {
+	case *raft.AppendEntriesRequest:
+		req = exposeTwins(t.store, *req)
+		t.base.bridge(req)
+		return req
+	case *raft.RequestPreVoteRequest:
+		req = new(*req)
+		t.vouchFor(&req.RPCHeader, position{req.LastLogIndex, req.LastLogTerm})
+		return req
+	case *raft.RequestVoteRequest:
+		req = new(*req)
+		t.vouchFor(&req.RPCHeader, position{req.LastLogIndex, req.LastLogTerm})
+		return req
+	}
+	return request
 }
 
 // promises reports whether replying to this raft request tells the sender that a vote, log entries or

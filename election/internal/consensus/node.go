@@ -131,7 +131,7 @@ func (n *Node) open(m Machine) error {
 		gate: n.gate, ctx: n.ctx, wg: &n.wg, store: n.store.writeBehind, notices: n.notices,
 		ballot: &ballot{suspend: n.timeouts.suspend}, timeouts: n.timeouts, beats: n.heartbeats, copies: &n.copies,
 		base: &n.store.base, installs: &installer{base: &n.store.base, toRaft: requests, received: make(chan raft.RPC)},
-		requests: requests, replicatesTo: n.replicatesTo,
+		requests: requests, replicatesTo: n.replicatesTo, vouchFor: n.vouchFor,
 	}
 	n.wg.Go(t.receive)
 	if n.raft, err = raft.NewRaft(c, f, guardedLog{n.store, n}, n.store, n.store.snapshots, t); err != nil {

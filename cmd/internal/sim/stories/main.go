@@ -26,6 +26,7 @@ var stories = map[string]func(g *deploy.Group, replicas []*deploy.Machine){
 	"distant-restart": distantRestart, "distant-deaf-leader": distantDeafLeader, "leader-deaf-to-proxies": leaderDeafToProxies,
 	"master-deaf-to-proxies": masterDeafToProxies, "lone-power-cut": lonePowerCut, "remove-leader": removeLeader,
 	"hidden-master-at-holder": hiddenMasterAtHolder, "switchover-in-election": switchoverInElection,
+	"unknown-candidates": unknownCandidates,
 }
 
 var withFloatingAddress = []string{"leader-deaf-to-proxies", "master-deaf-to-proxies", "hidden-master-at-holder"}
@@ -116,6 +117,30 @@ func removeLeader(g *deploy.Group, _ []*deploy.Machine) {
 	time.AfterFunc(3*time.Second, kernel.Impair(kernel.Impairment{Ports: []uint16{deploy.RaftPort}}))
 	time.Sleep(time.Second)
 	must(g.Leave(leader))
+}
+
+// unknownCandidates adds two machines while two sentinels are down, and then loses the other three old sentinels.
+// The two that return are a majority with the new ones, which they do not know.
+func unknownCandidates(g *deploy.Group, _ []*deploy.Machine) {
+	outdated, lost := g.Machines()[:2], g.Machines()[2:]
+	for _, m := range outdated {
+		m.Sentinel.Stop()
+	}
+	for range 2 {
+		must(g.Join())
+		time.Sleep(10 * time.Second) // its sentinel becomes a voter
+	}
+	for _, m := range lost {
+		m.Sentinel.Stop()
+		defer m.Sentinel.Start()
+	}
+	for _, m := range outdated {
+		m.Sentinel.Start()
+	}
+	time.Sleep(5 * time.Second)
+	if g.Leader() == nil {
+		panic("a majority of the sentinels elects no leader")
+	}
 }
 
 // switchoverInElection asks for a switchover when the sentinels have just lost their leader.
