@@ -73,6 +73,7 @@ func askIdentity(conn net.Conn, own Identity) (peer Identity, err error) {
 	if err = writeLine(conn, own); err == nil {
 		err = readLine(conn, identityLimit, &peer)
 	}
+	peer.isNew = g.New()
 	return peer, err
 }
 

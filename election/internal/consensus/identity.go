@@ -36,6 +36,8 @@ type Identity struct {
 	// 0.5.0 sends neither of these fields. See transition for their use.
 	Implies bool `json:"implies,omitempty"` // the sender knows Passwords.Implied and TLS.Implied
 	Lenient bool `json:"lenient,omitempty"` // in a reply: the caller's login, or lack of one, passes only for a transition
+
+	isNew bool // in a reply: see Greeting.New
 }
 
 // matches reports whether two sentinels belong to the same raft cluster, by the rules listed at

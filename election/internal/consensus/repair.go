@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"holdfast/conf"
@@ -86,11 +85,20 @@ func (n *Node) askOthers(ctx context.Context, members []Member, own Identity) (a
 func (a Identity) canRepair(damaged Member, answers []Identity) bool {
 	count := 0
 	for _, b := range answers {
-		if b.lists(damaged) && (overlap(a.Foundings, b.Foundings) || slices.Equal(a.Foundings, b.Foundings)) {
+		if b.lists(damaged) && b.hasLogOf(a) {
 			count++
 		}
 	}
 	return a.lists(damaged) && count > len(a.Members)/2
+}
+
+// hasLogOf reports whether a has at least the beginning of b's log. Without a founding, an entry after the list of
+// members must do: an emptied member would elect one that has only that list at once (see hearing).
+func (a Identity) hasLogOf(b Identity) bool {
+	if len(a.Foundings) == 0 && len(b.Foundings) == 0 {
+		return !a.isNew
+	}
+	return overlap(a.Foundings, b.Foundings)
 }
 
 // moveStore moves raft.db last, so that the next start finds what is left after a crash either complete or damaged.

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -27,20 +29,27 @@ func TestRepairNeedsAMajorityWithTheSameLog(t *testing.T) {
 		"another log": {intact, {Members: all, Foundings: []string{"g"}}},
 		"removed":     {intact, {Members: all[1:], Foundings: intact.Foundings}},
 		"two members": {pair},
+
+		"intact, without a founding":  {{Members: all}, {Members: all}},
+		"emptied, without a founding": {{Members: all}, {Members: all, isNew: true}},
+		"called by the emptied one":   {{Members: all, isNew: true}, intact},
 	} {
-		if got := answers[0].canRepair(all[0], answers); got != (name == "intact") {
+		if got := answers[0].canRepair(all[0], answers); got != strings.HasPrefix(name, "intact") {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
 }
 
+// Only s1 and s2 have a committed entry. If s1 gave up its log while s3 has none, the two would outvote s2.
 func TestRepairWaitsForTheOthers(t *testing.T) {
 	t.Parallel()
 	c, _ := faultyTrio(t, nil)
 	c.wrapDisk = nil
+	c.stop("s3")
+	c.dirs["s3"] = t.TempDir()
 	c.commit("entry")
 	c.stopAll()
-	start := func(id string) { c.open(id, func(cfg *Config) { cfg.Timeout, cfg.Join = shortTimeout, true }) }
+	start := func(id string) { c.open(id, func(cfg *Config) { cfg.Timeout, cfg.Join = shortTimeout, id == "s1" }) }
 	cfg, garbage := c.config("s1"), bytes.Repeat([]byte("word "), 9000)
 	cfg.Addr, cfg.Members, cfg.Join = cfg.ownAddr(), nil, true
 	noError(t, os.WriteFile(cfg.storePath(), garbage, 0))
@@ -59,7 +68,12 @@ func TestRepairWaitsForTheOthers(t *testing.T) {
 		t.Fatal("it was repaired without a majority")
 	}
 	start("s3")
-	noError(t, repair(t.Context()))
+	patiently, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	noError(t, repair(patiently))
+	if c.nodes["s3"].greeting().New() {
+		t.Fatal("it was repaired while s3 has no log")
+	}
 	if kept, err := os.ReadFile(filepath.Join(conf.DamagedFiles(cfg.Dir)[0].Folder, "raft.db")); !bytes.Equal(kept, garbage) {
 		t.Errorf("the file was not kept: %v", err)
 	}
