@@ -19,7 +19,22 @@ var errDisputed = errors.New("the replica may be unable to read the payload of a
 
 var errTooNew = errors.New("hash fields expire, and only Redis 7.4 or later reads those from this group's snapshots: HPERSIST them")
 
+var errNotServing = errors.New("this server may have the last copy of the data, so only the group's serving master sends it a snapshot")
+
 func (h *Hello) isWayBack() bool { return strings.HasPrefix(h.User, protocol.WayBackName) }
+
+// checkFullResync returns why the server that is the way back must keep its data, and the code of that error reply.
+// After NOMASTERLINK, Redis tries again without falling back to SYNC.
+func (h *Hello) checkFullResync() (code string, err error) {
+	switch {
+	case !h.isWayBack():
+	case h.MayLackData:
+		return "NOMASTERLINK", errNotServing
+	case h.TooNewForPeer: // it would drop its data before it finds that out
+		return "ERR", errTooNew
+	}
+	return "", nil
+}
 
 // isServer reports whether the replica may be Redis or Valkey, as opposed to a node or a tool.
 func (h *Hello) isServer() bool { return !h.Native && !h.RDBOnly && (!h.Old || h.Port != 0) }

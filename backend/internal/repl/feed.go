@@ -180,9 +180,9 @@ func (f *feed) serve(q Request) error {
 			return standbyFeed{f}.refuse(q, why)
 		}
 	}
-	if f.hello.isWayBack() && f.hello.TooNewForPeer { // it would drop its data before it finds that out
-		_ = f.write([]byte("-ERR " + errTooNew.Error() + "\r\n"))
-		return errTooNew
+	if code, err := f.hello.checkFullResync(); err != nil {
+		_ = f.write([]byte("-" + code + " " + err.Error() + "\r\n"))
+		return err
 	}
 	f.m.full.Add(1)
 	f.m.cfg.Log.Info("Partial resynchronization not possible: "+why, "replica", f.name())

@@ -29,6 +29,7 @@ type Hello struct {
 	Redis8        bool          // capa rdb-channel-repl, which Redis sends from 8.0 on
 	PeerDialect   types.Dialect // of the server that is the way back; set by the caller
 	TooNewForPeer bool          // that server could not load a snapshot of the data; set by the caller
+	MayLackData   bool          // this node cannot tell whether its group has lost data that the server has; set by the caller
 
 	MastersGroup string            // ID of this node's group, to be sent to the replica; set by the caller
 	MastersClock dataclock.Reading // the time to be sent to the replica; set by the caller
