@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -92,11 +93,20 @@ func (w *watched) events() []event {
 	return all
 }
 
+// requestFailover returns when the sentinel has chosen the replica. Until then it gives up if the replica's last
+// answer is a few periods old, as happens on a busy machine.
 func (w *watched) requestFailover(options ...string) {
 	w.secure()
-	w.e.await("the sentinel begins a failover", func() error {
+	w.e.await("the sentinel has chosen the replica", func() error {
+		m := w.e.do(w.sentinel, "SENTINEL", "MASTER", "mymaster").Pairs()
+		switch state := m["failover-state"].Text; {
+		case state == "wait_start" || state == "select_slave":
+			return fmt.Errorf("its failover is in the state %s", state)
+		case state != "" || m["port"].Text == w.replica.Port:
+			return nil
+		}
 		_, err := w.e.try(w.sentinel, append([]string{"SENTINEL", "FAILOVER", "mymaster"}, options...)...)
-		return err
+		return cmp.Or(err, errors.New("its failover has only begun"))
 	})
 	w.swapRoles()
 }
