@@ -123,7 +123,7 @@ func psync(s *session, x *commands.Ctx) {
 	s.replica.hello.User, s.replica.hello.Client = s.user.Name(), s
 	s.replica.hello.Loop, s.replica.hello.PeerDialect = s.conn.Loop(), n.PeerDialect()
 	s.replica.hello.TooNewForPeer = n.Store.ExpiringHashes() > 0 && !n.ServerFields
-	s.replica.hello.MayLackData = n.Role.Managed && !n.Role.Serving
+	s.replica.hello.MayLackData = !n.standby.LeadsServer()
 	s.replica.detached = true
 	n.Feeds.Arriving.Add(1)
 }

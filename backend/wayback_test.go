@@ -9,37 +9,35 @@ import (
 	"holdfast/backend/protocol"
 )
 
-// Until a new master serves, no node knows whether the group has lost the data that the old server still has.
-func TestOnlyTheServingMasterReplacesTheDataOfTheWayBack(t *testing.T) {
+// The nodes have lost everything but the files that define the old server's user. That server has the last copy.
+func TestEmptiedNodesSendTheWayBackNoSnapshot(t *testing.T) {
 	t.Parallel()
 	const wayBack, other = protocol.WayBackName + ":former", "other"
-	start := func() *process {
-		n := &savingNode{t: t, home: t.TempDir(), flags: []string{"--managed", "yes"}}
+	start := func(managed string) *process {
+		n := &savingNode{t: t, home: t.TempDir(), flags: []string{"--managed", managed}}
 		n.edit("redis.conf", "user "+wayBack+" on >secret +@all\nuser "+other+" on >secret +@all\n")
 		n.start()
 		return n.process
 	}
-	expect := func(p *process, user, want string) {
-		t.Helper()
-		conn := p.dial(p.port)
-		defer conn.Close()
-		if _, err := ask(t, conn, "AUTH", user, "secret"); err != nil {
-			t.Fatal(err)
-		}
-		reply, err := ask(t, conn, "PSYNC", strings.Repeat("a", 40), "1")
-		if got := fmt.Sprint(reply.Text, err); !strings.Contains(got, want) {
-			t.Errorf("%s at the %s: %s, want %s", user, p.info("role"), got, want)
+	check := func(what string, p *process) {
+		t.Log(what)
+		for user, want := range map[string]string{wayBack: "-NOMASTERLINK", other: "+FULLRESYNC"} {
+			conn := p.dialLines()
+			fmt.Fprintf(conn, "AUTH %s secret\r\nPSYNC %s 1\r\n", user, strings.Repeat("a", 40))
+			conn.reply("+OK").reply(want).Close()
 		}
 	}
-	master, replica := start(), start()
+	check("a node that no sentinel has reached", start("auto"))
+
+	master, replica := start("yes"), start("yes")
 	master.group("", "SEAL g 1")
 	master.group("", "PROMOTE g 1 "+master.fact("g 1 1 0", "run-id")+" 1 0")
+	check("a master that does not serve yet", master)
+
 	replica.group("", fmt.Sprint("FOLLOW g 1 127.0.0.1 ", master.port))
 	testkit.Eventually(t, "the replica is connected", func() bool { return replica.info("master_link_status") == "up" })
-	for _, p := range []*process{master, replica} {
-		expect(p, wayBack, "NOMASTERLINK")
-		expect(p, other, "FULLRESYNC")
-	}
+	check("its replica", replica)
+
 	testkit.Eventually(t, "the master serves", func() bool { return master.fact("g 1 1 1", "serving") == "1" })
-	expect(master, wayBack, "FULLRESYNC")
+	check("a master whose sentinels know of no server", master)
 }

@@ -19,7 +19,7 @@ var errDisputed = errors.New("the replica may be unable to read the payload of a
 
 var errTooNew = errors.New("hash fields expire, and only Redis 7.4 or later reads those from this group's snapshots: HPERSIST them")
 
-var errNotServing = errors.New("this server may have the last copy of the data, so only the group's serving master sends it a snapshot")
+var errMayLackData = errors.New("this server may have the last copy of the data, so it gets a snapshot only from the serving master of the group that it was moved to")
 
 func (h *Hello) isWayBack() bool { return strings.HasPrefix(h.User, protocol.WayBackName) }
 
@@ -29,7 +29,7 @@ func (h *Hello) checkFullResync() (code string, err error) {
 	switch {
 	case !h.isWayBack():
 	case h.MayLackData:
-		return "NOMASTERLINK", errNotServing
+		return "NOMASTERLINK", errMayLackData
 	case h.TooNewForPeer: // it would drop its data before it finds that out
 		return "ERR", errTooNew
 	}

@@ -97,6 +97,10 @@ func (t *term) unfinished() string {
 
 func isWayBack(u *acl.User) bool { return strings.HasPrefix(u.Name()+":", protocol.WayBackName+":") }
 
+// LeadsServer reports whether the node is the serving master of a group whose peer is a server. Any other node may
+// have lost data without knowing it. The engine lock is held.
+func (c *Coordinator) LeadsServer() bool { return c.leads() && c.Site.Peer.IsServer() }
+
 // lockOutWayBack deletes the server's login at a group that has lost data. The server may have the last copy, which a
 // full resync would replace. The engine lock is held.
 func (c *Coordinator) lockOutWayBack() {
