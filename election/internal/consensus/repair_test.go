@@ -32,7 +32,7 @@ func TestRepairNeedsAMajorityWithTheSameLog(t *testing.T) {
 
 		"intact, without a founding":  {{Members: all}, {Members: all}},
 		"emptied, without a founding": {{Members: all}, {Members: all, isNew: true}},
-		"called by the emptied one":   {{Members: all, isNew: true}, intact},
+		"called by the emptied one":   {{Members: all, isNew: true}, {Members: all}},
 	} {
 		if got := answers[0].canRepair(all[0], answers); got != strings.HasPrefix(name, "intact") {
 			t.Errorf("%s: %v", name, got)

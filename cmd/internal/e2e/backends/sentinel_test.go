@@ -93,8 +93,8 @@ func (w *watched) events() []event {
 	return all
 }
 
-// requestFailover returns when the sentinel has chosen the replica. Until then it gives up if the replica's last
-// answer is a few periods old, as happens on a busy machine.
+// requestFailover returns when the sentinel has chosen the replica. Before that, the sentinel aborts the failover if
+// the replica's last answer is a few periods old, as happens on a busy machine.
 func (w *watched) requestFailover(options ...string) {
 	w.secure()
 	w.e.await("the sentinel has chosen the replica", func() error {
