@@ -36,7 +36,7 @@ test-long:
 lint:
 	.ci/run lint
 
-# Runs lint, the default tests and 150 seeds.
+# Runs lint, the default tests and 50 seeds.
 quick:
 	.ci/run quick
 
