@@ -145,7 +145,8 @@ func TestInputBehindABlockedCommandIsBounded(t *testing.T) {
 	p.blocked(1)
 	_ = w.SetWriteDeadline(time.Now().Add(500 * time.Millisecond))
 	sent := 0
-	for chunk := []byte(strings.Repeat("PING\r\n", 4096)); sent < 256<<20; {
+	ping := "PING" + strings.Repeat(" ", 58) + "\r\n" // a million short ones would take too long under -race
+	for chunk := []byte(strings.Repeat(ping, 512)); sent < 256<<20; {
 		n, err := w.Write(chunk)
 		sent += n
 		if err != nil {
@@ -157,7 +158,7 @@ func TestInputBehindABlockedCommandIsBounded(t *testing.T) {
 	}
 	p.must("RPUSH q x")
 	_ = w.SetWriteDeadline(time.Now().Add(patience))
-	w.expect("*2\r\n$1\r\nq\r\n$1\r\nx\r\n" + strings.Repeat("+PONG\r\n", sent/6))
+	w.expect("*2\r\n$1\r\nq\r\n$1\r\nx\r\n" + strings.Repeat("+PONG\r\n", sent/len(ping)))
 }
 
 // Many clients on two loops push elements to each other and pop them.

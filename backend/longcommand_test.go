@@ -167,12 +167,12 @@ func TestSlowCommandsCountTowardTheScriptLimit(t *testing.T) {
 func TestScriptOfSlowCommandsBecomesBusy(t *testing.T) {
 	t.Parallel()
 	p := begin(t, t.TempDir(), "--busy-reply-threshold", "20")
-	p.addLongKey()
 	other := p.dial(p.port)
-	pattern := "*" + strings.Repeat("a", 16) + "b"
+	key, pattern := strings.Repeat("a", 1<<20), "*"+strings.Repeat("a", 16)+"b"
 	if testing.Short() { // under -race, each command would take seconds
-		pattern = "*aab"
+		key, pattern = key[:1<<17], "*aab"
 	}
+	p.must("SET " + key + " 1")
 	script := p.answer("EVAL", "for i = 1, 500 do redis.call('KEYS', ARGV[1]) end return 'done'", "0", pattern)
 	testkit.Eventually(t, "the script ends", func() bool {
 		_, err := ask(t, other, "SCRIPT", "KILL")

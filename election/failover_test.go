@@ -239,13 +239,14 @@ func TestCandidateDiesWhileDraining(t *testing.T) {
 			do(c.nodes.nodes[r.Addr])
 		}
 	}
-	testkit.Eventually(t, "the switchover to begin", func() bool {
+	testkit.Within(t, testkit.Timeout, "the switchover begins", func() error {
 		each((*fakeNode).freeze)
-		v, _ := c.do("s1", "SENTINEL", "FAILOVER", "mymaster")
-		if v.Text != "OK" { // a slow moment: they were found to be frozen first
+		_, err := c.do("s1", "SENTINEL", "FAILOVER", "mymaster")
+		if err != nil { // a slow moment: they were found to be frozen first, and must recover before the next attempt
 			each((*fakeNode).thaw)
+			top = c.whole(2)
 		}
-		return v.Text == "OK"
+		return err
 	})
 	each((*fakeNode).thaw)
 	c.until("a master of a higher epoch", func(t *topology.Topology) bool { return t.Epoch >= 2 })
