@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/internal/testonly/sessions"
 	"holdfast/cmd/internal/view"
 	"holdfast/conf"
+	"holdfast/election/topology"
 )
 
 // group is three Holdfast nodes and a sentinel. With a single sentinel, the test decides how long the group has no
@@ -196,14 +197,27 @@ func (g *group) events() []event {
 		}})
 }
 
+// switchOver repeats a switchover that keeps the master, as it does if a busy candidate cannot seal in time.
 func (g *group) switchOver(start, _ func()) {
 	master, _ := g.shard()
 	start()
-	g.e.await("the sentinel begins a switchover", func() error {
-		_, err := g.e.try(g.sentinelAddr, "SENTINEL", "FAILOVER", "mymaster")
-		return err
+	var requestedIn uint64 // the epoch of the last accepted request
+	g.e.await("a switchover has changed the master", func() error {
+		topo, err := view.AskTopology(g.e.ctx, []string{g.sentinelAddr}, "mymaster")
+		if err != nil {
+			return err
+		}
+		if topo.Master.Addr != master.addr && slices.Contains(g.nodes(), topo.Master.Addr) {
+			return nil
+		}
+		if topo.Phase == topology.Stable && topo.Epoch > requestedIn {
+			if _, err := g.e.try(g.sentinelAddr, "SENTINEL", "FAILOVER", "mymaster"); err != nil {
+				return err
+			}
+			requestedIn = topo.Epoch
+		}
+		return errors.New("the sentinel names " + topo.Master.Addr)
 	})
-	g.awaitMasterOtherThan(master.addr)
 }
 
 // crash kills the master, and restarts it after the failover.
